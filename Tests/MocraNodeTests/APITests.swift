@@ -81,6 +81,26 @@ struct APITests {
         try await node.stop()
     }
 
+    @Test("keeps answers in order under forged keys, and answers beside thousands of idle connections")
+    func connections() async throws {
+        let node = try await TestNode(
+            Self.module, in: TemporaryDirectory(), environment: ["MOCRA_API__RATE_LIMIT": "1"])
+        let script = TestData.packageRoot + "/Tests/MocraNodeTests/support/api_connections.py"
+        let port = try #require(node.base.split(separator: ":").last)
+        let peer = try await run("/usr/bin/python3", [script, String(port), TestNode.key], withinMs: 120_000)
+        #expect(
+            peer.standardOutput == """
+                http-1.0 200
+                in-order True
+                right-key-after-forged 200 200
+                beside-idle 200
+
+                """, "\(peer.standardError)")
+        let metrics = try await node.ask("/metrics", key: nil).text
+        #expect(metrics.contains("mocra_api_auth_total{method=\"x-api-key\",result=\"wrong\"} 101\n"))
+        try await node.stop()
+    }
+
     @Test("lets in who has a key, as far as its role goes, and writes down what is changed")
     func keys() async throws {
         let folder = try TemporaryDirectory()
@@ -115,7 +135,7 @@ struct APITests {
             if answer.status == 429 { refused.append(answer) }
         }
         #expect(refused.count > 20)
-        #expect(refused.allSatisfy { $0.headers["retry-after"] == "1" })
+        #expect(refused.allSatisfy { $0.headers["retry-after"] == "1" && $0.code == "rate" })
         for _ in 0..<40 { #expect(try await node.ask("/live", key: nil).status == 200) }
         try await node.stop()
     }

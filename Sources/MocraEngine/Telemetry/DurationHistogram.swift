@@ -9,7 +9,7 @@ package struct DurationHistogram: Sendable, Equatable {
     /// Nothing took any time.
     package init() {}
 
-    mutating func add(us: Int) {
+    package mutating func add(us: Int) {
         counts[PhaseTimes.boundsUs.firstIndex { us <= $0 } ?? PhaseTimes.boundsUs.count] += 1
         sumUs += us
     }

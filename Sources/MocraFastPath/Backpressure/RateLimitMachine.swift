@@ -55,14 +55,20 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
         limits[key] = limit
     }
 
-    /// Takes a token of each key, if all have one. A key that is named twice counts once.
-    public mutating func acquire(_ keys: some Collection<Key>, at now: LoopInstant) -> Decision {
+    /// What `acquire` would say, without taking a token.
+    public func peek(_ keys: some Collection<Key>, at now: LoopInstant) -> Decision {
         var earliest: UInt64 = 0
         for key in keys {
             guard let limit = limits[key] ?? defaultLimit, let next = due[key] else { continue }
             earliest = max(earliest, next > limit.toleranceNs ? next - limit.toleranceNs : 0)
         }
-        guard now.nanoseconds >= earliest else { return .wait(until: LoopInstant(nanoseconds: earliest)) }
+        return now.nanoseconds >= earliest ? .go : .wait(until: LoopInstant(nanoseconds: earliest))
+    }
+
+    /// Takes a token of each key, if all have one. A key that is named twice counts once.
+    public mutating func acquire(_ keys: some Collection<Key>, at now: LoopInstant) -> Decision {
+        let decision = peek(keys, at: now)
+        guard decision == .go else { return decision }
         var seen: Set<Key> = []
         for key in keys {
             guard let limit = limits[key] ?? defaultLimit else { continue }

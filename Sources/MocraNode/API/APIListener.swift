@@ -1,5 +1,6 @@
 // The socket behind the API: opened, and closed once its last answer is out. Must not know routes.
 
+import Glibc
 import HummingbirdCore
 import HummingbirdTLS
 import Logging
@@ -11,15 +12,15 @@ import Synchronization
 
 /// An API that listens. On a thread of its own, so that it answers while crawls take all others.
 final class APIListener: Sendable {
-    /// More connections wait until others end. Units: connections.
-    private static let connectionsMax = 4_096
+    /// One for the process, and never shut down: Hummingbird ends a server in a task that nobody can wait
+    /// for, which may still need the loop.
+    private static let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// An unused connection is closed after so long. Units: seconds.
     private static let idleS: Int64 = 60
 
     let port: Int
     private let group: ServiceGroup
     private let running: Task<Void, any Error>
-    private let threads: MultiThreadedEventLoopGroup
 
     /// Returns once it listens.
     ///
@@ -27,19 +28,25 @@ final class APIListener: Sendable {
     init(
         _ server: APIServer, bind: String, port: Int, _ certificate: APICertificate? = nil, _ logger: Logger
     ) async throws {
-        let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         // The server's own lines are for its authors.
         var quiet = logger
         quiet.logLevel = .error
         let (ports, found) = AsyncStream.makeStream(of: Int.self)
-        let plain = HTTPServerBuilder.http1(configuration: .init(idleTimeout: .seconds(Self.idleS)))
+        // Callers get a quarter of the descriptors at most: stores and fetches need the others.
+        let connectionsMax = min(4_096, max(8, Int(getdtablesize()) / 4))
+        let connections = APIConnections(max: connectionsMax)
+        let plain = HTTPServerBuilder { responder in
+            let base = HTTP1Channel(
+                responder: responder, configuration: .init(idleTimeout: .seconds(Self.idleS)))
+            return APIChannel(base: base, server: server, connections: connections)
+        }
         let service = try (certificate.map { try .tls(plain, tlsConfiguration: $0.listening) } ?? plain)
             .buildServer(
                 configuration: ServerConfiguration(
                     address: .hostname(bind, port: port), backlog: 1_024,
                     availableConnectionsDelegate: CountedConnections(
-                        meter: server.meter, max: Self.connectionsMax)),
-                eventLoopGroup: threads, logger: quiet,
+                        meter: server.meter, max: connectionsMax)),
+                eventLoopGroup: Self.threads, logger: quiet,
                 responder: { request, writer, channel in
                     try await server.respond(request, writer, channel)
                 }, onServerRunning: { channel in found.yield(channel.localAddress?.port ?? port) })
@@ -57,13 +64,11 @@ final class APIListener: Sendable {
         guard let listening else {
             var reason = "it ended"
             if case .failure(let error) = await running.result { reason = "\(error)" }
-            try await threads.shutdownGracefully()
             throw NodeError.address("\(bind):\(port)", reason: reason)
         }
         self.port = listening
         self.group = group
         self.running = running
-        self.threads = threads
     }
 
     /// Lets answers that are under way go out, for a few seconds.
@@ -77,7 +82,6 @@ final class APIListener: Sendable {
         // Whatever it meets now, it is over.
         _ = await running.result
         limit.cancel()
-        try? await threads.shutdownGracefully()
     }
 }
 
@@ -85,8 +89,15 @@ final class APIListener: Sendable {
 private struct CountedConnections: AvailableConnectionsDelegate {
     let meter: APIMeter
     let max: Int
+    /// Of this listener; the meter has those of all.
+    var count = 0
 
-    func connectionOpened() { meter.connections(1) }
-    func connectionClosed() { meter.connections(-1) }
-    func isAcceptingNewConnections() -> Bool { meter.connections < max }
+    mutating func connectionOpened() { change(by: 1) }
+    mutating func connectionClosed() { change(by: -1) }
+    func isAcceptingNewConnections() -> Bool { count < max }
+
+    private mutating func change(by step: Int) {
+        count += step
+        meter.connections(step)
+    }
 }

@@ -60,8 +60,10 @@ struct APIFault: Error, Sendable {
         self.retryAfterS = retryAfterS
     }
 
+    var answer: APIAnswer { APIAnswer(status: status, content: .bytes(json)) }
+
     /// `{"error": {"code", "message", "hint"}}`
-    var answer: APIAnswer {
+    var json: [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         writer.key("error")
@@ -71,7 +73,7 @@ struct APIFault: Error, Sendable {
         writer.field("hint", hint)
         writer.endObject()
         writer.endObject()
-        return APIAnswer(status: status, content: .bytes(writer.bytes))
+        return writer.bytes
     }
 }
 

@@ -32,6 +32,8 @@ struct APIRouter: Sendable {
 
     /// By the number of their parts.
     private let entries: [Int: [Entry]]
+    /// Those without names, by their path.
+    private let literal: [String: [APIRoute]]
 
     init(_ routes: [APIRoute]) {
         let all = routes.map { route in
@@ -42,15 +44,18 @@ struct APIRouter: Sendable {
                 })
         }
         entries = Dictionary(grouping: all, by: \.parts.count)
+        literal = Dictionary(grouping: routes.filter(\.places.isEmpty), by: \.pattern)
     }
 
     /// The route, and what stands in the places of its names.
     ///
     /// Errors: 404 and 405.
     func route(
-        _ path: [Substring], _ method: HTTPRequest.Method
+        _ text: Substring, _ method: HTTPRequest.Method
     ) throws(APIFault) -> (APIRoute, [String: String]) {
         let method = method == .head ? .get : method
+        if let route = literal[String(text)]?.first(where: { $0.method == method }) { return (route, [:]) }
+        let path = text.split(separator: "/")
         let found = entries[path.count, default: []].compactMap { entry in
             entry.place(in: path).map { (entry.route, $0) }
         }

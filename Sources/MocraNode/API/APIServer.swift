@@ -7,6 +7,7 @@ import Logging
 import MocraEngine
 import MocraFastPath
 import NIOCore
+import NIOHTTP1
 import Synchronization
 
 /// Answers the requests of a node's API.
@@ -25,12 +26,21 @@ final class APIServer: Sendable {
     /// Ends a connection whose next request nobody could find.
     private struct ConnectionEnd: Error {}
 
+    /// The answer to requests over their rate, which is the same for a second.
+    struct Refusal {
+        let head: HTTPResponseHead
+        let body: ByteBuffer
+        /// Units: seconds since 1970.
+        fileprivate let madeAt: Int
+    }
+
     private let router: APIRouter
     let meter: APIMeter
-    private let settings: Mutex<(keys: APIKeys, configuration: APIConfiguration)>
+    private let admission: APIAdmission
+    private let settings: Mutex<APIConfiguration>
     private let audit: AuditLog
     private let log: Logger
-    private let rates: Mutex<RateLimitMachine<String>>
+    private let lastRefusal = Mutex<Refusal?>(nil)
 
     init(
         _ routes: [APIRoute], _ keys: APIKeys, _ meter: APIMeter, _ configuration: APIConfiguration,
@@ -38,27 +48,49 @@ final class APIServer: Sendable {
     ) {
         router = APIRouter(routes)
         self.meter = meter
-        settings = Mutex((keys, configuration))
+        admission = APIAdmission(keys, perSecond: configuration.rateLimit, meter)
+        settings = Mutex(configuration)
         self.audit = audit
         self.log = log
-        rates = Mutex(RateLimitMachine(defaultLimit: Self.rate(configuration)))
-    }
-
-    private static func rate(_ configuration: APIConfiguration) -> RateLimitMachine<String>.Limit {
-        .init(perSecond: Double(configuration.rateLimit), burst: max(1, configuration.rateLimit))
     }
 
     /// These count for requests from now on. Returns whether the keys are others.
     func take(_ keys: APIKeys, _ configuration: APIConfiguration) -> Bool {
-        let isNew = settings.withLock { settings in
-            defer { settings = (keys, configuration) }
-            return settings.keys != keys
-        }
-        rates.withLock { $0.defaultLimit = Self.rate(configuration) }
-        return isNew
+        settings.withLock { $0 = configuration }
+        return admission.take(keys, perSecond: configuration.rateLimit)
     }
 
-    private var configuration: APIConfiguration { settings.withLock { $0.configuration } }
+    private var configuration: APIConfiguration { settings.withLock { $0 } }
+
+    /// What `respond` would answer to a plain GET that is over its rate; nil for every other request.
+    ///
+    /// Never waits: it runs on the socket's thread.
+    func refusal(of head: HTTPRequestHead, from address: String) -> Refusal? {
+        let fields = head.headers
+        // The long way says what is wrong with a route.
+        guard head.method == .GET, !fields.contains(name: "origin"), !fields.contains(name: "content-length"),
+            !fields.contains(name: "transfer-encoding"),
+            let route = try? router.route(Self.split(head.uri).path, .get).0, !route.isProbe
+        else { return nil }
+        let credentials = APIAdmission.Credentials(
+            address: address, authorization: fields.first(name: "authorization"),
+            apiKey: fields.first(name: "x-api-key"))
+        guard admission.refusesAtOnce(credentials, to: route.access) else { return nil }
+        meter.answered(APIMeter.Answer(route: route.pattern, status: 429), tookUs: 0)
+        let now = time(nil)
+        return lastRefusal.withLock { last in
+            if last?.madeAt != now { last = refusal(at: now) }
+            return last
+        }
+    }
+
+    private func refusal(at now: Int) -> Refusal {
+        let fault = admission.overRate
+        let fields = headers(of: fault.answer, fault).map { ($0.name.rawName, $0.value) }
+        return Refusal(
+            head: HTTPResponseHead(version: .http1_1, status: .tooManyRequests, headers: HTTPHeaders(fields)),
+            body: ByteBuffer(bytes: fault.json), madeAt: now)
+    }
 
     /// Answers one request.
     @concurrent func respond(
@@ -84,7 +116,7 @@ final class APIServer: Sendable {
         // The head of a stream is followed by the end of one, which the next answer's reader would stumble
         // over.
         if case .stream = answer.content, request.method == .head { endsConnection = true }
-        if endsConnection { headers[.connection] = "close" }
+        if endsConnection || request.headers[.connection] == "close" { headers[.connection] = "close" }
         try await write(answer, headers, isHead: request.method == .head, writer, channel)
         guard endsConnection else { return }
         await exchange.upload.discard()
@@ -98,9 +130,8 @@ final class APIServer: Sendable {
         if request.method == .options, corsOrigin(of: request) != nil {
             return APIAnswer(status: 204, content: .bytes([]))
         }
-        let target = (request.head.path ?? "/").split(separator: "?", maxSplits: 1)
-        let path = (target.first ?? "/").split(separator: "/")
-        let (route, place) = try router.route(path, request.method)
+        let target = Self.split(request.head.path ?? "/")
+        let (route, place) = try router.route(target.path, request.method)
         exchange.route = route
         // Whoever looks whether the node lives is never sent away.
         if route.isProbe { return try await route.handle(APICall(caller: APICaller(name: ""))) }
@@ -111,9 +142,13 @@ final class APIServer: Sendable {
                 retryAfterS: 1)
         }
         defer { meter.end() }
+        let credentials = APIAdmission.Credentials(
+            address: channel.callerAddress, authorization: request.headers[.authorization],
+            apiKey: HTTPField.Name("x-api-key").flatMap { request.headers[$0] })
         var call = APICall(
-            place: place, headers: request.headers, caller: try caller(request, route, channel))
-        call.query = try Self.query(target.count > 1 ? target[1] : "")
+            place: place, headers: request.headers, caller: try admission.admit(credentials, to: route.access)
+        )
+        call.query = try Self.query(target.query)
         if let name = call.query.keys.sorted().first(where: { name in
             !route.parameters.contains { $0.name == name }
         }) {
@@ -143,57 +178,9 @@ final class APIServer: Sendable {
 
     // MARK: Steps
 
-    private func caller(
-        _ request: HummingbirdCore.Request, _ route: APIRoute, _ channel: any Channel
-    ) throws(APIFault) -> APICaller {
-        let address = channel.remoteAddress?.ipAddress ?? "local"
-        guard route.access != .everybody else {
-            try limit(address)
-            return APICaller(name: address)
-        }
-        let bearer = request.headers[.authorization].flatMap { text -> String? in
-            text.lowercased().hasPrefix("bearer ") ? String(text.dropFirst(7)) : nil
-        }
-        // Guesses have a share of their own, and take nothing of anybody else's behind the same address.
-        let guesses = "guesses " + address
-        let keys = settings.withLock { $0.keys }
-        guard let key = bearer ?? HTTPField.Name("x-api-key").flatMap({ request.headers[$0] }) else {
-            meter.authenticated("missing")
-            try limit(guesses)
-            if keys.verdict(on: "") == .noneKnown { throw Self.noKeys }
-            throw APIFault(
-                401, "key_missing", "this needs a key",
-                hint: "send Authorization: Bearer KEY, with a key of api.api_key_file")
-        }
-        switch keys.verdict(on: key) {
-        case .noneKnown: throw Self.noKeys
-        case .wrong:
-            meter.authenticated("wrong")
-            try limit(guesses)
-            throw APIFault(401, "key_wrong", "the key is not one of this node's")
-        case .caller(let caller):
-            try limit(caller.name)
-            guard route.access == .read || caller.role == .write else {
-                meter.authenticated("forbidden")
-                throw APIFault(403, "key_role", "the key may read, and this changes something")
-            }
-            meter.authenticated("accepted")
-            return caller
-        }
-    }
-
-    private static let noKeys = APIFault(
-        403, "no_keys", "the node has no keys, so nobody may do this",
-        hint: "set api.api_key_file, or MOCRA_API__API_KEY")
-
-    private func limit(_ caller: String) throws(APIFault) {
-        let now = LoopInstant.now()
-        guard case .wait(let until) = rates.withLock({ $0.acquire(CollectionOfOne(caller), at: now) }) else {
-            return
-        }
-        throw APIFault(
-            429, "rate", "more than \(configuration.rateLimit) requests a second (api.rate_limit)",
-            retryAfterS: max(1, (now.milliseconds(to: until) + 999) / 1_000))
+    private static func split(_ target: String) -> (path: Substring, query: Substring) {
+        guard let mark = target.utf8.firstIndex(of: UInt8(ascii: "?")) else { return (target[...], "") }
+        return (target[..<mark], target[target.utf8.index(after: mark)...])
     }
 
     private static func query(_ text: Substring) throws(APIFault) -> [String: String] {

@@ -1,5 +1,7 @@
 // Metrics in the text that Prometheus reads. Must not know any particular one.
 
+import MocraEngine
+
 /// Writes metric families.
 ///
 /// Source: the Prometheus text exposition format, version 0.0.4.
@@ -44,6 +46,12 @@ struct MetricsWriter {
         write("_count", Double(cumulated.last ?? 0), labels)
     }
 
+    mutating func histogram(_ times: DurationHistogram, _ labels: KeyValuePairs<String, String>) {
+        histogram(
+            bounds: PhaseTimes.boundsUs.map { Double($0) / 1_000_000 }, cumulated: times.cumulated,
+            sum: Double(times.sumUs) / 1_000_000, labels)
+    }
+
     private mutating func write(_ suffix: String, _ value: Double, _ labels: [(String, String)]) {
         text += family + suffix
         if !labels.isEmpty {
@@ -53,7 +61,8 @@ struct MetricsWriter {
     }
 
     private static func escaped(_ text: String) -> String {
-        text.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"").replacing("\n", with: "\\n")
+        guard text.utf8.contains(where: "\\\"\n".utf8.contains) else { return text }
+        return text.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"").replacing("\n", with: "\\n")
     }
 
     private static func number(_ value: Double) -> String {

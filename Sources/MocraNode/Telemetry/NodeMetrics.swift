@@ -180,20 +180,21 @@ struct NodeMetrics {
 
     private func writeAPI(_ writer: inout MetricsWriter) {
         writer.family("mocra_api_requests_total", .counter, "Requests of the API.")
-        for (key, count) in api.requests.sorted(by: {
-            ($0.key.route, $0.key.status) < ($1.key.route, $1.key.status)
-        }) {
-            writer.sample(count, ["route": key.route, "status": "\(key.status)"])
+        let requests = api.requests.sorted { ($0.key.route, $0.key.status) < ($1.key.route, $1.key.status) }
+        for (key, times) in requests {
+            writer.sample(times.cumulated.last ?? 0, ["route": key.route, "status": "\(key.status)"])
         }
         writer.family("mocra_api_duration_seconds", .histogram, "What the API's answers took.")
-        writer.histogram(
-            bounds: APIMeter.boundsMs.map { Double($0) / 1_000 }, cumulated: api.cumulated,
-            sum: Double(api.sumUs) / 1_000_000)
+        for (key, times) in requests {
+            writer.histogram(times, ["route": key.route, "status": "\(key.status)"])
+        }
         writer.single("mocra_api_in_flight", .gauge, "Requests under way.", Double(api.inFlight))
         writer.single("mocra_api_connections", .gauge, "Connections of callers.", Double(api.connections))
         writer.family("mocra_api_auth_total", .counter, "Keys that callers gave.")
-        for (result, count) in api.authentications.sorted(by: { $0.key < $1.key }) {
-            writer.sample(count, ["result": result])
+        for (key, count) in api.authentications.sorted(by: {
+            ($0.key.method, $0.key.result) < ($1.key.method, $1.key.result)
+        }) {
+            writer.sample(count, ["method": key.method, "result": key.result])
         }
     }
 

@@ -1,0 +1,123 @@
+// Who asks, and whether they may now: keys, roles and rates. Must not know how a request arrives.
+
+import MocraFastPath
+import Synchronization
+
+/// Isolation: any thread.
+final class APIAdmission: Sendable {
+    /// What a request says about its sender.
+    struct Credentials {
+        let address: String
+        let key: String?
+        /// How the key came, for metrics.
+        let method: String
+
+        /// From the header fields `Authorization` and `X-API-Key`.
+        init(address: String, authorization: String?, apiKey: String?) {
+            self.address = address
+            let scheme = "bearer".utf8
+            if let text = authorization?.utf8, text.starts(with: scheme, by: { $0 | 0x20 == $1 }),
+                text.dropFirst(scheme.count).first == UInt8(ascii: " ")
+            {
+                (key, method) = (String(Substring(text.dropFirst(scheme.count + 1))), "bearer")
+            } else {
+                (key, method) = (apiKey, apiKey == nil ? "none" : "x-api-key")
+            }
+        }
+    }
+
+    /// Whose rate a request counts against.
+    private enum Bucket: Hashable {
+        case caller(String)
+        /// Guesses of an address take nothing from anybody else behind it.
+        case guesses(String)
+    }
+
+    private struct State {
+        var keys: APIKeys
+        var perSecond: Int
+        var rates: RateLimitMachine<Bucket>
+    }
+
+    private let state: Mutex<State>
+    private let meter: APIMeter
+
+    init(_ keys: APIKeys, perSecond: Int, _ meter: APIMeter) {
+        let rates = RateLimitMachine(defaultLimit: Self.limit(perSecond))
+        state = Mutex(State(keys: keys, perSecond: perSecond, rates: rates))
+        self.meter = meter
+    }
+
+    /// These count from now on. Returns whether the keys are others.
+    func take(_ keys: APIKeys, perSecond: Int) -> Bool {
+        state.withLock { state in
+            defer { (state.keys, state.perSecond) = (keys, perSecond) }
+            state.rates.defaultLimit = Self.limit(perSecond)
+            return state.keys != keys
+        }
+    }
+
+    /// Lets a request in, at the cost of a token.
+    ///
+    /// Errors: 401, 403 and 429.
+    func admit(_ credentials: Credentials, to access: APIRoute.Access) throws(APIFault) -> APICaller {
+        let (verdict, bucket) = identify(credentials, access)
+        countGuess(credentials, bucket)
+        guard state.withLock({ $0.rates.acquire(CollectionOfOne(bucket), at: .now()) }) == .go else {
+            throw overRate
+        }
+        switch verdict {
+        case .noneKnown:
+            throw APIFault(
+                403, "no_keys", "the node has no keys, so nobody may do this",
+                hint: "set api.api_key_file, or MOCRA_API__API_KEY")
+        case .wrong where credentials.key == nil:
+            throw APIFault(
+                401, "key_missing", "this needs a key",
+                hint: "send Authorization: Bearer KEY, with a key of api.api_key_file")
+        case .wrong: throw APIFault(401, "key_wrong", "the key is not one of this node's")
+        case .caller(let caller):
+            guard access != .everybody else { return caller }
+            let isAllowed = access == .read || caller.role == .write
+            meter.authenticated(method: credentials.method, isAllowed ? "accepted" : "forbidden")
+            guard isAllowed else {
+                throw APIFault(403, "key_role", "the key may read, and this changes something")
+            }
+            return caller
+        }
+    }
+
+    /// True: the request is over its rate, and gets `overRate`. Otherwise nothing has changed, and `admit`
+    /// decides.
+    func refusesAtOnce(_ credentials: Credentials, to access: APIRoute.Access) -> Bool {
+        let (_, bucket) = identify(credentials, access)
+        if state.withLock({ $0.rates.peek(CollectionOfOne(bucket), at: .now()) }) == .go { return false }
+        countGuess(credentials, bucket)
+        return true
+    }
+
+    /// No rate is below one a second, so the next token is never further away than that.
+    var overRate: APIFault {
+        let rate = state.withLock { $0.perSecond }
+        return APIFault(429, "rate", "more than \(rate) requests a second (api.rate_limit)", retryAfterS: 1)
+    }
+
+    private func identify(_ credentials: Credentials, _ access: APIRoute.Access) -> (APIKeys.Verdict, Bucket)
+    {
+        let verdict: APIKeys.Verdict =
+            access == .everybody
+            ? .caller(APICaller(name: credentials.address))
+            : state.withLock { $0.keys }.verdict(on: credentials.key ?? "")
+        guard case .caller(let caller) = verdict else { return (verdict, .guesses(credentials.address)) }
+        return (verdict, .caller(caller.name))
+    }
+
+    private func countGuess(_ credentials: Credentials, _ bucket: Bucket) {
+        guard case .guesses = bucket else { return }
+        meter.authenticated(method: credentials.method, credentials.key == nil ? "missing" : "wrong")
+    }
+
+    private static func limit(_ perSecond: Int) -> RateLimitMachine<Bucket>.Limit {
+        .init(perSecond: Double(perSecond), burst: perSecond)
+    }
+}

@@ -1,0 +1,125 @@
+// What happens to a caller's connection on the socket's own thread, before any task hears of it: floods are
+// refused, and idle connections make room. Must not know routes.
+
+import HummingbirdCore
+import Logging
+import NIOCore
+import NIOHTTP1
+import NIOSSL
+
+/// Hummingbird's HTTP/1 channel with an `APIConnection` behind its parser.
+struct APIChannel: ServerChildChannel {
+    let base: HTTP1Channel
+    let server: APIServer
+    let connections: APIConnections
+
+    func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
+        base.setup(channel: channel, logger: logger).flatMapThrowing { value in
+            let pipeline = channel.pipeline.syncOperations
+            let parser = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
+            try pipeline.addHandler(APIConnection(channel, server, connections), position: .after(parser))
+            return value
+        }
+    }
+
+    @concurrent func handle(value: HTTP1Channel.Value, logger: Logger) async {
+        await base.handle(value: value, logger: logger)
+    }
+}
+
+/// The open connections of a listener.
+///
+/// Guard of `@unchecked Sendable`: used on the listener's one event loop alone.
+final class APIConnections: @unchecked Sendable {
+    private let max: Int
+    private var all: [ObjectIdentifier: APIConnection] = [:]
+
+    /// - Parameter max: At so many the listener accepts no more.
+    init(max: Int) { self.max = max }
+
+    /// Near the limit those go that have been idle longest: else whoever opens connections and says nothing
+    /// locks out probes and operators. An eighth at a time, so that sorting is rare.
+    fileprivate func add(_ connection: APIConnection) {
+        if all.count >= max - max / 8 {
+            let idle = all.values.filter { $0.unanswered == 0 }.sorted { $0.usedAt < $1.usedAt }
+            for old in idle.prefix(max / 8) {
+                remove(old)
+                old.drop()
+            }
+        }
+        all[ObjectIdentifier(connection)] = connection
+    }
+
+    fileprivate func remove(_ connection: APIConnection) { all[ObjectIdentifier(connection)] = nil }
+}
+
+/// Answers requests over their rate itself. Handing one to a task and its answer back costs two wake-ups of
+/// threads, which is several times the refusal.
+private final class APIConnection: ChannelDuplexHandler {
+    typealias InboundIn = HTTPServerRequestPart
+    typealias InboundOut = HTTPServerRequestPart
+    typealias OutboundIn = HTTPServerResponsePart
+    typealias OutboundOut = HTTPServerResponsePart
+
+    private let channel: any Channel
+    private let address: String
+    private let server: APIServer
+    private let connections: APIConnections
+    /// Requests that were handed on, and whose answers have not ended.
+    private(set) var unanswered = 0
+    private(set) var usedAt = NIODeadline.now()
+    /// The request that is being read was answered here.
+    private var isRefused = false
+
+    init(_ channel: any Channel, _ server: APIServer, _ connections: APIConnections) {
+        self.channel = channel
+        address = channel.callerAddress
+        self.server = server
+        self.connections = connections
+    }
+
+    /// Closes the socket itself: TLS would wait for a goodbye that a silent peer never sends.
+    func drop() {
+        let tls = try? channel.pipeline.syncOperations.context(handlerType: NIOSSLServerHandler.self)
+        if let tls { tls.close(promise: nil) } else { channel.close(promise: nil) }
+    }
+
+    func handlerAdded(context: ChannelHandlerContext) { connections.add(self) }
+
+    func handlerRemoved(context: ChannelHandlerContext) { connections.remove(self) }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard case .head(var head) = Self.unwrapInboundIn(data) else {
+            if !isRefused { context.fireChannelRead(data) }
+            return
+        }
+        // What follows does not know the version, and only this spelling (RFC 9112 §9.3).
+        let isLast = head.version != .http1_1 || !head.isKeepAlive
+        if isLast { head.headers.replaceOrAdd(name: "connection", value: "close") }
+        // Answers keep the order of their requests, and only the long way slows down who reads none.
+        let mayAnswer = !isLast && unanswered == 0 && channel.isWritable
+        guard mayAnswer, let refusal = server.refusal(of: head, from: address) else {
+            isRefused = false
+            unanswered += 1
+            return context.fireChannelRead(Self.wrapInboundOut(.head(head)))
+        }
+        isRefused = true
+        context.write(Self.wrapOutboundOut(.head(refusal.head)), promise: nil)
+        context.write(Self.wrapOutboundOut(.body(.byteBuffer(refusal.body))), promise: nil)
+        context.writeAndFlush(Self.wrapOutboundOut(.end(nil)), promise: nil)
+    }
+
+    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        if case .end = Self.unwrapOutboundIn(data) {
+            // What could not be parsed is answered too.
+            unanswered = max(0, unanswered - 1)
+            usedAt = .now()
+        }
+        context.write(data, promise: promise)
+    }
+}
+
+extension Channel {
+    /// Whom requests without a key count against.
+    var callerAddress: String { remoteAddress?.ipAddress ?? "local" }
+}
