@@ -279,9 +279,9 @@ public final class Engine: Sendable {
     /// What happens in the run, until it has ended. Call it before the run to miss nothing.
     ///
     /// - Parameter limit: Events that may wait for the listener. The crawl waits for none: those beyond are
-    ///   lost, and `CrawlEvent.lost` says how many.
-    public func events(buffering limit: Int = 1_024) -> AsyncStream<CrawlEvent> {
-        bus.listen(buffering: limit)
+    ///   lost, and `CrawlEvent.lost` says how many. Nil: `event_bus.capacity`.
+    public func events(buffering limit: Int? = nil) -> AsyncStream<CrawlEvent> {
+        bus.listen(buffering: limit ?? configuration.eventBus.capacity)
     }
 
     /// Lets what runs finish and begins nothing more; `run` then returns. What is left stays queued in the
@@ -325,7 +325,7 @@ public final class Engine: Sendable {
             guard !state.modules.isEmpty else { throw .noModules }
             state.isBegun = true
             let modules = state.modules.map { module in
-                module.paced(by: configuration.download.rateLimit).behind(
+                module.paced(by: configuration.download).behind(
                     state.middleware.filter { $0.modules?.contains(module.name) ?? true }.map(\.0))
             }
             return (modules, state.sinks)
@@ -371,8 +371,7 @@ public final class Engine: Sendable {
             answers: AnswerMachine(
                 errors: ErrorPolicyMachine(errorPolicy, budget: RunContext.retryBudget),
                 maxRedirects: configuration.download.maxRedirects),
-            productToken: productToken,
-            pageRobots: pageRobots,
+            productToken: productToken, pageRobots: pageRobots, canonicalization: frontier.canonicalization,
             sinks: RunArchive.others(sinks),
             coordinator: coordinator, errorWatch: ErrorWatch(configuration.crawler, modules),
             parserPool: ParserPool(threads: Self.threads(configuration.node.parserThreads)),
@@ -520,63 +519,6 @@ public final class Engine: Sendable {
     private static func openClock() async {
         // Cancelled, the run does not sleep either.
         try? await Task.sleep(for: .nanoseconds(1))
-    }
-
-    private static func report<Lane>(
-        _ lanes: [CrawlLane<Lane>], _ startedAt: LoopInstant, _ context: RunContext
-    ) async -> RunProgress {
-        var progress = RunProgress()
-        for lane in lanes { progress.add(await lane.report()) }
-        if let durable = context.durable { progress.add(await durable.counts()) }
-        if let durable = context.durable {
-            let statistics = durable.writer.statistics
-            (progress.storeWrites, progress.storeBytes) = (statistics.writeTimes, statistics.bytes)
-            progress.outbox = durable.outbox.waitingBytes
-        }
-        context.durable?.intake?.tell(&progress)
-        progress.missingFields = context.fieldWatch.report()
-        progress.suspended = context.suspensions.waiting
-        let rejected = context.suspensions.rejected
-        if rejected > 0 { progress.skips[.rejected, default: 0] += rejected }
-        progress.elapsedMs = startedAt.milliseconds(to: .now())
-        return progress
-    }
-
-    private func summary(
-        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
-    ) -> RunSummary {
-        var summary = RunSummary(
-            run: context.run, outcome: outcome(end, context, progress), progress: progress)
-        if case .limited(let limit) = summary.outcome, case .errors(let stop) = context.coordinator.stopCause
-        {
-            summary.progress.notices.insert(stop.notice(limit, context.modules), at: 0)
-        }
-        for stop in context.errorWatch.heldStops.reversed() {
-            summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
-        }
-        return summary
-    }
-
-    private func outcome(
-        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
-    ) -> RunOutcome {
-        switch end {
-        case .cancelled, .failed: return .cancelled
-        case .drained:
-            switch context.coordinator.stopCause {
-            case .maxTime: return .limited(.maxTime)
-            case .maxPages: return .limited(.maxPages)
-            case .maxBytes: return .limited(.maxBytes)
-            case .errors(.task): return .limited(.taskMaxErrors)
-            case .errors(.module), .errors(.threads): return .limited(.moduleMaxErrors)
-            case .asked, nil: return .stopped
-            }
-        case .completed:
-            let refusesPages = context.coordinator.isPageBudgetUsed && progress.skips[.budget, default: 0] > 0
-            if refusesPages { return .limited(.maxPages) }
-            if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
-            return progress.suspended > 0 ? .suspended : .completed
-        }
     }
 
     /// A number of threads, 0 standing for one a core.

@@ -13,7 +13,7 @@ public struct NodeReload: Sendable, Equatable {
     private static let fixed: Set<String> = [
         "node.data_dir", "api.bind", "api.port", "api.require_client_cert", "api.tls_client_ca",
         "scheduler.misfire_tolerance_secs", "telemetry.metrics_bind", "telemetry.otlp_endpoint",
-        "telemetry.sample_ratio", "telemetry.service_name",
+        "telemetry.sample_ratio", "telemetry.service_name", "scheduler.concurrency",
     ]
 
     /// Compares, and gives `new` back what it cannot change.
@@ -35,6 +35,9 @@ public struct NodeReload: Sendable, Equatable {
             }
         }
         if old.sinks != new.sinks { applied.append("sinks") }
+        if old.configuration.logger.outputs != new.configuration.logger.outputs {
+            applied.append("logger.outputs")
+        }
         if old.proxy != new.proxy { applied.append("proxy") }
         if old.configuration.limits.accounts != new.configuration.limits.accounts {
             applied.append("limits.accounts")

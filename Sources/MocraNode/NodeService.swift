@@ -139,6 +139,7 @@ public final class NodeService: Service {
             throw NodeError.store(error)
         }
         defer { OwnedFile.unlockDirectory(lock) }
+        try NodeLog.check(configuration.logger)
         let logger = log.logger
         let pulse = NodePulse(logger)
         let files = NodeFiles(path: path)
@@ -208,6 +209,7 @@ public final class NodeService: Service {
     public func reload(_ layers: ConfigurationLayers, modules: [NodeModule]) async throws -> NodeReload {
         var (name, setup) = try Self.read(layers, modules)
         let keys = try APIKeys(setup.configuration.api)
+        try NodeLog.check(setup.configuration.logger)
         guard
             case (let office?, let server, let certificate) = state.withLock({
                 ($0.office, $0.server, $0.certificate)

@@ -94,7 +94,8 @@ struct ConfigurationLayersTests {
             "m.toml:13: db: there is no database to configure: declare modules in [[modules]], and send items"
                 + " to Postgres with -o postgres:TABLE",
             "m.toml:15: download_conf: no such key; did you mean download_config?",
-            "m.toml:18: crawler.dedup_ttl_secs: it is not available in this version: leave it out",
+            "m.toml:18: crawler.dedup_ttl_secs: it is not available in this version: a URL is fetched once a"
+                + " run; a module's cron fetches it again",
             "MOCRA_FOO: foo: no such key",
             "MOCRA_NODE__IO_THREADS: node.io_threads: found \"many\", accepted: 0 to 256",
             "MOCRA_POLITENESS__DELY_MS: politeness.dely_ms: no such key; did you mean politeness.delay_ms?",
@@ -237,7 +238,8 @@ struct ConfigurationLayersTests {
 
     @Test func `the schema has every key, with its range`() throws {
         let schema = try JSONSerialization.jsonObject(with: Data(EngineConfiguration.schema.utf8))
-        for key in EngineConfiguration.keys {
+        let parts = ConfigurationPart.allCases.map { (name: $0.rawValue, doc: $0.doc) }
+        for key in EngineConfiguration.keys.map({ (name: $0.name, doc: $0.doc) }) + parts {
             var place = schema as? [String: Any]
             for part in key.name.split(separator: ".") {
                 place = (place?["properties"] as? [String: Any])?[String(part)] as? [String: Any]
@@ -246,5 +248,43 @@ struct ConfigurationLayersTests {
             #expect((found["description"] as? String)?.hasPrefix(key.doc) == true)
             #expect(found["type"] != nil || found["enum"] != nil)
         }
+    }
+
+    @Test func `flags and variables reach into every list and table`() throws {
+        var layers = try layers(
+            "[[sinks]]\ntype = \"csv\"\npath = \"{run}.csv\"\n[[limits.accounts]]\nmatch = \"a\"",
+            [
+                "MOCRA_LIMITS__ACCOUNTS__0__RATE": "0.5",
+                "MOCRA_PROXY__DIRECT__0__URL": "http://proxy.test:3128",
+            ])
+        for (key, value) in [
+            ("name", "other"), ("sinks.0.compress", "zstd"), ("logger.outputs.0.type", "file"),
+            ("logger.outputs.0.path", "a.log"),
+        ] { try layers.set(key, value, flag: "--set") }
+        #expect(throws: ConfigurationError.self) { try layers.set("sinks.-1.type", "csv", flag: "--set") }
+        let found = try layers.finish()
+        #expect(
+            layers.name == "other" && layers.sinks.map(\.path) == ["{run}.csv.zst"] && layers.proxy != nil)
+        #expect(found.limits.accounts.map(\.rate) == [0.5])
+        #expect(found.logger.outputs == [.file(path: "a.log", rotation: .daily, keep: 14)])
+    }
+
+    @Test(arguments: [
+        ("[frontier]\ncanonicalize = [\"fragments\"]", "some of \"fragment\""),
+        ("[download_config]\ndns_servers = [\"dns.test\"]", "ADDRESS:PORT"),
+        ("[[logger.outputs]]\ntype = \"file\"", "name the file"),
+        ("[[sinks]]\ntype = \"csv\"\npath = \"{run}.gz\"\ncompress = \"zstd\"", "ends in .gz"),
+        ("[[limits.accounts]]\nmatch = \"a\"\nitem_bytes_max = 0", "1 byte to 1 GiB"),
+        ("sinks = 1", "[[sinks]]"),
+    ]) func `a wrong element of a list is named`(toml: String, words: String) throws {
+        #expect(try faults(toml).map { $0.contains(words) } == [true])
+    }
+
+    @Test(arguments: [
+        "[cache]", "[sync]", "[raft]", "[channel_config.kafka]", "[channel_config.nats]",
+        "[channel_config.blob_storage]", "[[sinks]]\ntype = \"kafka\"",
+        "[[logger.outputs]]\ntype = \"kafka\"",
+    ]) func `what needs a broker or a cluster is refused`(toml: String) throws {
+        #expect(try faults(toml).map { $0.contains("not available in this version") } == [true])
     }
 }

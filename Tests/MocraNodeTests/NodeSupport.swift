@@ -33,6 +33,21 @@ final class TestNode: Sendable {
         var next: String?
     }
 
+    /// A module `titles` that follows all links from `url`; `options` are more of its lines.
+    static func titles(_ url: String = "http://127.0.0.1:1/", _ options: String = "") -> String {
+        """
+        [[modules]]
+        name = "titles"
+        start = ["\(url)"]
+        \(options)
+        [[modules.nodes]]
+        key = "page"
+        fields = { title = "css:h1" }
+        follow = ["css:a"]
+
+        """
+    }
+
     /// How a node that speaks TLS is asked.
     struct TLS: Sendable {
         /// A file with the authority of its certificate.
@@ -136,6 +151,12 @@ final class TestNode: Sendable {
         let run = try await run(id)
         try #require(run.state == state, "\(run)\n\(log.value.joined())", sourceLocation: sourceLocation)
         return run
+    }
+
+    /// Runs `titles` to its end.
+    func crawl(account: String = "") async throws -> RunRecord {
+        let id = try await dispatch("{\"module\": \"titles\", \"account\": \"\(account)\"}")
+        return try await run(id, reaches: .completed)
     }
 
     /// The items of a run's own file.

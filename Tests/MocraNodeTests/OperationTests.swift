@@ -9,19 +9,6 @@ import Testing
 
 @Suite("Operating a node")
 struct OperationTests {
-    private static func module(_ url: String) -> String {
-        """
-        [[modules]]
-        name = "titles"
-        start = ["\(url)"]
-        [[modules.nodes]]
-        key = "page"
-        fields = { title = "css:h1" }
-        follow = ["css:a"]
-
-        """
-    }
-
     private static func site(_ count: Int) throws -> ScriptedOrigin {
         try ScriptedOrigin { request in
             request.target == "/"
@@ -48,7 +35,7 @@ struct OperationTests {
         let origin = try Self.site(50)
         let folder = try TemporaryDirectory()
         let slow = ["MOCRA_POLITENESS__DELAY_MS": "60000"]
-        let first = try await TestNode(Self.module(origin.url()), in: folder, environment: slow)
+        let first = try await TestNode(TestNode.titles(origin.url()), in: folder, environment: slow)
         let id = try await first.dispatch("{\"module\": \"titles\"}")
         #expect(
             try await eventually {
@@ -81,7 +68,7 @@ struct OperationTests {
         #expect(try await eventually { origin.requests.count > before })
         try await first.stop()
 
-        let node = try await TestNode(Self.module(origin.url()), in: folder, environment: slow)
+        let node = try await TestNode(TestNode.titles(origin.url()), in: folder, environment: slow)
         #expect(try await node.ask("/frontier/127.0.0.1").value(Host.self).order?.delayMs == 500)
         let dropped = try await node.ask("/frontier/127.0.0.1?reason=it%20complained", method: "DELETE")
         #expect(try dropped.value(Host.self).order?.droppedFor == "it complained")
@@ -97,7 +84,7 @@ struct OperationTests {
     @Test("settings of an account count for its runs, with a version that keeps changes apart")
     func settings() async throws {
         let origin = try Self.site(30)
-        let node = try await TestNode(Self.module(origin.url()), in: TemporaryDirectory())
+        let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
         let path = "/config/accounts/acme"
         let body = "{\"settings\": {\"frontier.max_pages\": 5}}"
         func put(_ body: String, _ version: String? = nil) async throws -> TestNode.Answer {
@@ -159,7 +146,7 @@ struct OperationTests {
     @Test("an operator says that a module is not ready, and for how long")
     func readiness() async throws {
         let origin = try Self.site(1)
-        let node = try await TestNode(Self.module(origin.url()), in: TemporaryDirectory())
+        let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
         let path = "/control/readiness/module:titles"
         #expect(try await node.ask("/control/readiness/wheel", method: "PUT", body: "{}").status == 404)
         let held = try await node.ask(
@@ -182,7 +169,8 @@ struct OperationTests {
     @Test("the file is read again when the API says so, and a wrong one changes nothing")
     func reload() async throws {
         let node = try await TestNode(
-            Self.module("http://127.0.0.1:1/") + "[limits]\nmax_queue_depth = 7\n", in: TemporaryDirectory())
+            TestNode.titles("http://127.0.0.1:1/") + "[limits]\nmax_queue_depth = 7\n",
+            in: TemporaryDirectory())
         let text = try readText(node.file)
         try node.folder.write(
             "mocra.toml", text.replacing("max_queue_depth = 7", with: "max_queue_depth = 8"))
@@ -243,7 +231,7 @@ struct OperationTests {
     @Test("what is disabled or closed lets nothing begin, but what was asked for before is still known")
     func closed() async throws {
         let origin = try Self.site(1)
-        let node = try await TestNode(Self.module(origin.url()), in: TemporaryDirectory())
+        let node = try await TestNode(TestNode.titles(origin.url()), in: TemporaryDirectory())
         _ = try await node.ask("/control/pause", method: "POST", body: "{\"scope\": \"node\"}")
         let body = "{\"module\": \"titles\", \"idempotency_key\": \"one\"}"
         let id = try await node.dispatch(body)
@@ -270,7 +258,7 @@ struct OperationTests {
         let folder = try TemporaryDirectory()
         let password = try folder.write("password", "s3cret\n")
         let node = try await TestNode(
-            Self.module("http://127.0.0.9:81/")
+            TestNode.titles("http://127.0.0.9:81/")
                 + """
                 [proxy]
                 trusted = true
@@ -294,7 +282,7 @@ struct OperationTests {
     func answersKept() async throws {
         let origin = try Self.site(3)
         let folder = try TemporaryDirectory()
-        let module = Self.module(origin.url())
+        let module = TestNode.titles(origin.url())
         let keeping = module.replacing("name = \"titles\"", with: "name = \"kept\"")
             .replacing("[[modules.nodes]]", with: "options = { response_cache = 600 }\n[[modules.nodes]]")
         let node = try await TestNode(module + keeping, in: folder)
@@ -321,7 +309,7 @@ struct OperationTests {
     @Test("a node that has nothing to do for long enough ends")
     func idle() async throws {
         let node = try await TestNode(
-            Self.module("http://127.0.0.1:1/"), in: TemporaryDirectory(),
+            TestNode.titles("http://127.0.0.1:1/"), in: TemporaryDirectory(),
             environment: ["MOCRA_CRAWLER__IDLE_STOP_SECS": "1"])
         #expect(try await eventually { node.log.value.contains { $0.contains("nothing to do for 1 s") } })
         try await node.stop()
@@ -329,7 +317,7 @@ struct OperationTests {
 
     @Test("parts that a node does not have say so")
     func absent() async throws {
-        let node = try await TestNode(Self.module("http://127.0.0.1:1/"), in: TemporaryDirectory())
+        let node = try await TestNode(TestNode.titles("http://127.0.0.1:1/"), in: TemporaryDirectory())
         for path in ["/cluster/nodes", "/observability/cluster"] {
             #expect(try await node.ask(path).code == "not_configured")
         }

@@ -11,6 +11,8 @@ public struct AccountLimit: Sendable, Equatable {
     public var rate: Double?
     /// URLs fetched in a run, if `frontier.max_pages` is not less.
     public var pagesMax: Int?
+    /// One item as JSON; a page that yields a larger one fails, as if its module had. Units: bytes.
+    public var itemBytesMax: Int?
 
     /// No limit yet.
     public init(match: String) { self.match = match }
@@ -38,6 +40,7 @@ extension AccountLimit {
             }
         }
         pagesMax = table.count("max_pages", 1...1_000_000_000_000)
+        itemBytesMax = table.bytes("item_bytes_max", 1...(1 << 30), "1 byte to 1 GiB, such as \"64KiB\"")
         if match.isEmpty { table.fault("match", "it is missing: name an account, or several as \"free-*\"") }
         table.finish()
         if faults.faults.count > before { return nil }

@@ -15,14 +15,20 @@ public struct ConfigurationKey: Sendable {
         /// Printable text of at most so many bytes; the empty text stands for unset.
         case text(Path<String>, lengthMax: Int)
         case optionalText(Path<String?>, lengthMax: Int)
-        /// Several of them; in one text with blanks between. `isPattern`: each is a regular expression.
-        case texts(Path<[String]>, lengthMax: Int, isPattern: Bool = false)
+        /// Several of them; in one text with blanks between.
+        case texts(Path<[String]>, lengthMax: Int, TextRule = .any)
         /// A part of one.
         case ratio(Path<Double>)
         /// One of a list of names.
         case choice(
             [String], read: @Sendable (EngineConfiguration) -> String,
             write: @Sendable (inout EngineConfiguration, String) -> Void)
+    }
+
+    /// What the texts of a list have to be, beside printable.
+    enum TextRule: Sendable {
+        case any, patterns, dnsServers
+        case names([String])
     }
 
     /// `section.key`.
@@ -83,8 +89,12 @@ public struct ConfigurationKey: Sendable {
             "true or false"
         case .text(_, let lengthMax), .optionalText(_, let lengthMax):
             "at most \(lengthMax) bytes of printable text"
-        case .texts(_, let lengthMax, let isPattern):
-            "\(isPattern ? "regular expressions" : "texts") of at most \(lengthMax) bytes, without blanks"
+        case .texts(_, let lengthMax, .any): "texts of at most \(lengthMax) bytes, without blanks"
+        case .texts(_, let lengthMax, .patterns):
+            "regular expressions of at most \(lengthMax) bytes, without blanks"
+        case .texts(_, _, .dnsServers): "at most 8 of ADDRESS, ADDRESS:PORT or [IPv6]:PORT"
+        case .texts(_, _, .names(let names)):
+            "some of " + names.map(\.debugDescription).joined(separator: ", ")
         case .ratio: "0 to 1"
         case .choice(let names, _, _):
             names.map(\.debugDescription).joined(separator: " or ")

@@ -69,6 +69,15 @@ extension EngineConfiguration {
             .number(\.scheduler.misfireToleranceMs, 0...(365 * 86_400_000), .seconds),
             "How late a run may start whose time passed while no node was there."),
         ConfigurationKey(
+            "scheduler.concurrency", .number(\.scheduler.concurrency, 1...10_000, .count),
+            "Runs that schedules have asked for and that are not over, at most."),
+        ConfigurationKey(
+            "event_bus.capacity", .number(\.eventBus.capacity, 1...1_000_000, .count),
+            "Events that may wait for one listener, or one reader of /events; it misses the others."),
+        ConfigurationKey(
+            "event_bus.concurrency", .number(\.eventBus.concurrency, 1...10_000, .count),
+            "Readers of /events at a time; more are answered with 429."),
+        ConfigurationKey(
             "telemetry.metrics_enabled", .boolean(\.telemetry.metricsEnabled),
             "Whether GET /metrics answers."),
         ConfigurationKey(

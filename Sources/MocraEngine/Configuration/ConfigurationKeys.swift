@@ -71,6 +71,9 @@ extension EngineConfiguration {
             "download_config.http2", .boolean(\.download.fetch.http2),
             "Whether HTTP/2 is offered to https servers."),
         ConfigurationKey(
+            "download_config.dns_servers", .texts(\.download.fetch.dnsServers, lengthMax: 64, .dnsServers),
+            "Name servers, asked in this order; unset for the system's."),
+        ConfigurationKey(
             "download_config.dns_cache_max",
             .number(\.download.fetch.dnsCacheMax, 0...10_000_000, .count),
             "Names a loop whose addresses are kept for their lifetime."),
@@ -89,6 +92,9 @@ extension EngineConfiguration {
         ConfigurationKey(
             "download_config.rate_limit", .optionalNumber(\.download.rateLimit, 1...1_000_000, .count),
             "Fetches a second of a module that does not say."),
+        ConfigurationKey(
+            "download_config.enable_rate_limit", .boolean(\.download.enableRateLimit),
+            "Whether the rates of modules count; the delays of hosts always do."),
         ConfigurationKey(
             "download_config.enable_session", .boolean(\.download.enableSession),
             "Whether cookies are sent back to the servers that set them, where a module does not say."),
@@ -201,10 +207,14 @@ extension EngineConfiguration {
             },
             "After priority, the smallest depth first (\"breadth\") or as discovered (\"best\")."),
         ConfigurationKey(
-            "frontier.include", .texts(\.frontier.include, lengthMax: 4_096, isPattern: true),
+            "frontier.canonicalize",
+            .texts(\.frontier.canonicalize, lengthMax: 32, .names(FrontierConfiguration.rules.map(\.key))),
+            "What makes two links one URL. Redirects are followed as they are, by the default rules."),
+        ConfigurationKey(
+            "frontier.include", .texts(\.frontier.include, lengthMax: 4_096, .patterns),
             "URLs that are found count only where one of these matches; starts always do."),
         ConfigurationKey(
-            "frontier.exclude", .texts(\.frontier.exclude, lengthMax: 4_096, isPattern: true),
+            "frontier.exclude", .texts(\.frontier.exclude, lengthMax: 4_096, .patterns),
             "URLs that are found do not count where one of these matches."),
         ConfigurationKey(
             "frontier.trap_guard", .boolean(\.frontier.trapGuard),

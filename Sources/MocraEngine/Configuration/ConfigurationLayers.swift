@@ -44,17 +44,8 @@ public struct ConfigurationLayers: Sendable {
     public var proxy: ProxyDeclaration? { readProxy(FaultList(file: "")) }
     private var sources: [String: ConfigurationSource] = [:]
     private var faults: [FileFault] = []
-    /// Lists of tables, which variables may change one by one.
-    private struct Tables: Sendable {
-        var tables: [[FileValue.Entry]] = []
-        var place = FilePlace(line: 0, column: 0)
-        var file = ""
-    }
-
-    private var overrides = Tables()
-    private var sinkTables = Tables()
-    private var accountTables = Tables()
-    private var proxySection: (value: FileValue, file: String)?
+    /// As they were given, with the file, variable or flag that named each first.
+    private var parts: [ConfigurationPart: (value: FileValue, origin: String)] = [:]
 
     /// What is built in.
     public init() {}
@@ -68,27 +59,25 @@ public struct ConfigurationLayers: Sendable {
     public func finish() throws(FileFaults) -> EngineConfiguration {
         var all = faults
         var configuration = configuration
-        let list = FaultList(file: overrides.file)
-        for (index, entries) in overrides.tables.enumerated() {
-            let place = entries.first?.value.place ?? overrides.place
-            let value = FileValue(kind: .table(entries), place: place)
-            if let override = PolicyOverride(value, "policy.overrides[\(index)]", index, list) {
-                configuration.policy.overrides.append(override)
+        for part in ConfigurationPart.allCases {
+            let list = FaultList(file: parts[part]?.origin ?? "")
+            switch part {
+            case .overrides:
+                configuration.policy.overrides = tables(of: part, list).enumerated().compactMap {
+                    PolicyOverride($1.value, $1.path, $0, list)
+                }
+            case .accounts:
+                configuration.limits.accounts = tables(of: part, list).compactMap {
+                    AccountLimit($0, $1, list)
+                }
+            case .logOutputs:
+                let outputs = tables(of: part, list).compactMap { LogOutput($0, $1, list) }
+                if !outputs.isEmpty { configuration.logger.outputs = outputs }
+            case .proxy: _ = readProxy(list)
+            case .sinks: _ = readSinks(list)
             }
+            all += list.faults
         }
-        let accountList = FaultList(file: accountTables.file)
-        for (index, entries) in accountTables.tables.enumerated() {
-            let place = entries.first?.value.place ?? accountTables.place
-            let value = FileValue(kind: .table(entries), place: place)
-            if let limit = AccountLimit(value, "limits.accounts[\(index)]", accountList) {
-                configuration.limits.accounts.append(limit)
-            }
-        }
-        let proxyList = FaultList(file: proxySection?.file ?? "")
-        _ = readProxy(proxyList)
-        let sinkList = FaultList(file: sinkTables.file)
-        _ = readSinks(sinkList)
-        all += list.faults + accountList.faults + proxyList.faults + sinkList.faults
         guard all.isEmpty else { throw FileFaults(faults: all) }
         return configuration
     }
@@ -119,10 +108,7 @@ public struct ConfigurationLayers: Sendable {
             switch ConfigurationNames.meaning(of: key) {
             case .name: readName(entry.value, list)
             case .modules: hasModules = true
-            case .overrides: read(entry.value, key, list) { $0.overrides = $1 }
-            case .sinks: read(entry.value, key, list) { $0.sinkTables = $1 }
-            case .proxy: proxySection = (entry.value, list.file)
-            case .accounts: read(entry.value, key, list) { $0.accountTables = $1 }
+            case .part(let part): parts[part] = (entry.value, list.file)
             case .value(let declaration):
                 let found = declaration.found(entry.value.found)
                 guard let text = declaration.text(of: entry.value) else {
@@ -159,28 +145,22 @@ public struct ConfigurationLayers: Sendable {
             }
     }
 
-    private mutating func read(
-        _ value: FileValue, _ key: String, _ list: FaultList, _ keep: (inout Self, Tables) -> Void
-    ) {
+    /// The elements of a list, each with the path that errors name.
+    private func tables(of part: ConfigurationPart, _ list: FaultList) -> [(value: FileValue, path: String)] {
+        guard let value = parts[part]?.value else { return [] }
         guard case .array(let values) = value.kind else {
-            return list.add(key, at: value.place, "found \(value.found), accepted: [[\(key)]]")
+            list.add(part.rawValue, at: value.place, "found \(value.found), accepted: [[\(part.rawValue)]]")
+            return []
         }
-        let tables = values.map { value -> [FileValue.Entry] in
-            if case .table(let entries) = value.kind { entries } else { [] }
-        }
-        keep(&self, Tables(tables: tables, place: value.place, file: list.file))
+        return values.enumerated().map { ($1, "\(part.rawValue)[\($0)]") }
     }
 
     private func readProxy(_ list: FaultList) -> ProxyDeclaration? {
-        proxySection.flatMap { ProxyDeclaration($0.value, list) }
+        parts[.proxy].flatMap { ProxyDeclaration($0.value, list) }
     }
 
     private func readSinks(_ list: FaultList) -> [SinkDeclaration] {
-        sinkTables.tables.enumerated().compactMap { index, entries in
-            let value = FileValue(
-                kind: .table(entries), place: entries.first?.value.place ?? sinkTables.place)
-            return SinkDeclaration(value, "sinks[\(index)]", list)
-        }
+        tables(of: .sinks, list).compactMap { SinkDeclaration($0, $1, list) }
     }
 
     // MARK: The environment
@@ -240,71 +220,54 @@ public struct ConfigurationLayers: Sendable {
 
     /// Nil when all is well.
     private mutating func read(_ variable: String, _ words: [String], _ text: String) -> String? {
-        if words == ["name"] {
-            guard Self.isName(text) else {
-                return "found \(text.debugDescription), accepted: \(Self.nameAccepted)"
-            }
-            name = text
-            return nil
-        }
-        if words.starts(with: ["policy", "overrides"]), words.count > 3, let index = Int(words[2]) {
-            return Self.change(&overrides, "overrides", index, words.dropFirst(3), text)
-        }
-        if words.starts(with: ["limits", "accounts"]), words.count > 3, let index = Int(words[2]) {
-            return Self.change(&accountTables, "accounts", index, words.dropFirst(3), text)
-        }
-        if words.first == "sinks", words.count > 2, let index = Int(words[1]) {
-            return Self.change(&sinkTables, "sinks", index, words.dropFirst(2), text)
-        }
         let key = words.joined(separator: ".")
-        switch ConfigurationNames.meaning(of: key) {
-        case .value:
-            do throws(ConfigurationError) {
-                try configuration.set(key, text)
-                sources[key] = .environment(variable)
-                return nil
-            } catch {
-                return "found \(error.found.debugDescription), accepted: \(error.accepted)"
+        if ConfigurationPart.containing(key) == nil {
+            switch ConfigurationNames.meaning(of: key) {
+            case .name, .value: break
+            case .unknown(let reason): return reason
+            case .modules, .part, .section:
+                return "no such key, accepted: MOCRA_SECTION__KEY, such as MOCRA_POLITENESS__DELAY_MS"
             }
-        case .unknown(let reason): return reason
-        case .name, .modules, .overrides, .sinks, .accounts, .proxy, .section:
-            return "no such key, accepted: MOCRA_SECTION__KEY, such as MOCRA_POLITENESS__DELAY_MS"
         }
-    }
-
-    /// Changes a value of a list's table; nil when all is well.
-    private static func change(
-        _ list: inout Tables, _ name: String, _ index: Int, _ words: ArraySlice<String>, _ text: String
-    ) -> String? {
-        guard index <= list.tables.count, let key = words.first else {
-            return "there are \(list.tables.count) \(name): the next one is \(list.tables.count)"
+        do throws(ConfigurationError) {
+            try set(key, text, from: .environment(variable))
+            return nil
+        } catch {
+            return "found \(error.found.debugDescription), accepted: \(error.accepted)"
         }
-        if index == list.tables.count { list.tables.append([]) }
-        let kind: FileValue.Kind =
-            Int(text).map(FileValue.Kind.integer) ?? Bool(text).map(FileValue.Kind.boolean) ?? .text(text)
-        let place = FilePlace(line: 0, column: 0)
-        var value = FileValue(kind: kind, place: place)
-        if words.count == 2, let inner = words.last {
-            var entries: [FileValue.Entry] = []
-            if case .table(let known)? = list.tables[index].first(where: { $0.key == key })?.value.kind {
-                entries = known.filter { $0.key != inner }
-            }
-            entries.append(FileValue.Entry(key: inner, value: value))
-            value = FileValue(kind: .table(entries), place: place)
-        }
-        list.tables[index].removeAll { $0.key == key }
-        list.tables[index].append(FileValue.Entry(key: key, value: value))
-        return nil
     }
 
     // MARK: Flags
 
-    /// Sets a key as a flag says; `flag` is what to call it.
+    /// Sets a key as a flag says; `flag` is what to call it. Elements of a list are named by their place,
+    /// from 0: `sinks.0.path`.
     ///
-    /// Errors: as `EngineConfiguration.set`.
+    /// Errors: as `EngineConfiguration.set`. What is wrong within an element is named by `finish`.
     public mutating func set(_ key: String, _ value: String, flag: String) throws(ConfigurationError) {
-        try configuration.set(key, value)
-        sources[key] = .flag(flag)
+        try set(key, value, from: .flag(flag))
+    }
+
+    private mutating func set(
+        _ key: String, _ text: String, from source: ConfigurationSource
+    ) throws(ConfigurationError) {
+        if key == "name" {
+            guard Self.isName(text) else {
+                throw ConfigurationError(
+                    key: key, fault: .notAccepted, found: text, accepted: Self.nameAccepted)
+            }
+            name = text
+        } else if let (part, path) = ConfigurationPart.containing(key) {
+            var known = parts[part] ?? (.unset, source.description)
+            if let count = known.value.set(path[...], to: text) {
+                throw ConfigurationError(
+                    key: key, fault: .notAccepted, found: path.joined(separator: "."),
+                    accepted: "a place in the list, from 0; the next new one is \(count)")
+            }
+            parts[part] = known
+        } else {
+            try configuration.set(key, text)
+        }
+        sources[key] = source
     }
 }
 

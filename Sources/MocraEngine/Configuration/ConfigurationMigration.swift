@@ -72,7 +72,7 @@ public struct ConfigurationMigration: Sendable {
                     }
                     kept["name"] = "\"\(String(allowed.prefix(63)))\""
                 }
-            case .modules, .overrides, .sinks, .accounts, .proxy:
+            case .modules, .part:
                 dropped.append("\(place): write it anew, since its keys differ")
             case .unknown(let reason): dropped.append("\(place): \(reason)")
             }

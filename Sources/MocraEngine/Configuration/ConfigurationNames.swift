@@ -6,31 +6,34 @@ enum ConfigurationNames {
     enum Meaning {
         case name
         case modules
-        case overrides
-        case sinks
-        case accounts
-        case proxy
+        case part(ConfigurationPart)
         case value(ConfigurationKey)
         case section
         /// Why it is refused.
         case unknown(String)
     }
 
-    /// Parts of the reference that are not built yet.
+    /// Parts of the reference that come with brokers and clusters.
     private static let later: Set<String> = [
-        "cache", "sync", "raft", "warmup", "event_bus", "scheduler.concurrency",
-        "scheduler.refresh_interval_secs", "scheduler.max_staleness_secs", "logger.outputs",
+        "cache", "sync", "raft", "scheduler.refresh_interval_secs", "scheduler.max_staleness_secs",
         "channel_config.kafka", "channel_config.nats", "channel_config.blob_storage",
         "channel_config.capacity_bytes", "channel_config.queue_codec", "channel_config.batch_concurrency",
         "channel_config.compression_threshold", "channel_config.nack_max_retries",
         "channel_config.nack_backoff_ms", "channel_config.minid_time",
         "channel_config.federation_request_namespaces",
-        "crawler.publish_concurrency", "crawler.parser_concurrency", "crawler.error_task_concurrency",
-        "crawler.backpressure_retry_delay_ms", "crawler.dedup_ttl_secs",
-        "download_config.dns_servers", "download_config.enable_locker",
-        "download_config.enable_rate_limit", "download_config.cache_ttl", "download_config.wss_timeout",
-        "download_config.downloader_expire", "frontier.canonicalize",
-        "store.retention.done", "store.retention.blobs", "store.retention.responses",
+        "crawler.publish_concurrency", "crawler.error_task_concurrency",
+        "crawler.backpressure_retry_delay_ms", "download_config.enable_locker", "store.retention.blobs",
+    ]
+
+    /// Keys of the reference whose work something else does here.
+    private static let replaced = [
+        "crawler.parser_concurrency": "set node.parser_threads",
+        "crawler.dedup_ttl_secs": "a URL is fetched once a run; a module's cron fetches it again",
+        "download_config.cache_ttl": "give the seconds to a module, as options.response_cache",
+        "download_config.wss_timeout": "give the time to WebSocketDownloader",
+        "download_config.downloader_expire": "set download_config.pool_idle_ms",
+        "store.retention.done": "what is done goes with its run; set store.retention.runs",
+        "store.retention.responses": "kept answers go after 30 days",
     ]
 
     private static let values = Dictionary(
@@ -50,20 +53,17 @@ enum ConfigurationNames {
         switch path {
         case "name": return .name
         case "modules": return .modules
-        case "policy.overrides": return .overrides
-        case "sinks": return .sinks
-        case "limits.accounts": return .accounts
-        case "proxy": return .proxy
         default: break
         }
+        if let part = ConfigurationPart(rawValue: path) { return .part(part) }
         if let key = values[path] { return .value(key) }
         if sections.contains(path) { return .section }
         if let hint = hint(path) { return .unknown(hint) }
-        if later.contains(path) { return .unknown("it is not available in this version: leave it out") }
+        if let way = later.contains(path) ? "leave it out" : replaced[path] {
+            return .unknown("it is not available in this version: \(way)")
+        }
         let known =
-            Array(values.keys) + Array(sections) + [
-                "name", "modules", "policy.overrides", "sinks", "limits.accounts", "proxy",
-            ]
+            Array(values.keys) + sections + ConfigurationPart.allCases.map(\.rawValue) + ["name", "modules"]
         let nearest = EditDistance.nearest(to: path, among: known.sorted())
         return .unknown("no such key" + (nearest.map { "; did you mean \($0)?" } ?? ""))
     }

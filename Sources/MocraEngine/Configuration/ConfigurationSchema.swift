@@ -23,19 +23,12 @@ extension EngineConfiguration {
         let sections = SchemaSection(keys)
         for (name, section) in sections.parts {
             writer.key(name)
-            section.write(to: &writer, isPolicy: false)
+            section.write(to: &writer)
         }
-        writer.key("policy")
-        SchemaSection([]).write(to: &writer, isPolicy: true)
         writer.key("modules")
         writer.beginObject()
         writer.field("type", "array")
         writer.field("description", "Crawlers that are declared here: docs/guides/declared-modules.md.")
-        writer.endObject()
-        writer.key("sinks")
-        writer.beginObject()
-        writer.field("type", "array")
-        writer.field("description", "Where a node's runs send their items: docs/guides/node.md.")
         writer.endObject()
         writer.endObject()
         writer.endObject()
@@ -66,42 +59,40 @@ extension EngineConfiguration {
 private struct SchemaSection {
     private(set) var parts: [(String, SchemaSection)] = []
     private var key: ConfigurationKey?
+    private var part: ConfigurationPart?
 
     init(_ keys: [ConfigurationKey]) {
-        for key in keys { insert(key, key.name.split(separator: ".")[...]) }
+        for key in keys { insert(at: key.name.split(separator: ".")[...]) { $0.key = key } }
+        for part in ConfigurationPart.allCases {
+            insert(at: part.rawValue.split(separator: ".")[...]) { $0.part = part }
+        }
     }
 
     private init() {}
 
-    private mutating func insert(_ key: ConfigurationKey, _ path: ArraySlice<Substring>) {
-        guard let first = path.first.map({ String($0) }) else {
-            self.key = key
-            return
-        }
+    private mutating func insert(at path: ArraySlice<Substring>, _ fill: (inout SchemaSection) -> Void) {
+        guard let first = path.first.map({ String($0) }) else { return fill(&self) }
         if !parts.contains(where: { $0.0 == first }) { parts.append((first, SchemaSection())) }
         for index in parts.indices where parts[index].0 == first {
-            parts[index].1.insert(key, path.dropFirst())
+            parts[index].1.insert(at: path.dropFirst(), fill)
         }
     }
 
-    func write(to writer: inout JSONWriter, isPolicy: Bool) {
+    func write(to writer: inout JSONWriter) {
         writer.beginObject()
         defer { writer.endObject() }
         if let key { return key.writeSchema(to: &writer) }
+        if let part {
+            writer.field("type", part.isList ? "array" : "object")
+            return writer.field("description", part.doc)
+        }
         writer.field("type", "object")
         writer.field("additionalProperties", false)
         writer.key("properties")
         writer.beginObject()
         for (name, section) in parts {
             writer.key(name)
-            section.write(to: &writer, isPolicy: false)
-        }
-        if isPolicy {
-            writer.key("overrides")
-            writer.beginObject()
-            writer.field("type", "array")
-            writer.field("description", "What is done otherwise than the table of error kinds says.")
-            writer.endObject()
+            section.write(to: &writer)
         }
         writer.endObject()
     }
@@ -158,6 +149,8 @@ extension ConfigurationKey {
                 writer.field("default", number)
             } else if case .ratio = kind, let number = Double(defaultText) {
                 writer.field("default", number)
+            } else if case .texts = kind {
+                writer.field("default", defaultText.split(separator: " ").map(String.init))
             } else if case .boolean = kind {
                 writer.field("default", defaultText == "true")
             } else {

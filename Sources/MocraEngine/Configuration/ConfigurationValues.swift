@@ -1,6 +1,8 @@
 // Reading, writing and checking values by the table of keys.
 // Must not know any particular key.
 
+import MocraFastPath
+
 extension EngineConfiguration {
     /// Every value that is out of its range, each as one error.
     public func validate() -> [ConfigurationError] {
@@ -39,6 +41,20 @@ extension EngineConfiguration {
     }
 }
 
+extension ConfigurationKey.TextRule {
+    fileprivate func accepts(_ texts: [String]) -> Bool {
+        switch self {
+        case .any: return true
+        case .patterns: return texts.allSatisfy { (try? TextPattern($0)) != nil }
+        case .names(let names): return texts.allSatisfy(names.contains)
+        case .dnsServers:
+            var fetch = FetchConfiguration()
+            fetch.dnsServers = texts
+            return fetch.dnsFault == nil
+        }
+    }
+}
+
 extension ConfigurationKey {
     /// Whether the key's value is one that it takes.
     func accepts(_ configuration: EngineConfiguration) -> Bool {
@@ -53,10 +69,9 @@ extension ConfigurationKey {
             return Self.isPrintable(configuration[keyPath: path], lengthMax)
         case .optionalText(let path, let lengthMax):
             return configuration[keyPath: path].map { Self.isPrintable($0, lengthMax) } ?? true
-        case .texts(let path, let lengthMax, let isPattern):
-            return configuration[keyPath: path].allSatisfy { text in
-                Self.isPrintable(text, lengthMax) && (!isPattern || (try? TextPattern(text)) != nil)
-            }
+        case .texts(let path, let lengthMax, let rule):
+            let texts = configuration[keyPath: path]
+            return texts.allSatisfy { Self.isPrintable($0, lengthMax) } && rule.accepts(texts)
         case .ratio(let path):
             return 0...1 ~= configuration[keyPath: path]
         }

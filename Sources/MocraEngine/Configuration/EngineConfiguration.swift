@@ -19,6 +19,7 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var api = APIConfiguration()
     public var limits = LimitsConfiguration()
     public var scheduler = SchedulerConfiguration()
+    public var eventBus = EventBusConfiguration()
     public var logger = LoggerConfiguration()
     public var telemetry = TelemetryConfiguration()
 
@@ -51,6 +52,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var enableSession = false
     /// Fetches a second of a module that does not say; nil: hosts alone decide.
     public var rateLimit: Int?
+    /// Whether the rates of modules count, their own and the one above.
+    public var enableRateLimit = true
 
     public init() {
         fetch = FetchConfiguration()
@@ -132,8 +135,24 @@ public struct FrontierConfiguration: Sendable, Equatable {
     /// Whether URLs are refused that a site makes without end. To be off where pages that differ in nothing
     /// but their numbers matter.
     public var trapGuard = true
+    /// What makes two links one URL: rules of `URLCanonicalization`, by their names in snake case.
+    public var canonicalize = Self.rules.filter { URLCanonicalization.default.contains($1) }.map(\.key)
 
     public init() {}
+
+    static var rules: KeyValuePairs<String, URLCanonicalization> {
+        [
+            "fragment": .fragment, "default_port": .defaultPort, "dot_segments": .dotSegments,
+            "percent_case": .percentCase, "empty_query": .emptyQuery, "unreserved": .unreserved,
+            "tracking_parameters": .trackingParameters, "query_order": .queryOrder,
+            "trailing_slash": .trailingSlash,
+        ]
+    }
+
+    /// The rules that `canonicalize` names.
+    package var canonicalization: URLCanonicalization {
+        URLCanonicalization(Self.rules.filter { canonicalize.contains($0.key) }.map(\.value))
+    }
 }
 
 /// Section `crawler`.

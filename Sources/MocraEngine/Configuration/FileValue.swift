@@ -196,6 +196,30 @@ struct TableReader {
         }
     }
 
+    /// The required `type` of an output.
+    mutating func type<Choice: RawRepresentable<String> & CaseIterable>() -> Choice? {
+        let accepted = Choice.allCases.map { $0.rawValue.debugDescription }.joined(separator: ", ")
+        let given = entries.first { $0.key == "type" }?.value
+        guard given == nil || given?.typed == "kafka" else { return choice("type") }
+        known.append("type")
+        let reason = given == nil ? "it is missing" : "\"kafka\" is not available in this version"
+        fault("type", "\(reason), accepted: \(accepted)")
+        return nil
+    }
+
+    /// A number of bytes, bare or with a unit.
+    mutating func bytes(_ key: String, _ range: ClosedRange<Int>, _ accepted: String) -> Int? {
+        read(key, accepted) { kind in
+            let bytes: Int? =
+                switch kind {
+                case .integer(let value): value
+                case .text(let text): ConfigurationKey.byteCount(text)
+                default: nil
+                }
+            return bytes.flatMap { range ~= $0 ? $0 : nil }
+        }
+    }
+
     /// The values of an array; of a single value an array of one.
     mutating func list(_ key: String) -> [FileValue] {
         guard let value = value(key) else { return [] }

@@ -79,6 +79,18 @@ public struct TelemetryConfiguration: Sendable, Equatable {
 public struct SchedulerConfiguration: Sendable, Equatable {
     /// How late a run may start. Units: milliseconds.
     public var misfireToleranceMs = 300_000
+    /// Runs of schedules that are not over, at most.
+    public var concurrency = 100
+
+    public init() {}
+}
+
+/// Section `event_bus`.
+public struct EventBusConfiguration: Sendable, Equatable {
+    /// Events that may wait for one listener.
+    public var capacity = 1_024
+    /// Readers of a node's events at a time.
+    public var concurrency = 64
 
     public init() {}
 }
@@ -99,6 +111,8 @@ public enum LogFormat: String, Sendable, CaseIterable {
 public struct LoggerConfiguration: Sendable, Equatable {
     public var level = LogLevel.info
     public var format = LogFormat.text
+    /// Each of them gets every line.
+    public var outputs: [LogOutput] = [.console]
 
     public init() {}
 }

@@ -191,7 +191,7 @@ extension CrawlLane {
             node = index
         }
         // What stands before an @ is not sent, and would make two URLs of one.
-        request.url = request.url.withoutCredentials.canonicalized()
+        request.url = request.url.withoutCredentials.canonicalized(context.canonicalization)
         return (request, node)
     }
 

@@ -18,6 +18,8 @@ struct RunContext: Sendable {
     let productToken: String
     /// By module: what pages' own directives come to.
     let pageRobots: [PageRobotsPolicy]
+    /// What makes two links one URL. Not for redirects: a server that sends `/a` to `/a/` means it.
+    let canonicalization: URLCanonicalization
     let sinks: [any Sink]
     let coordinator: RunCoordinator
     let errorWatch: ErrorWatch

@@ -227,10 +227,10 @@ struct CompiledModule: Sendable {
     }
 
     /// The module with this rate, if it has none of its own.
-    func paced(by rate: Int?) -> CompiledModule {
-        guard pace == nil, let rate else { return self }
+    func paced(by download: DownloadConfiguration) -> CompiledModule {
         var module = self
-        module.pace = ModulePace(rate: Double(rate))
+        let own = pace ?? download.rateLimit.map { ModulePace(rate: Double($0)) }
+        module.pace = download.enableRateLimit ? own : nil
         return module
     }
 

@@ -47,6 +47,10 @@ public struct SinkDeclaration: Sendable, Equatable {
     public var table: String?
     /// A file with where that is.
     public var dsnFile: String?
+    /// Items in a request or a transaction; nil: as the sink has it.
+    public var batch: Int?
+    /// For one of these; nil as above. Units: milliseconds.
+    public var timeoutMs: Int?
 
     /// Items go to a file.
     public init(_ kind: Kind, path: String) {
@@ -63,22 +67,24 @@ public struct SinkDeclaration: Sendable, Equatable {
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count
-        let kind: Kind? = table.choice("type")
+        let kind: Kind? = table.type()
         self.init(kind ?? .jsonl, path: table.text("path") ?? "")
         isEnabled = table.flag("enabled") ?? true
-        if table.value("type") == nil {
-            let all = Kind.allCases.map(\.rawValue.debugDescription).joined(separator: ", ")
-            table.fault("type", "it is missing, accepted: \(all)")
+        rotateBytes = table.bytes(
+            "rotate_bytes", 1_000...500_000_000_000, "1 kB to 500 GB, such as \"100MB\"")
+        if let packing: OutputCompression = table.choice("compress") {
+            // The name of a file says how it is packed, to mocra and to whoever reads it.
+            let named = OutputCompression(path: self.path)
+            if !self.kind.isFile {
+                table.fault("compress", "only files are packed: leave it out")
+            } else if named == .none {
+                self.path += packing.suffix
+            } else if named != packing {
+                table.fault("compress", "the path ends in \(named.suffix): leave out one of the two")
+            }
         }
-        rotateBytes = table.read("rotate_bytes", "1 kB to 500 GB, such as \"100MB\"") { kind in
-            let bytes: Int? =
-                switch kind {
-                case .integer(let value): value
-                case .text(let text): ConfigurationKey.byteCount(text)
-                default: nil
-                }
-            return bytes.flatMap { 1_000...500_000_000_000 ~= $0 ? $0 : nil }
-        }
+        batch = table.count("batch", 1...100_000)
+        timeoutMs = table.count("timeout_ms", 1...3_600_000)
         url = table.text("url")
         headerFile = table.text("header_file")
         self.table = table.text("table")
@@ -105,6 +111,8 @@ public struct SinkDeclaration: Sendable, Equatable {
             ("rotate_bytes", rotateBytes != nil, [.jsonl, .csv, .warc]),
             ("url", url != nil, [.http]), ("header_file", headerFile != nil, [.http]),
             ("table", table != nil, [.postgres]), ("dsn_file", dsnFile != nil, [.postgres]),
+            ("batch", batch != nil, [.http, .postgres]),
+            ("timeout_ms", timeoutMs != nil, [.http, .postgres]),
         ]
         for (key, isGiven, kinds) in others where isGiven && !kinds.contains(kind) {
             faults.append((key, "a sink of type \"\(kind.rawValue)\" has none: leave it out"))
@@ -150,6 +158,8 @@ public struct SinkDeclaration: Sendable, Equatable {
                 preconditionFailure("a sink without the URL that was checked")
             }
             var options = HTTPSink.Options()
+            options.batch = batch ?? options.batch
+            options.timeoutMs = timeoutMs ?? options.timeoutMs
             options.headerFile = headerFile
             options.allowsPrivate = allowsPrivate
             options.cutsFile = "\(place.directory)/batches-\(number)"
@@ -157,6 +167,8 @@ public struct SinkDeclaration: Sendable, Equatable {
             return try HTTPSink(url, options: options, onTrouble: onTrouble)
         case .postgres:
             var options = PostgresSink.Options()
+            options.batch = batch ?? options.batch
+            options.timeoutMs = timeoutMs ?? options.timeoutMs
             options.table = table ?? ""
             options.dsnFile = dsnFile
             options.refusedFile = refused

@@ -152,7 +152,7 @@ public struct FetchConfiguration: Sendable, Equatable {
 
     /// The servers and given addresses as the C core takes them; checked here so that a wrong entry is told
     /// with the name of its setting.
-    private var dnsFault: String? {
+    package var dnsFault: String? {
         var reason = [CChar](repeating: 0, count: Int(MOCRA_REASON_BYTES))
         var servers = mocra_dns_servers()
         if unsafe mocra_dns_servers_parse(dnsServersText, &servers, &reason) != MOCRA_OK {

@@ -190,17 +190,17 @@ extension NodeRoutes {
             slowestHosts: Array(hosts.values.sorted { $0.meanMs > $1.meanMs }.prefix(10)))
     }
 
-    /// Readers at a time: each costs a look a second.
-    private static let streamsMax = 64
-
     /// Server-sent events, until the reader goes or the node stops.
     private func events() throws(APIFault) -> APIAnswer {
-        guard meter.beginStream(max: Self.streamsMax) else {
-            throw APIFault(429, "busy", "\(Self.streamsMax) others read the events already", retryAfterS: 10)
+        let bus = office.setup.configuration.eventBus
+        guard meter.beginStream(max: bus.concurrency) else {
+            throw APIFault(
+                429, "busy", "\(bus.concurrency) others read the events (event_bus.concurrency)",
+                retryAfterS: 10)
         }
         let (stream, continuation) = AsyncStream.makeStream(
-            of: [UInt8].self, bufferingPolicy: .bufferingNewest(64))
-        let lines = log.listen()
+            of: [UInt8].self, bufferingPolicy: .bufferingNewest(bus.capacity))
+        let lines = log.listen(buffering: bus.capacity)
         let task = Task {
             await withTaskGroup { group in
                 group.addTask {

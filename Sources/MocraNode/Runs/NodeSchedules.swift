@@ -25,6 +25,7 @@ final class NodeSchedules: Sendable {
         self.log = log
         var options = Scheduler.Options()
         options.misfireToleranceMs = office.setup.configuration.scheduler.misfireToleranceMs
+        options.concurrency = office.setup.configuration.scheduler.concurrency
         options.waitsForDisk = true
         scheduler = Scheduler(dataDirectory: path, options: options) { [misses] event in
             let (name, time, reason): (String, WallClockInstant, String)

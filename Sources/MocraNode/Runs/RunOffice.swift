@@ -58,7 +58,7 @@ actor RunOffice {
     let middleware: [String: any Middleware]
     /// Nil where nobody wants traces.
     private let tracer: RunTracer?
-    private let log: Logger
+    let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
     private let identifiers = UUIDv7Generator()
@@ -411,8 +411,7 @@ actor RunOffice {
         if let most = table.limits.limit(of: record.account)?.pagesMax {
             configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
         }
-        let directory = files.directory(of: record.id)
-        configuration.node.dataDirectory = directory
+        configuration.node.dataDirectory = files.directory(of: record.id)
         configuration.channel.backend = .rocksdb
         let engine = try Engine(configuration: configuration)
         for name in record.modules {
@@ -422,27 +421,12 @@ actor RunOffice {
             try module.register(engine)
         }
         try use(middleware, in: engine)
+        if let most = table.limits.limit(of: record.account)?.itemBytesMax {
+            try engine.use(ItemSizeLimit(bytesMax: most))
+        }
         if let pool = try proxyPool() { try engine.use(pool) }
         if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
-        let place = SinkDeclaration.Place(
-            run: record.id, module: record.modules.joined(separator: "+"),
-            time: ScheduledRun.text(
-                of: WallClockInstant(
-                    milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
-            directory: directory)
-        let isBegun = KeptRun.hasBegunOutput(directory)
-        let sinks = setup.sinks.filter(\.isEnabled)
-        for (number, sink) in (sinks.isEmpty ? [.standard] : sinks).enumerated() {
-            let log = log
-            try engine.add(
-                sink.open(
-                    for: place, number: number, appending: isBegun,
-                    capacity: configuration.channel.capacity,
-                    allowsPrivate: configuration.download.fetch.addressPolicy == .any
-                ) { reason in
-                    log.warning("run \(record.id): \(reason ?? "the items are taken again")")
-                })
-        }
+        try addSinks(of: record, to: engine)
         return engine
     }
 
@@ -452,16 +436,6 @@ actor RunOffice {
         if let proxies, proxies.declared == declared { return proxies.pool }
         proxies = (declared, try declared?.pool())
         return proxies?.pool
-    }
-
-    private func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
-        let entries = settings.all(.middlewares)
-        for (name, middleware) in all.sorted(by: { $0.key < $1.key }) where entries[name]?.enabled ?? true {
-            let entry = entries[name]
-            try engine.use(
-                entry?.weight.map { PlacedMiddleware(base: middleware, weight: $0) } ?? middleware,
-                for: entry?.modules.map { Set($0) })
-        }
     }
 
     // MARK: What operators do

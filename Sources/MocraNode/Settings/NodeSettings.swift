@@ -104,7 +104,8 @@ final class NodeSettings: Sendable {
         "download_config.address_policy", "download_config.bind_address", "download_config.ca_file",
         "download_config.client_cert", "download_config.client_key", "download_config.crl_file",
         "download_config.verify_tls", "crawler.idle_stop_secs", "crawler.node_id",
-        "crawler.task_concurrency", "frontier.exclude", "frontier.include",
+        "crawler.task_concurrency", "frontier.exclude", "frontier.include", "frontier.canonicalize",
+        "download_config.dns_servers",
     ]
 
     /// Whether a key can be set for some runs.

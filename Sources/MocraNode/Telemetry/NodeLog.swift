@@ -1,4 +1,4 @@
-// The log of a node: lines for people or programs on standard error, and the last ones for who asks the API.
+// The log of a node: lines for people or programs in its outputs, and the last ones for who asks the API.
 // Must not know what they say.
 
 import Foundation
@@ -33,8 +33,10 @@ public final class NodeLog: Sendable {
     private let configuration: Mutex<LoggerConfiguration>
     private let write: @Sendable ([UInt8]) -> Void
     private let state = Mutex(State())
+    /// Files that did not take their last line. Its lock keeps lines and rotations apart.
+    private let failing = Mutex<Set<String>>([])
 
-    /// A log on standard error.
+    /// A log whose console is standard error.
     public convenience init(_ configuration: LoggerConfiguration) {
         self.init(configuration) { line in
             // Where nobody reads it, it is lost; the node goes on.
@@ -42,7 +44,7 @@ public final class NodeLog: Sendable {
         }
     }
 
-    /// A log whose lines `write` gets, each whole.
+    /// A log whose console is `write`, which gets each line whole.
     public init(_ configuration: LoggerConfiguration, write: @escaping @Sendable ([UInt8]) -> Void) {
         self.configuration = Mutex(configuration)
         self.write = write
@@ -60,9 +62,9 @@ public final class NodeLog: Sendable {
     func last(_ count: Int) -> [Line] { state.withLock { Array($0.lines.suffix(count)) } }
 
     /// Lines from now on. Who is slow misses some.
-    func listen() -> AsyncStream<Line> {
+    func listen(buffering limit: Int) -> AsyncStream<Line> {
         let (stream, continuation) = AsyncStream.makeStream(
-            of: Line.self, bufferingPolicy: .bufferingNewest(256))
+            of: Line.self, bufferingPolicy: .bufferingNewest(limit))
         let number = state.withLock { state in
             state.listenersMade += 1
             state.listeners[state.listenersMade] = continuation
@@ -85,7 +87,7 @@ public final class NodeLog: Sendable {
         }
         // What comes from outside must not begin a line of its own.
         let printable = HumanText.printable(message, charactersMax: 4_000)
-        write(line(time, event.level, printable, fields, format))
+        emit(line(time, event.level, printable, fields, format))
         let (line, listeners) = state.withLock { state in
             state.count += 1
             let line = Line(
@@ -95,6 +97,37 @@ public final class NodeLog: Sendable {
             return (line, Array(state.listeners.values))
         }
         for listener in listeners { listener.yield(line) }
+    }
+
+    /// Errors: `configuration`, where a file of the outputs cannot be written.
+    static func check(_ configuration: LoggerConfiguration) throws(NodeError) {
+        for case .file(let path, _, let keep) in configuration.outputs {
+            if let reason = LogFile(path: path, rotation: .never, keep: keep).append([], at: .now()) {
+                throw .configuration(
+                    "logger.outputs: \(path) cannot be written: \(reason); check its folder and permissions")
+            }
+        }
+    }
+
+    /// A line that a file does not take goes to the console, so that none is lost.
+    private func emit(_ bytes: [UInt8]) {
+        let configuration = configuration.withLock { $0 }
+        var isForConsole = configuration.outputs.contains(.console)
+        for case .file(let path, let rotation, let keep) in configuration.outputs {
+            failing.withLock { failing in
+                let now = WallClockInstant.now()
+                guard let reason = LogFile(path: path, rotation: rotation, keep: keep).append(bytes, at: now)
+                else {
+                    failing.remove(path)
+                    return
+                }
+                isForConsole = true
+                guard failing.insert(path).inserted else { return }
+                let message = "the log \(path) cannot be written: \(reason)"
+                write(line(now.description, .error, message, [], configuration.format))
+            }
+        }
+        if isForConsole { write(bytes) }
     }
 
     private func line(

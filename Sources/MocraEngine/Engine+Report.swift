@@ -1,0 +1,62 @@
+// What an engine says of its run: progress while it goes on, a summary at its end.
+
+import MocraFastPath
+
+extension Engine {
+    static func report<Lane>(
+        _ lanes: [CrawlLane<Lane>], _ startedAt: LoopInstant, _ context: RunContext
+    ) async -> RunProgress {
+        var progress = RunProgress()
+        for lane in lanes { progress.add(await lane.report()) }
+        if let durable = context.durable { progress.add(await durable.counts()) }
+        if let durable = context.durable {
+            let statistics = durable.writer.statistics
+            (progress.storeWrites, progress.storeBytes) = (statistics.writeTimes, statistics.bytes)
+            progress.outbox = durable.outbox.waitingBytes
+        }
+        context.durable?.intake?.tell(&progress)
+        progress.missingFields = context.fieldWatch.report()
+        progress.suspended = context.suspensions.waiting
+        let rejected = context.suspensions.rejected
+        if rejected > 0 { progress.skips[.rejected, default: 0] += rejected }
+        progress.elapsedMs = startedAt.milliseconds(to: .now())
+        return progress
+    }
+
+    func summary(
+        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
+    ) -> RunSummary {
+        var summary = RunSummary(
+            run: context.run, outcome: outcome(end, context, progress), progress: progress)
+        if case .limited(let limit) = summary.outcome, case .errors(let stop) = context.coordinator.stopCause
+        {
+            summary.progress.notices.insert(stop.notice(limit, context.modules), at: 0)
+        }
+        for stop in context.errorWatch.heldStops.reversed() {
+            summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
+        }
+        return summary
+    }
+
+    private func outcome(
+        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
+    ) -> RunOutcome {
+        switch end {
+        case .cancelled, .failed: return .cancelled
+        case .drained:
+            switch context.coordinator.stopCause {
+            case .maxTime: return .limited(.maxTime)
+            case .maxPages: return .limited(.maxPages)
+            case .maxBytes: return .limited(.maxBytes)
+            case .errors(.task): return .limited(.taskMaxErrors)
+            case .errors(.module), .errors(.threads): return .limited(.moduleMaxErrors)
+            case .asked, nil: return .stopped
+            }
+        case .completed:
+            let refusesPages = context.coordinator.isPageBudgetUsed && progress.skips[.budget, default: 0] > 0
+            if refusesPages { return .limited(.maxPages) }
+            if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
+            return progress.suspended > 0 ? .suspended : .completed
+        }
+    }
+}

@@ -1,0 +1,40 @@
+// What the engine of a run gets beside its modules: middleware and sinks.
+
+import Logging
+import MocraEngine
+import MocraFastPath
+
+extension RunOffice {
+    func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
+        let entries = settings.all(.middlewares)
+        for (name, middleware) in all.sorted(by: { $0.key < $1.key }) where entries[name]?.enabled ?? true {
+            let entry = entries[name]
+            try engine.use(
+                entry?.weight.map { PlacedMiddleware(base: middleware, weight: $0) } ?? middleware,
+                for: entry?.modules.map { Set($0) })
+        }
+    }
+
+    func addSinks(of record: RunRecord, to engine: Engine) throws {
+        let (configuration, directory) = (engine.configuration, files.directory(of: record.id))
+        let place = SinkDeclaration.Place(
+            run: record.id, module: record.modules.joined(separator: "+"),
+            time: ScheduledRun.text(
+                of: WallClockInstant(
+                    milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
+            directory: directory)
+        let isBegun = KeptRun.hasBegunOutput(directory)
+        let sinks = setup.sinks.filter(\.isEnabled)
+        for (number, sink) in (sinks.isEmpty ? [.standard] : sinks).enumerated() {
+            let log = log
+            try engine.add(
+                sink.open(
+                    for: place, number: number, appending: isBegun,
+                    capacity: configuration.channel.capacity,
+                    allowsPrivate: configuration.download.fetch.addressPolicy == .any
+                ) { reason in
+                    log.warning("run \(record.id): \(reason ?? "the items are taken again")")
+                })
+        }
+    }
+}
