@@ -282,12 +282,22 @@ static unsigned hand_out(mocra_loop *loop, mocra_completion *completions, unsign
     return count;
 }
 
+static void histogram_add(mocra_histogram *histogram, uint64_t value) {
+    // Two bits a bucket.
+    unsigned bucket = value <= 1 ? 0 : (65u - (unsigned)__builtin_clzll(value - 1)) / 2;
+    histogram->counts[bucket < MOCRA_HISTOGRAM_BUCKETS ? bucket : MOCRA_HISTOGRAM_BUCKETS - 1]++;
+    histogram->sum += value;
+}
+
 unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion *completions, unsigned max) {
     // Buffers may have come back since the last turn.
     if (mocra_driver_buffers_free(loop->driver) > 0) connection_rearm_starved(loop);
+    if (loop->woke_ns != 0) histogram_add(&loop->turn_us, (clock_now() - loop->woke_ns + 500) / 1000);
     wait_for_events(loop, timeout_ns);
     loop_read_clock(loop);
+    loop->woke_ns = loop->now;
     unsigned handled = handle_events(loop);
+    histogram_add(&loop->turn_events, handled);
     // After a wait for a batch that brought nothing the next wait is for a single event.
     loop->eager_wait = handled == 0;
     mocra_resolver_dispatch(loop->resolver, loop->now, fetch_resolved, loop);
@@ -305,6 +315,16 @@ unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion
     return hand_out(loop, completions, max);
 }
 
+static uint32_t connections_opening(const mocra_loop *loop) {
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < loop->connections_made; i++) {
+        mocra_connection_state state = loop->connections[i]->machine.state;
+        count += state == MOCRA_CONNECTION_CONNECTING || state == MOCRA_CONNECTION_NEGOTIATING ||
+                 state == MOCRA_CONNECTION_HANDSHAKING;
+    }
+    return count;
+}
+
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out) {
     mocra_driver_features features = mocra_driver_used_features(loop->driver);
     mocra_tls_statistics tls = {0};
@@ -317,6 +337,9 @@ void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *o
         .fetches = loop->fetches_used,
         .connections = loop->connections_used,
         .connections_idle = mocra_pool_idle(loop->pool),
+        .connections_opening = connections_opening(loop),
+        .turn_us = loop->turn_us,
+        .turn_events = loop->turn_events,
         .buffers_total = loop->buffers.receive_count,
         .buffers_leased = loop->buffers.leased,
         .stream_bytes = stream_bytes_held(loop),

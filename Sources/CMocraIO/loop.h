@@ -266,6 +266,9 @@ struct mocra_loop {
     uint8_t *scratch;  // plaintext when no plaintext buffer is left
     uint64_t body_copies;
     uint64_t buffer_shortages;
+    uint64_t woke_ns;  // when the last wait ended; 0 before the first
+    mocra_histogram turn_us;
+    mocra_histogram turn_events;
 };
 
 // loop.c

@@ -12,7 +12,7 @@ extension Engine {
         if let durable = context.durable {
             let statistics = durable.writer.statistics
             (progress.storeWrites, progress.storeBytes) = (statistics.writeTimes, statistics.bytes)
-            progress.outbox = durable.outbox.waitingBytes
+            progress.sinks = durable.outbox.progress
         }
         context.durable?.intake?.tell(&progress)
         progress.missingFields = context.fieldWatch.report()

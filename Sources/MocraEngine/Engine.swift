@@ -397,7 +397,7 @@ public final class Engine: Sendable {
             sharedHosts: options.sharedHosts.map(SharedHostsSeat.init),
             hasPaces: modules.contains { $0.pace != nil },
             waitsForDecisions: options.waitsForDecisions,
-            events: bus, fieldWatch: FieldWatch(bus),
+            isMetered: configuration.telemetry.metricsEnabled, events: bus, fieldWatch: FieldWatch(bus),
             archive: RunArchive(sinks, configuration, isDurable: state != nil))
     }
 

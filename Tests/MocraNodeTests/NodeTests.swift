@@ -47,7 +47,10 @@ struct NodeTests {
         #expect(try node.items(id).count == 21)
         #expect(try await node.ask("/runs").value(TestNode.Runs.self).runs.map(\.id) == [id])
         let metrics = try await node.ask("/metrics", key: nil).text
-        #expect(metrics.contains("mocra_fetch_requests_total{status_class=\"2xx\",module=\"titles\"} 21\n"))
+        #expect(
+            metrics.contains(
+                "_requests_total{status_class=\"2xx\",protocol=\"http/1.1\",module=\"titles\"} 21\n"
+            ))
         #expect(metrics.contains("mocra_runs{state=\"completed\"} 1\n"))
         let why = try await node.ask("/why?url=\(origin.url("/7"))")
         #expect(why.status == 200 && why.text.contains("\"fate\":\"done\""), "\(why.text)")

@@ -73,7 +73,7 @@ groups:
           runbook: docs/guides/operations.md#mocrarunsdropped
 
       - alert: MocraDeadLetters
-        expr: delta(mocra_dlq_messages[1h]) > 10
+        expr: sum without (queue) (delta(mocra_dlq_messages[1h])) > 10
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }} more dead letters than an hour ago"
@@ -88,7 +88,7 @@ groups:
           runbook: docs/guides/operations.md#mocrapaused
 
       - alert: MocraWrongKeys
-        expr: rate(mocra_api_auth_total{result="wrong"}[5m]) > 1
+        expr: sum without (method) (rate(mocra_api_auth_total{result="wrong"}[5m])) > 1
         for: 5m
         labels: { severity: warning }
         annotations:

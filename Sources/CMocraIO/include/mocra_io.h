@@ -159,10 +159,18 @@ typedef struct mocra_completion {
     uint16_t status;
 } mocra_completion;
 
+// Bucket n counts values up to 4^n that no earlier one has; the last has no bound.
+#define MOCRA_HISTOGRAM_BUCKETS 12
+typedef struct mocra_histogram {
+    uint64_t counts[MOCRA_HISTOGRAM_BUCKETS];
+    uint64_t sum;
+} mocra_histogram;
+
 typedef struct mocra_loop_statistics {
     uint32_t fetches;      // slots in use: begun and not released
     uint32_t connections;  // open, opening or closing
     uint32_t connections_idle;
+    uint32_t connections_opening;  // to the end of the handshake
     uint32_t buffers_total;
     uint32_t buffers_leased;    // receive and plaintext buffers held by responses
     uint64_t stream_bytes;      // of streamed bodies under way: arrived, and not given back by their readers
@@ -176,6 +184,8 @@ typedef struct mocra_loop_statistics {
     bool buffer_ring;
     bool multishot_receive;
     bool defer_taskrun;
+    mocra_histogram turn_us;      // from one wait's end to the next one's start, the caller's work included
+    mocra_histogram turn_events;  // completions that a turn handled
 } mocra_loop_statistics;
 
 // Opens a loop for the calling thread. RING_UNAVAILABLE, DESCRIPTORS, MEMORY, TLS_CA_FILE, TLS_FILE,

@@ -48,7 +48,8 @@ extension EngineConfiguration {
             "Runs that may wait for their turn."),
         ConfigurationKey(
             "limits.max_inflight", .number(\.limits.maxInflight, 1...100_000, .count),
-            "Callers at a time that wait for room in the queue of runs; more are refused with 429."),
+            "Callers that wait for room in the queue of runs, half of api.max_concurrency at most; more are"
+                + " refused with 429."),
         ConfigurationKey(
             "limits.breaker_failures", .number(\.limits.breakerFailures, 1...1_000, .count),
             "So many failed runs of a module within the window below let it rest."),
@@ -79,7 +80,7 @@ extension EngineConfiguration {
             "Readers of /events at a time; more are answered with 429."),
         ConfigurationKey(
             "telemetry.metrics_enabled", .boolean(\.telemetry.metricsEnabled),
-            "Whether GET /metrics answers."),
+            "Whether pages are timed and counted for metrics, and GET /metrics answers."),
         ConfigurationKey(
             "telemetry.metrics_bind", .optionalText(\.telemetry.metricsBind, lengthMax: 255),
             "A port for metrics and probes alone, as 127.0.0.1:9100; also without [api]."),

@@ -68,7 +68,9 @@ extension CrawlLane {
         switch settlement {
         case .done: frontier.finish(id)
         case .filtered(let reason): frontier.refuse(id, reason)
-        case .dead: frontier.bury(id)
+        case .dead(let kind):
+            frontier.bury(id)
+            meter.count(.deadLetter(module: context.modules[entry.payload.moduleIndex].name, kind))
         }
         forget(entry.payload, in: durable)
     }

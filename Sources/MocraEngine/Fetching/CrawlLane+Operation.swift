@@ -24,6 +24,8 @@ extension CrawlLane {
             look.meanMs = hostFetches[index].totalMs / look.fetches
             look.maxMs = hostFetches[index].maxMs
         }
+        let answeredAt = index < hostFetches.count ? hostFetches[index].answeredAt : nil
+        if look.queued > 0 || look.hasMore { look.ageMs = (answeredAt ?? startedAt).milliseconds(to: now) }
         return look
     }
 

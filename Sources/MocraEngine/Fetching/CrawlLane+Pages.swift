@@ -38,6 +38,7 @@ extension CrawlLane {
         }
         context.events.tell(.request(eventPage(id)))
         counters.requests += 1
+        if entry.starts == 1 { meter.began(module: entry.payload.moduleIndex) }
         inFlight += 1
         let download: Download
         let pending = withSession(entry.payload)
@@ -74,8 +75,8 @@ extension CrawlLane {
         if !context.coordinator.takeBytes(download.wireBytes) { stopRun(.maxBytes) }
         pump()
         let fetchMs = fetchMs(download.timing, startedAt: startedAt, at: now)
-        countHost(entry.host, fetchMs: fetchMs)
-        phases.add(download.timing)
+        countHost(entry.host, fetchMs: fetchMs, at: now)
+        meter.fetched(download.timing)
         let response = Response(
             download, pending: pending, depth: entry.depth, fetchMs: fetchMs, fetchedAt: .now(),
             robotsPolicy: context.pageRobots[pending.moduleIndex])
@@ -95,6 +96,7 @@ extension CrawlLane {
         let now = LoopInstant.now()
         let host = frontier.entry(id).host
         let penaltyMs = frontier.hosts[host].politeness.penaltyMs
+        if failure.kind == .dns { meter.count(.lookupFailure) }
         // How far it got is not known, so the delay counts from here.
         frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
         notePenalty(host, before: penaltyMs)
@@ -151,6 +153,7 @@ extension CrawlLane {
             file(id, response, verdict.step)
             if verdict.step.endsWithoutModule(isKept: context.durable != nil), await !isFiled(id) { return }
         }
+        meterAnswer(response, id, verdict.step)
         switch verdict.step {
         case .parse:
             trouble = nil
@@ -193,6 +196,16 @@ extension CrawlLane {
             skip(id, reason)
         }
         pump()
+    }
+
+    /// Each page once, with the answer that ends it.
+    private func meterAnswer(_ response: borrowing Response, _ id: RequestID, _ step: AnswerMachine.Step) {
+        switch step {
+        case .retry, .retryLocally, .skip: break
+        case .parse, .status, .redirect, .fail:
+            let entry = frontier.entry(id)
+            if entry.moduleRetries == 0 { meter.answered(response, module: entry.payload.moduleIndex) }
+        }
     }
 
     /// Whether inputs were dropped since they would come again with this page. Where it fails they are lost
@@ -287,6 +300,8 @@ extension CrawlLane {
         }
         frontier.retry(id, notBefore: notBefore, after: cause)
         let pending = frontier.entry(id).payload
+        let module = context.modules[pending.moduleIndex].name
+        meter.count(.retry(module: module, cause == .module ? .parse : .fetch, record.error))
         guard context.errorWatch.isHeld(pending.moduleIndex) else { return }
         frontier.leave(id)
         left(pending)
@@ -319,11 +334,10 @@ extension CrawlLane {
         let output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
         beginTurn(.page(id, record, mark: mark(pending.place.map { .request($0.key) }), turn: turn))
-        let begunAt = LoopInstant.now()
+        let begunAt = meter.parseStart()
         do {
             output = try await run(node, work, response, parseContext, turn)
-            parses[pending.moduleIndex << 16 | pending.nodeIndex, default: DurationHistogram()].add(
-                us: Int((LoopInstant.now().nanoseconds - begunAt.nanoseconds) / 1_000))
+            meter.parsed(pending, since: begunAt)
             guard endTurn() else { return }
             if isBrokenOff { return frontier.putBack(id) }
             if work == .parse { context.errorWatch.succeeded(module: pending.moduleIndex) }

@@ -7,6 +7,7 @@ struct HostFetches: Sendable {
     var count = 0
     var totalMs = 0
     var maxMs = 0
+    var answeredAt: LoopInstant?
 }
 
 extension CrawlLane {
@@ -17,17 +18,13 @@ extension CrawlLane {
         progress.ledger = frontier.ledger
         progress.skips = frontier.skips.merging(counters.skips) { $0 + $1 }
         progress.inFlight = inFlight
-        progress.phases = phases
-        for (place, times) in parses {
-            let module = context.modules[place >> 16]
-            let node = module.nodes[place & 0xFFFF].key.name
-            progress.parses[NodePlace(module: module.name, node: node)] = times
-        }
+        meter.report(to: &progress, context)
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
         progress.trouble = trouble
         progress.hosts = frontier.hosts.count
-        progress.longestHostMs = longestHostMs()
-        progress.moduleErrors = moduleErrors
+        surveyHosts()
+        progress.longestHostMs = survey.longestMs
+        progress.blocked = min(survey.blocked, progress.ledger.queued)
         progress.notices = notices
         progress.noticesLeftOut = noticesLeftOut
         for (host, fetches) in hostFetches.enumerated() where fetches.count > 0 {
@@ -44,14 +41,17 @@ extension CrawlLane {
         return progress
     }
 
-    /// Looked for once in five seconds: a live line asks five times a second, and hosts may be millions.
-    private func longestHostMs() -> Int {
+    /// Once in five seconds: a live line asks five times a second, and hosts may be millions.
+    private func surveyHosts() {
         let now = LoopInstant.now()
-        guard now >= longestHost.until else { return longestHost.ms }
-        var ms = 0
-        for index in frontier.hosts.indices { ms = max(ms, frontier.hosts[index].waitMs) }
-        longestHost = (ms, now.advanced(byMs: 5_000))
-        return ms
+        guard now >= survey.until else { return }
+        survey = (0, 0, now.advanced(byMs: 5_000))
+        for index in frontier.hosts.indices {
+            survey.longestMs = max(survey.longestMs, frontier.hosts[index].waitMs)
+            if frontier.hosts[index].politeness.isBlocked(at: now) {
+                survey.blocked += frontier.hosts[index].waitingCount
+            }
+        }
     }
 
     /// Whether the ledger balances, and agrees with what the frontier holds.
@@ -65,12 +65,13 @@ extension CrawlLane {
     func countFault(_ kind: ErrorKind, module: Int, node: Int) {
         let module = context.modules[module]
         let place = NodePlace(module: module.name, node: module.nodes[node].key.name)
-        moduleErrors[NodeFault(place: place, kind: kind), default: 0] += 1
+        meter.count(.moduleError(place, kind))
     }
 
-    func countHost(_ host: Int, fetchMs: Int) {
+    func countHost(_ host: Int, fetchMs: Int, at now: LoopInstant) {
         while hostFetches.count <= host { hostFetches.append(HostFetches()) }
         hostFetches[host].count += 1
+        hostFetches[host].answeredAt = now
         hostFetches[host].totalMs += fetchMs
         hostFetches[host].maxMs = max(hostFetches[host].maxMs, fetchMs)
     }

@@ -103,6 +103,7 @@ extension CrawlLane {
             var again = generation
             again.retries += 1
             counters.retries += 1
+            meter.count(.retry(module: name, .generate, kind))
             if decision.alert { note(url: url, kind: kind.rawValue, message) }
             return retry(again, afterMs: afterMs)
         }
@@ -110,7 +111,12 @@ extension CrawlLane {
         let module = generation.moduleIndex
         if let durable = context.durable, let task = generation.task {
             return durable.bury(task, kind, message, delta: takeCounters()) { [self] in
-                lane.post { self.assumeIsolated { $0.weigh(kind, module: module) } }
+                lane.post {
+                    self.assumeIsolated { lane in
+                        lane.meter.count(.deadLetter(module: name, kind))
+                        lane.weigh(kind, module: module)
+                    }
+                }
             }
         }
         if !fallBack(from: generation) {

@@ -38,6 +38,7 @@ extension CrawlLane {
             frontier.robotsFetchEnded(ticket, sentAt: .now())
             // The run is being broken off; the origin's pages stay where they are.
             if error.kind == .cancelled { return }
+            if error.kind == .dns { meter.count(.lookupFailure) }
             step = machine.step(ticket, .failed(FetchFailure(error)), random: random.next())
         }
         perform(step, ticket, found)

@@ -86,19 +86,16 @@ actor CrawlLane<Lane: DownloadLane> {
     var answers: AnswerMachine
     var counters = RunCounters()
     var inFlight = 0
-    var phases = PhaseTimes()
-    /// What nodes took to read pages, by module and node.
-    var parses: [Int: DurationHistogram] = [:]
-    /// What modules' own code failed with, tries that were to follow included.
-    var moduleErrors: [NodeFault: Int] = [:]
+    var meter: LaneMeter
+    let startedAt = LoopInstant.now()
     var notices: [RunNotice] = []
     var noticesLeftOut = 0
     /// As `RunProgress.trouble`.
     var trouble: String?
     /// Answers by the frontier's host index.
     var hostFetches: [HostFetches] = []
-    /// The longest that a host takes for what waits, and until when that is believed.
-    var longestHost = (ms: 0, until: LoopInstant(nanoseconds: 0))
+    /// What the last walk over all hosts found, and until when that is believed.
+    var survey = (longestMs: 0, blocked: 0, until: LoopInstant(nanoseconds: 0))
     /// What is known of hosts beyond this process, as a durable run has it.
     var hostNotes: [String: StoredHost] = [:]
     /// Which queued URLs are in memory, in a durable run.
@@ -152,6 +149,7 @@ actor CrawlLane<Lane: DownloadLane> {
             places: context.addressPlaces, domains: context.domains, lane: index)
         random = RandomSource(seed: context.seed &+ UInt64(index))
         answers = context.answers
+        meter = LaneMeter(context)
         windows = FrontierWindowMachine(budget: context.heldMax)
         links = SeenCache(entries: context.durable == nil ? 1 : 1 << 16)
         let slots = RunContext.leaseSlots

@@ -113,6 +113,14 @@ public struct Download: ~Copyable, Sendable {
         content = .owned(answer)
     }
 
+    /// False also for an answer that did not come by the fetch core.
+    var isHTTP2: Bool {
+        switch content {
+        case .lease(let response): return response.isHTTP2
+        case .owned: return false
+        }
+    }
+
     /// The first field of that name, nil when there is none. Give the name in lower case.
     public borrowing func header(_ name: String) -> String? {
         switch content {

@@ -60,6 +60,8 @@ struct RunContext: Sendable {
     let hasPaces: Bool
     /// Whether the run stays until a person has decided on all that waits.
     let waitsForDecisions: Bool
+    /// Whether pages are timed and counted for metrics.
+    let isMetered: Bool
     let events: EventBus
     let fieldWatch: FieldWatch
     /// Where answers are kept as they came; nil in most runs.

@@ -27,6 +27,7 @@ extension FrontierMachine {
         look.delayMs = politeness.distanceMs
         look.nextMs = max(0, now.milliseconds(to: politeness.nextStart))
         look.isResting = politeness.restCount > 0 || politeness.isLost
+        look.isBlocked = politeness.isBlocked(at: now)
         look.isDropped = hosts[host].isDropped
         return look
     }

@@ -15,11 +15,17 @@ package struct HostLook: Sendable, Equatable {
     /// It does not answer, and is tried by one fetch at a time.
     package var isResting = false
     package var isDropped = false
+    /// More than its delay holds it up.
+    package var isBlocked = false
+    /// For how long this engine has had no answer of it; 0 where nothing waits. Units: milliseconds.
+    package var ageMs = 0
     package var fetches = 0
     /// Of its answers. Units: milliseconds.
     package var meanMs = 0
     package var maxMs = 0
 
+    /// Units: milliseconds.
+    package var blockedMs: Int { isBlocked ? nextMs : 0 }
     /// What waits takes at least so long at the host's delay. Units: milliseconds.
     package var waitMs: Int { queued * delayMs }
 }
@@ -32,10 +38,16 @@ package enum HostRank: String, Sendable, CaseIterable {
     case slow
     /// Those whose URLs have to wait longest.
     case wait
+    /// Those with waiting URLs whose last answer is the oldest.
+    case age
+    /// Those that are blocked, for the longest first.
+    case blocked
 
     func isBefore(_ left: HostLook, _ right: HostLook) -> Bool {
         switch self {
         case .size: (left.queued, right.host) > (right.queued, left.host)
+        case .age: (left.ageMs, right.host) > (right.ageMs, left.host)
+        case .blocked: (left.blockedMs, right.host) > (right.blockedMs, left.host)
         case .slow: (left.meanMs, right.host) > (right.meanMs, left.host)
         case .wait: (left.waitMs, right.host) > (right.waitMs, left.host)
         }

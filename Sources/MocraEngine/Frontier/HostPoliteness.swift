@@ -57,6 +57,9 @@ struct HostPoliteness: Sendable, Equatable {
         return max(lastStart.advanced(byMs: distanceMs), blockedUntil)
     }
 
+    /// Whether more than its delay holds it up: Retry-After, its breaker, or an operator.
+    func isBlocked(at now: LoopInstant) -> Bool { now < max(blockedUntil, heldUntil) }
+
     func allowsStart(at now: LoopInstant) -> Bool { !isFull && now >= nextStart }
 
     mutating func started(at now: LoopInstant) {

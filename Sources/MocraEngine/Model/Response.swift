@@ -50,6 +50,7 @@ extension Response {
     public var url: WebURL { request.url }
     public var meta: [String: String] { request.meta }
     public var status: Int { download.status }
+    var isHTTP2: Bool { download.isHTTP2 }
     /// Decoded bytes.
     public var bodyBytes: Int { download.bodyBytes }
     /// Head and body as they were received.

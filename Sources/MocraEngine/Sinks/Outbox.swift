@@ -26,21 +26,22 @@ final class Outbox: Sendable {
     /// What one sink has not got yet.
     private struct Line {
         var entries: [Entry] = []
-        /// Bytes that wait in memory.
-        var bytes = 0
+        var progress = SinkProgress()
         var hasFailed = false
         /// Its drain, while nothing is there.
         var drain: CheckedContinuation<Void, Never>?
 
+        var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax }
+
         mutating func take() -> [Entry] {
-            defer { (entries, bytes) = ([], 0) }
+            defer { (entries, progress.waitingBytes) = ([], 0) }
             return entries
         }
 
         mutating func add(_ entry: Entry) {
             guard !hasFailed else { return }
             entries.append(entry)
-            bytes += entry.items.lines.count
+            progress.waitingBytes += entry.items.lines.count
         }
     }
 
@@ -53,7 +54,7 @@ final class Outbox: Sendable {
         /// Lanes that wait for room.
         var waiting: [CheckedContinuation<Void, Never>] = []
 
-        var hasRoom: Bool { isClosed || letsPass || lines.allSatisfy { $0.bytes <= Outbox.bytesMax } }
+        var hasRoom: Bool { isClosed || letsPass || !lines.contains { $0.isFull } }
 
         mutating func takeWaiting() -> [CheckedContinuation<Void, Never>] {
             guard hasRoom else { return [] }
@@ -77,8 +78,6 @@ final class Outbox: Sendable {
     }
 
     static let key = Array("outbox".utf8)
-    /// Bytes of items for a sink in memory from which lanes wait.
-    private static let bytesMax = 16 << 20
     /// How long items gather after a commit.
     private static let gatherMs = 50
     /// How long they wait for others where a sink has `commitBytes`.
@@ -110,11 +109,8 @@ final class Outbox: Sendable {
         state = Mutex(State(lines: self.sinks.map { _ in Line() }, position: opening))
     }
 
-    /// Items in memory that sinks have yet to take, by sink. Units: bytes.
-    var waitingBytes: [String: Int] {
-        let bytes = state.withLock { $0.lines.map(\.bytes) }
-        return Dictionary(zip(names, bytes)) { $0 + $1 }
-    }
+    /// By sink.
+    var progress: [SinkProgress] { state.withLock { $0.lines.map(\.progress) } }
 
     // MARK: What lanes and the writer do
 
@@ -148,6 +144,9 @@ final class Outbox: Sendable {
         await withCheckedContinuation { continuation in
             let goesOn = state.withLock { state in
                 if state.hasRoom { return true }
+                for index in state.lines.indices where state.lines[index].isFull {
+                    state.lines[index].progress.waits += 1
+                }
                 state.waiting.append(continuation)
                 return false
             }
@@ -278,6 +277,7 @@ final class Outbox: Sendable {
                 } catch {
                     throw .sink(error)
                 }
+                state.withLock { $0.lines[index].progress.items += entry.items.count }
                 uncommitted += entry.items.lines.count
                 last = entry.sequence
                 guard uncommitted >= sink.commitBytes.upperBound else { continue }

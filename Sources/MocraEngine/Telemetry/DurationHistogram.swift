@@ -39,12 +39,6 @@ package struct DurationHistogram: Sendable, Equatable {
     }
 }
 
-/// What went wrong in a node of a module.
-package struct NodeFault: Sendable, Hashable {
-    package let place: NodePlace
-    package let kind: ErrorKind
-}
-
 /// A node of a module, as metrics name it.
 package struct NodePlace: Sendable, Hashable {
     package let module: String

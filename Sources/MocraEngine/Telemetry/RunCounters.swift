@@ -14,10 +14,9 @@ public struct StatusClasses: Sendable, Equatable {
         set { counts[statusClass] = newValue }
     }
 
-    mutating func count(status: Int) {
-        let statusClass = status / 100
-        counts[(1...5).contains(statusClass) ? statusClass : 0] += 1
-    }
+    mutating func count(status: Int) { counts[Self.index(of: status)] += 1 }
+
+    static func index(of status: Int) -> Int { (100..<600).contains(status) ? status / 100 : 0 }
 
     /// Name and count of each class that occurred: `2xx`, …, and `other`.
     public var named: [(name: String, count: Int)] {
@@ -91,6 +90,21 @@ public struct RunCounters: Sendable, Equatable {
     }
 }
 
+/// How one sink keeps up, since its engine began.
+package struct SinkProgress: Sendable, Equatable {
+    /// From so many waiting bytes on, lanes wait.
+    package static let waitingBytesMax = 16 << 20
+
+    /// Of the items in memory that it has yet to take.
+    package var waitingBytes = 0
+    /// Items that it has taken.
+    package var items = 0
+    /// Pages that had to wait for it.
+    package var waits = 0
+
+    package init() {}
+}
+
 /// A moment of a run: what a progress line shows.
 public struct RunProgress: Sendable, Equatable {
     /// Since the run began. Units: milliseconds.
@@ -99,7 +113,7 @@ public struct RunProgress: Sendable, Equatable {
     public var ledger = LedgerCounts()
     /// URLs refused, by reason, and what modules left out on purpose (`nofollow` links, `noindex` pages).
     public var skips: [SkipReason: Int] = [:]
-    /// Of fetches since this process began.
+    /// Of fetches since this process began; empty without `telemetry.metrics_enabled`.
     public var phases = PhaseTimes()
     /// Fetches that run, those of robots.txt included.
     public var inFlight = 0
@@ -127,11 +141,13 @@ public struct RunProgress: Sendable, Equatable {
     public var noticesLeftOut = 0
     /// What nodes took to read pages, and the store to write, since this process began.
     package var parses: [NodePlace: DurationHistogram] = [:]
-    package var moduleErrors: [NodeFault: Int] = [:]
+    package var tallies: [Tally: Int] = [:]
     package var storeWrites = DurationHistogram()
     package var storeBytes = 0
-    /// Items that wait for each sink. Units: bytes.
-    package var outbox: [String: Int] = [:]
+    /// The sinks of a kept run that take items, in their order.
+    package var sinks: [SinkProgress] = []
+    /// Queued URLs in memory whose hosts rest, or were told to wait beyond their delay.
+    package var blocked = 0
 
     /// The most hosts that `slowestHosts` lists.
     static let slowestHostsMax = 5
@@ -151,7 +167,8 @@ public struct RunProgress: Sendable, Equatable {
         inFlight += other.inFlight
         phases = phases + other.phases
         parses.merge(other.parses) { $0 + $1 }
-        moduleErrors.merge(other.moduleErrors) { $0 + $1 }
+        tallies.merge(other.tallies) { $0 + $1 }
+        blocked += other.blocked
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
         trouble = trouble ?? other.trouble
         hosts += other.hosts

@@ -9,6 +9,32 @@ public enum LoopDriver: String, Sendable, Equatable {
     case epoll
 }
 
+/// What a loop counted of its turns, in buckets that grow by a factor of four.
+package struct TurnHistogram: Sendable, Equatable {
+    /// The upper bound of each bucket but the last, which has none.
+    package static let bounds = (0..<Int(MOCRA_HISTOGRAM_BUCKETS) - 1).map { 1 << (2 * $0) }
+
+    /// Turns up to each bound, and at the end all of them.
+    package private(set) var cumulated = [Int](repeating: 0, count: bounds.count + 1)
+    package private(set) var sum = 0
+
+    package init() {}
+
+    fileprivate init(_ read: mocra_histogram) {
+        cumulated = unsafe withUnsafeBytes(of: read.counts) { bytes in
+            unsafe bytes.bindMemory(to: UInt64.self).map { Int($0) }
+        }
+        for index in cumulated.indices.dropFirst() { cumulated[index] += cumulated[index - 1] }
+        sum = Int(read.sum)
+    }
+
+    /// Adds what came between two readings of another one.
+    package mutating func add(_ now: TurnHistogram, since before: TurnHistogram) {
+        for index in cumulated.indices { cumulated[index] += now.cumulated[index] - before.cumulated[index] }
+        sum += now.sum - before.sum
+    }
+}
+
 /// The state of one loop.
 public struct LoopStatistics: Sendable, Equatable {
     /// Fetches begun whose response was not released.
@@ -17,6 +43,8 @@ public struct LoopStatistics: Sendable, Equatable {
     public var connections = 0
     /// Of these, kept for another fetch.
     public var connectionsIdle = 0
+    /// Of these, connecting, negotiating with a proxy or in their TLS handshake.
+    public var connectionsOpening = 0
     /// Receive buffers, 64 KiB each.
     public var buffersTotal = 0
     /// Receive and plaintext buffers that responses hold.
@@ -43,6 +71,10 @@ public struct LoopStatistics: Sendable, Equatable {
     public var usesMultishotReceive = false
     /// Completions are worked off when the loop asks for them (Linux 6.1).
     public var usesDeferredTaskRun = false
+    /// What the loop worked between two waits. Units: microseconds.
+    package var turnUs = TurnHistogram()
+    /// Completions that one turn handled.
+    package var turnEvents = TurnHistogram()
 
     /// All at nought.
     public init() {}
@@ -68,6 +100,9 @@ extension RingLoop {
         statistics.fetches = Int(read.fetches)
         statistics.connections = Int(read.connections)
         statistics.connectionsIdle = Int(read.connections_idle)
+        statistics.connectionsOpening = Int(read.connections_opening)
+        statistics.turnUs = TurnHistogram(read.turn_us)
+        statistics.turnEvents = TurnHistogram(read.turn_events)
         statistics.buffersTotal = Int(read.buffers_total)
         statistics.buffersLeased = Int(read.buffers_leased)
         statistics.bodyCopies = Int(read.body_copies)

@@ -15,6 +15,8 @@ extension NodeRoutes {
         var active = 0
         var delayMs = 0
         var nextMs = 0
+        var blockedMs = 0
+        var ageMs = 0
         var resting = false
         var fetches = 0
         var meanMs = 0
@@ -34,6 +36,8 @@ extension NodeRoutes {
             active += look.active
             delayMs = max(delayMs, look.delayMs)
             nextMs = max(nextMs, look.nextMs)
+            blockedMs = max(blockedMs, look.blockedMs)
+            ageMs = max(ageMs, look.ageMs)
             resting = resting || look.isResting
             let sumMs = meanMs * fetches + look.meanMs * look.fetches
             fetches += look.fetches
@@ -58,6 +62,7 @@ extension NodeRoutes {
         .init("host", .string), .init("runs", .array(.string)), .init("queued", .integer(nil)),
         .init("has_more", .boolean), .init("active", .integer(nil)), .init("delay_ms", .integer(nil)),
         .init("next_ms", .integer(nil)), .init("resting", .boolean), .init("fetches", .integer(nil)),
+        .init("blocked_ms", .integer(nil)), .init("age_ms", .integer(nil)),
         .init("mean_ms", .integer(nil)), .init("max_ms", .integer(nil)),
         .init(
             "order",
@@ -86,7 +91,8 @@ extension NodeRoutes {
                 parameters: [
                     .init(
                         "sort", .choice(HostRank.allCases.map(\.rawValue)),
-                        "What comes first: the most URLs (size), the slowest, or the longest wait."),
+                        "What comes first: the most URLs (size), the slowest, the longest wait, the"
+                            + " oldest last answer (age), or the longest block."),
                     Self.pages[0],
                 ], answers: (200, .object([.init("hosts", .array(Self.host))])), handle: hosts),
             APIRoute(
@@ -143,6 +149,8 @@ extension NodeRoutes {
         func rank(_ host: ShownHost) -> Int {
             switch query.rank {
             case .size: host.queued
+            case .age: host.ageMs
+            case .blocked: host.blockedMs
             case .slow: host.meanMs
             case .wait: host.queued * host.delayMs
             }

@@ -24,6 +24,15 @@ extension NodeRoutes {
         var forecast: String?
         var trouble: String?
         var waitsFor: String?
+        var ledger: RunFigures.Ledger
+    }
+
+    private struct ShownQueue: Encodable {
+        var name: String
+        var unit: String
+        var depth: Int
+        /// From here on whoever fills it waits, or is refused; nil: the disk is its bound.
+        var watermark: Int?
     }
 
     private struct View: Encodable {
@@ -38,6 +47,7 @@ extension NodeRoutes {
         var errors: [String: Int]
         var skipped: [String: Int]
         var runs: [ShownRun]
+        var queues: [ShownQueue]
         var slowestHosts: [ShownHost]
     }
 
@@ -68,7 +78,14 @@ extension NodeRoutes {
                     .init("in_flight", .integer(nil)), .init("pages_per_second", .number),
                     .init("forecast", .string, isRequired: false),
                     .init("trouble", .string, isRequired: false),
-                    .init("waits_for", .string, isRequired: false),
+                    .init("waits_for", .string, isRequired: false), .init("ledger", counts),
+                ]))),
+        .init(
+            "queues",
+            .array(
+                .object([
+                    .init("name", .string), .init("unit", .string), .init("depth", .integer(nil)),
+                    .init("watermark", .integer(nil), isRequired: false),
                 ]))),
         .init(
             "slowest_hosts",
@@ -80,7 +97,7 @@ extension NodeRoutes {
     ])
     private static let line: APISchema = .object([
         .init("number", .integer(nil)), .init("time", .string), .init("level", .string),
-        .init("message", .string),
+        .init("message", .string), .init("module", .string, isRequired: false),
     ])
 
     var observationRoutes: [APIRoute] {
@@ -166,7 +183,7 @@ extension NodeRoutes {
                 id: id, modules: run.modules, pages: run.progress.counters.pages,
                 items: run.progress.counters.items, queued: run.progress.ledger.queued,
                 inFlight: run.progress.inFlight, pagesPerSecond: run.pagesPerSecond, forecast: run.forecast,
-                trouble: run.progress.trouble, waitsFor: run.waitsFor
+                trouble: run.progress.trouble, waitsFor: run.waitsFor, ledger: RunFigures(run.progress).ledger
             )
         }
         // Runs may have met at one.
@@ -183,11 +200,28 @@ extension NodeRoutes {
             time: WallClockInstant.now().description, name: name, version: Engine.version,
             paused: table.paused.map(\.description).sorted(), states: states, pages: look.totals.pages,
             pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
-            deadLetters: deadLetters(table, look),
+            deadLetters: deadLetters(table, look).values.reduce(0, +),
             errors: Dictionary(uniqueKeysWithValues: look.totals.errors.map { ($0.key.rawValue, $0.value) }),
             skipped: Dictionary(uniqueKeysWithValues: look.totals.skips.map { ($0.key.rawValue, $0.value) }),
-            runs: runs,
+            runs: runs, queues: queues(table, look),
             slowestHosts: Array(hosts.values.sorted { $0.meanMs > $1.meanMs }.prefix(10)))
+    }
+
+    private func queues(_ table: RunTableMachine, _ look: NodePulse.Look) -> [ShownQueue] {
+        let urls = look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }
+        // The watermark is each run's own, so the fullest counts.
+        let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) {
+            max($0, $1)
+        }
+        return [
+            ShownQueue(
+                name: "runs", unit: "runs", depth: table.waitingCount, watermark: table.limits.waitingMax),
+            ShownQueue(name: "frontier", unit: "URLs", depth: urls),
+        ]
+            + outbox.sorted { $0.key < $1.key }.map {
+                ShownQueue(
+                    name: "sink \($0)", unit: "bytes", depth: $1, watermark: SinkProgress.waitingBytesMax)
+            }
     }
 
     /// Server-sent events, until the reader goes or the node stops.

@@ -112,9 +112,13 @@ struct NodeRoutes: Sendable {
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt)
     }
 
-    /// Those of all runs, also of those that go on.
-    func deadLetters(_ table: RunTableMachine, _ look: NodePulse.Look) -> Int {
-        table.runs.values.reduce(0) { $0 + (look.runs[$1.id]?.deadLetters ?? $1.deadLetters) }
+    /// Those of all runs, also of those that go on, by the modules of the run.
+    func deadLetters(_ table: RunTableMachine, _ look: NodePulse.Look) -> [String: Int] {
+        let counts = table.runs.values.map { record in
+            (record.modules.joined(separator: "+"), look.runs[record.id]?.deadLetters ?? record.deadLetters)
+        }
+        // A count that appears with its first letters is no rise to Prometheus.
+        return Dictionary(counts + office.setup.modules.map { ($0.name, 0) }) { $0 + $1 }
     }
 
     // MARK: Pages of lists

@@ -79,7 +79,8 @@ enum DashboardPage {
         [hidden] { display: none !important; }
         @media (max-width: 40rem) {
           form { margin-left: 0; width: 100%; } input { flex: 1; min-width: 0; }
-          .spare { display: none; }
+          td.spare:not(:empty) { min-width: 9rem; }
+          table { font-size: .85rem; }
         }
         """
 
@@ -88,6 +89,7 @@ enum DashboardPage {
           <h1 id="name">mocra</h1>
           <span id="state" role="status">…</span>
           <span id="version" class="soft"></span>
+          <span id="stale" class="warn" role="status"></span>
           <form id="access">
             <label for="key" class="soft" hidden>API key</label>
             <input id="key" type="password" autocomplete="off" placeholder="API key" aria-label="API key">
@@ -115,6 +117,17 @@ enum DashboardPage {
                 <tbody></tbody></table>
             </section>
             <section>
+              <h2>Ledger</h2>
+              <table id="ledger"><thead><tr><th>Module<th class="number">Found<th class="number">Done
+                <th class="number">Queued<th class="number">Leased<th class="number">Filtered
+                <th class="number">Dead<th>Balance</thead><tbody></tbody></table>
+            </section>
+            <section>
+              <h2>Queues</h2>
+              <table id="queues"><thead><tr><th>Queue<th class="number">Depth<th class="number">Watermark
+                <th class="number">Full</thead><tbody></tbody></table>
+            </section>
+            <section>
               <h2>Last runs</h2>
               <table id="ended"><thead><tr><th>Module<th>State<th class="number">Pages
                 <th class="number">Items<th class="number">Dead letters<th class="spare">Notes</thead>
@@ -139,6 +152,10 @@ enum DashboardPage {
               <table id="letters"><thead><tr><th>Page<th>Why<th class="spare">When<th></thead>
                 <tbody></tbody></table>
               <pre id="letter" tabindex="0" hidden></pre>
+            </section>
+            <section>
+              <h2>Events</h2>
+              <table id="events"><thead><tr><th>When<th>Module<th>What</thead><tbody></tbody></table>
             </section>
             <section><h2>Log</h2><pre id="log" tabindex="0"></pre></section>
           </div>

@@ -7,6 +7,7 @@ extension DashboardPage {
         const $ = id => document.getElementById(id);
         const number = new Intl.NumberFormat('en');
         let key = '', history = [], before = null, reader = null, paused = [], lastLine = 0, visit = 0;
+        let happened = [];
 
         const ms = value => value == null ? '–'
           : value < 1000 ? Math.round(value) + ' ms' : (value / 1000).toFixed(1) + ' s';
@@ -97,11 +98,18 @@ extension DashboardPage {
           try {
             const health = await (await fetch('/health')).json();
             const ready = await (await fetch('/ready')).json();
-            const all = metrics(await (await fetch('/metrics')).text());
             write($('state'), ready.status.replace('_', ' '));
             $('state').className = health.status === 'down' ? 'bad'
               : ready.status === 'ready' && health.status === 'up' ? 'good' : 'warn';
             write($('version'), 'version ' + health.version);
+            const answer = await fetch('/metrics');
+            // No numbers are not noughts: the last ones stay.
+            write($('stale'), answer.ok ? '' : 'No new figures: ' + (await answer.json()).error.message);
+            if (!answer.ok) return;
+            const all = metrics(await answer.text());
+            // Every sink gets every item.
+            const items = Math.max(0, ...all.filter(sample => sample.name === 'mocra_items_total')
+              .map(sample => sum(all, sample.name, { sink: sample.labels.sink })));
             const pages = sum(all, 'mocra_fetch_requests_total'), now = performance.now();
             if (before) {
               // After a restart it counts from nothing.
@@ -111,9 +119,9 @@ extension DashboardPage {
             before = { pages, now };
             const figures = {
               'Pages': pages, 'Pages a second': Math.round((history.at(-1) || 0) * 10) / 10,
-              'Queued URLs': sum(all, 'mocra_frontier_urls', { state: 'queued' }),
+              'Queued URLs': sum(all, 'mocra_queue_depth', { queue: 'frontier' }),
               'Under way': sum(all, 'mocra_frontier_urls', { state: 'active' }),
-              'Items': sum(all, 'mocra_items_total'), 'Runs': sum(all, 'mocra_runs', { state: 'running' }),
+              'Items': items, 'Runs': sum(all, 'mocra_runs', { state: 'running' }),
               'Dead letters': sum(all, 'mocra_dlq_messages'),
             };
             $('figures').replaceChildren(...Object.entries(figures).map(([name, value]) => {
@@ -149,6 +157,18 @@ extension DashboardPage {
             { text: 'Cancel', action: () => confirm('Give this run up for good?')
               && ask('/runs/' + run.id + '/cancel', 'POST') },
           ]]));
+          rows('ledger', view.runs.map(({ id, modules, ledger }) => {
+            const parts = [ledger.done, ledger.queued, ledger.leased, ledger.filtered, ledger.dead];
+            const rest = parts.reduce((left, part) => left - part, ledger.discovered);
+            const balance = { text: rest ? 'off by ' + rest : 'balanced', kind: rest ? 'bad' : 'good' };
+            return [id, [modules, ledger.discovered, ...parts, balance]];
+          }));
+          rows('queues', view.queues.map(({ name, unit, depth, watermark }) => [name, [
+            name, { text: number.format(depth) + ' ' + unit, kind: 'number' },
+            watermark ?? { text: 'the disk', kind: 'number' },
+            { text: watermark ? Math.round(depth * 100 / watermark) + ' %' : '–',
+              kind: depth >= watermark ? 'number bad' : 'number' },
+          ]]));
           rows('hosts', view.slowest_hosts.map(host => [host.host, [
             { text: host.host, kind: 'wide' }, host.fetches, { text: ms(host.mean_ms), kind: 'number' },
             { text: ms(host.max_ms), kind: 'number' },
@@ -162,6 +182,13 @@ extension DashboardPage {
           // The last ones are asked for while new ones arrive.
           if (entry.number <= lastLine) return;
           lastLine = entry.number;
+          if (entry.module || ['warning', 'error'].includes(entry.level)) {
+            happened = [entry, ...happened].slice(0, 10);
+          }
+          rows('events', happened.map(({ number, time, module, message, level }) => [String(number), [
+            time.slice(0, 19).replace('T', ' '), module || 'node',
+            { text: message, kind: 'wide ' + ({ warning: 'warn', error: 'bad' }[level] || '') },
+          ]]));
           const log = $('log'), isAtEnd = log.scrollTop + log.clientHeight > log.scrollHeight - 20;
           log.textContent = (log.textContent + entry.time + ' ' + entry.level + ' ' + entry.message + '\n')
             .slice(-100000);
@@ -191,7 +218,10 @@ extension DashboardPage {
             run.modules.join('+'), run.paused ? 'paused' : run.state, run.figures.pages, run.figures.items,
             run.dead_letters, { text: run.reason || run.figures.notices[0] || '', kind: 'spare' },
           ]]));
-          const hosts = (await ask('/frontier?limit=10')).hosts;
+          const isHeld = host => host.blocked_ms || host.order?.blocked_until;
+          const held = (await ask('/frontier?limit=10&sort=blocked')).hosts.filter(isHeld);
+          const hosts = held.concat((await ask('/frontier?limit=10')).hosts
+            .filter(host => !held.some(other => other.host === host.host)));
           rows('waiting', hosts.map(host => [host.host, [
             { text: host.host, kind: 'wide' },
             { text: (host.has_more ? 'over ' : '') + number.format(host.queued), kind: 'number' },
@@ -199,7 +229,7 @@ extension DashboardPage {
             { text: host.next_ms ? ms(host.next_ms) : 'now', kind: 'number' },
             { text: host.order?.dropped_for ? 'dropped: ' + host.order.dropped_for
               : host.order?.blocked_until ? 'blocked until ' + host.order.blocked_until
-              : host.resting ? 'does not answer' : '', kind: 'spare' },
+              : host.resting ? 'does not answer' : host.blocked_ms ? 'told to wait' : '', kind: 'spare' },
           ]]));
         }
 
@@ -214,7 +244,7 @@ extension DashboardPage {
             throw new Error((await answer.json()).error.message);
           }
           // Another process counts its lines from 1.
-          lastLine = 0; $('log').textContent = '';
+          lastLine = 0; happened = []; $('log').textContent = '';
           $('inside').hidden = false; $('access').hidden = true; say();
           for (const entry of (await ask('/observability/logs?limit=200')).lines) line(entry);
           letters().catch(error => say(error.message));

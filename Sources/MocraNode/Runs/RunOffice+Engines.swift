@@ -4,6 +4,17 @@ import Logging
 import MocraEngine
 import MocraFastPath
 
+extension RunOffice.Setup {
+    /// Each is named by its type and its place in `[[sinks]]`: `postgres-1`.
+    var usedSinks: [(name: String, sink: SinkDeclaration)] {
+        let used = sinks.enumerated().filter(\.element.isEnabled).map { ("\($1.kind.rawValue)-\($0)", $1) }
+        return used.isEmpty ? [("jsonl", .standard)] : used
+    }
+
+    /// As `RunProgress.sinks` has them: an archive takes pages, and no items.
+    var itemSinkNames: [String] { usedSinks.filter { $0.sink.kind != .warc }.map(\.name) }
+}
+
 extension RunOffice {
     func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
         let entries = settings.all(.middlewares)
@@ -24,8 +35,7 @@ extension RunOffice {
                     milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
             directory: directory)
         let isBegun = KeptRun.hasBegunOutput(directory)
-        let sinks = setup.sinks.filter(\.isEnabled)
-        for (number, sink) in (sinks.isEmpty ? [.standard] : sinks).enumerated() {
+        for (number, (_, sink)) in setup.usedSinks.enumerated() {
             let log = log
             try engine.add(
                 sink.open(

@@ -169,9 +169,10 @@ actor RunOffice {
                 guard let known = table.runs[id] else { throw .noRun(id) }
                 return known
             case .full:
-                guard table.limits.policy == .queue,
-                    roomWaiters.count < setup.configuration.limits.maxInflight
-                else {
+                // Each has one of the API's places, and whoever makes room needs one too.
+                let most = min(
+                    setup.configuration.limits.maxInflight, setup.configuration.api.maxConcurrency / 2)
+                guard table.limits.policy == .queue, roomWaiters.count < most else {
                     enforced["reject", default: 0] += 1
                     throw .full
                 }
@@ -320,7 +321,7 @@ actor RunOffice {
             }
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
-            pulse.began(record, engine)
+            pulse.began(record, engine, sinkNames: setup.itemSinkNames)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "goes on" : "begins")")
             var options = RunOptions()
             options.sharedHosts = hosts

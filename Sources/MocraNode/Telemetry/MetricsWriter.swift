@@ -27,6 +27,15 @@ struct MetricsWriter {
         sample(Double(value), labels)
     }
 
+    /// A sample for each count that has labels, in the order of these.
+    mutating func samples<Key>(_ counts: [Key: Int], _ labels: (Key) -> KeyValuePairs<String, String>?) {
+        let rows = counts.compactMap { key, count in labels(key).map { (labels: $0, count: count) } }
+        for row in rows.sorted(by: { $0.labels.lexicographicallyPrecedes($1.labels) { $0.value < $1.value } })
+        {
+            sample(row.count, row.labels)
+        }
+    }
+
     /// A family with one sample.
     mutating func single(_ name: String, _ kind: Kind, _ help: String, _ value: Double) {
         family(name, kind, help)

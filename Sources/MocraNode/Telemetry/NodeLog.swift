@@ -18,6 +18,8 @@ public final class NodeLog: Sendable {
         var time: String
         var level: String
         var message: String
+        /// Set where the line tells what became of a run.
+        var module: String?
     }
 
     private struct State {
@@ -91,7 +93,8 @@ public final class NodeLog: Sendable {
         let (line, listeners) = state.withLock { state in
             state.count += 1
             let line = Line(
-                number: state.count, time: time, level: event.level.rawValue, message: printable)
+                number: state.count, time: time, level: event.level.rawValue, message: printable,
+                module: metadata["module"].map { "\($0)" })
             state.lines.append(line)
             if state.lines.count > Self.linesMax * 2 { state.lines.removeFirst(Self.linesMax) }
             return (line, Array(state.listeners.values))

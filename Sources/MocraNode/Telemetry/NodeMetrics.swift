@@ -9,7 +9,8 @@ struct NodeMetrics {
     var look: NodePulse.Look
     var states: [RunRecord.State: Int]
     var paused: Set<PauseScope>
-    var deadLetters: Int
+    /// By the modules of their runs.
+    var deadLetters: [String: Int]
     /// Runs that were asked for beyond a limit, by what became of them.
     var enforced: [String: Int]
     var waitingRuns: Int
@@ -27,6 +28,8 @@ struct NodeMetrics {
         writer.family("mocra_build_info", .gauge, "The version that runs.")
         writer.sample(1, ["version": Engine.version, "swift": Engine.swiftVersion])
         writeFetches(&writer)
+        writeLoops(&writer)
+        writeQueues(&writer)
         writeFrontier(&writer)
         writeRuns(&writer)
         writeStore(&writer)
@@ -42,17 +45,16 @@ struct NodeMetrics {
 
     private func writeFetches(_ writer: inout MetricsWriter) {
         let totals = look.totals
-        let modules = totals.modules.sorted { $0.key < $1.key }
         writer.family("mocra_fetch_requests_total", .counter, "Pages that were answered.")
-        for (name, module) in modules {
-            for (status, count) in module.statusClasses.named {
-                writer.sample(count, ["status_class": status, "module": name])
-            }
+        writer.samples(totals.tallies) { tally in
+            guard case .answer(let module, let digit, let isHTTP2) = tally else { return nil }
+            return [
+                "status_class": digit > 0 ? "\(digit)xx" : "other", "protocol": isHTTP2 ? "h2" : "http/1.1",
+                "module": module,
+            ]
         }
         writer.family("mocra_fetch_errors_total", .counter, "Pages that ended with a failure, by its kind.")
-        for (kind, count) in totals.errors.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            writer.sample(count, ["kind": kind.rawValue])
-        }
+        writer.samples(totals.errors) { ["kind": $0.rawValue] }
         writer.family("mocra_fetch_duration_seconds", .histogram, "What the phases of fetches took.")
         let bounds = PhaseTimes.boundsUs.map { Double($0) / 1_000_000 }
         for phase in PhaseTimes.Phase.allCases {
@@ -64,38 +66,99 @@ struct NodeMetrics {
         writer.sample(totals.wireBytes, ["direction": "received", "encoding": "wire"])
         writer.sample(totals.bytes, ["direction": "received", "encoding": "decoded"])
         writer.family("mocra_retry_attempts_total", .counter, "Tries beyond the first of a page.")
-        for (name, module) in modules { writer.sample(module.retries, ["module": name]) }
-        writer.family("mocra_items_total", .counter, "Items that modules made.")
-        for (name, module) in modules { writer.sample(module.items, ["module": name]) }
+        writer.samples(totals.tallies) { tally in
+            guard case .retry(let module, let stage, let kind) = tally else { return nil }
+            return [
+                "module": module, "stage": stage.rawValue, "kind": kind?.rawValue ?? "none",
+                "blame": kind?.blame?.rawValue ?? "none",
+            ]
+        }
         writer.family(
             "mocra_dns_cache_total", .counter, "Names that were looked up, by whether they were known.")
         writer.sample(totals.dnsCacheHits, ["result": "hit"])
         writer.sample(totals.dnsCacheMisses, ["result": "miss"])
-        let loops = look.runs.values.flatMap(\.loops)
-        let idle = loops.reduce(0) { $0 + $1.connectionsIdle }
+    }
+
+    private func writeLoops(_ writer: inout MetricsWriter) {
+        func byLoop(_ path: KeyPath<LoopStatistics, Int>) -> [Int: Int] {
+            let counts = look.runs.values.flatMap { $0.loops.enumerated().map { ($0, $1[keyPath: path]) } }
+            return Dictionary(counts) { $0 + $1 }
+        }
+        func sum(_ path: KeyPath<LoopStatistics, Int>) -> Int { byLoop(path).values.reduce(0, +) }
+        let (opening, idle) = (sum(\.connectionsOpening), sum(\.connectionsIdle))
         writer.family("mocra_connections", .gauge, "Connections to servers.")
-        writer.sample(loops.reduce(0) { $0 + $1.connections } - idle, ["state": "active"])
+        writer.sample(opening, ["state": "connecting"])
+        writer.sample(sum(\.connections) - opening - idle, ["state": "active"])
         writer.sample(idle, ["state": "idle"])
-        writer.single(
-            "mocra_buffers", .gauge, "Receive buffers of 64 KiB.",
-            Double(loops.reduce(0) { $0 + $1.buffersTotal }))
-        writer.single(
-            "mocra_buffers_leased", .gauge, "Those that responses hold.",
-            Double(loops.reduce(0) { $0 + $1.buffersLeased }))
+        writer.family("mocra_buffers", .gauge, "Receive buffers of 64 KiB.")
+        writer.samples(byLoop(\.buffersTotal)) { ["loop": "\($0)"] }
+        writer.family("mocra_buffers_leased", .gauge, "Those that responses hold.")
+        writer.samples(byLoop(\.buffersLeased)) { ["loop": "\($0)"] }
+        func turns(_ path: KeyPath<NodeTotals.Loop, TurnHistogram>, perUnit: Double) {
+            for (index, loop) in look.totals.loops.enumerated() {
+                writer.histogram(
+                    bounds: TurnHistogram.bounds.map { Double($0) / perUnit },
+                    cumulated: loop[keyPath: path].cumulated, sum: Double(loop[keyPath: path].sum) / perUnit,
+                    ["loop": "\(index)"])
+            }
+        }
+        writer.family("mocra_ring_loop_seconds", .histogram, "What a loop worked between two waits.")
+        turns(\.turnUs, perUnit: 1_000_000)
+        writer.family("mocra_ring_cqe_batch", .histogram, "Completions that one turn of a loop handled.")
+        turns(\.turnEvents, perUnit: 1)
+    }
+
+    private func writeQueues(_ writer: inout MetricsWriter) {
+        let totals = look.totals
+        let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) { $0 + $1 }
+        writer.family("mocra_queue_depth", .gauge, "Runs, and URLs, that wait for their turn.")
+        writer.sample(waitingRuns, ["queue": "runs"])
+        writer.sample(look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }, ["queue": "frontier"])
+        writer.family("mocra_queue_bytes", .gauge, "Items in memory that wait for the slowest sink.")
+        writer.sample(outbox.values.max() ?? 0, ["queue": "outbox"])
+        writer.family("mocra_queue_messages_total", .counter, "URLs: found, settled, given up, tried again.")
+        let operations = [
+            "publish": totals.ledger.discovered, "ack": totals.ledger.done + totals.ledger.filtered,
+            "nack": totals.ledger.dead, "redeliver": totals.retries,
+        ]
+        writer.samples(operations) { ["queue": "frontier", "op": $0] }
+        writer.family("mocra_backpressure_total", .counter, "What met a full queue, by what became of it.")
+        writer.samples(enforced) { ["queue": "runs", "action": $0 == "queue" ? "wait" : $0] }
+        writer.sample(totals.sinkWaits.values.reduce(0, +), ["queue": "outbox", "action": "wait"])
+        writer.family("mocra_queue_paused", .gauge, "Runs that begin nothing, since the disk is nearly full.")
+        writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
+        writer.family("mocra_items_total", .counter, "Items that sinks have taken.")
+        for (module, counts) in totals.items.sorted(by: { $0.key < $1.key }) {
+            writer.samples(counts) { ["module": module, "sink": $0] }
+        }
+        writer.family("mocra_sink_outbox", .gauge, "Bytes of items that wait for a sink.")
+        writer.samples(outbox) { ["sink": $0] }
+        writer.family("mocra_sink_pool_waits_total", .counter, "Pages that waited since a sink was behind.")
+        writer.samples(totals.sinkWaits) { ["sink": $0] }
+        writer.family("mocra_dlq_messages", .gauge, "Dead letters of all runs that are kept, by module.")
+        writer.samples(deadLetters) { ["queue": $0] }
+        writer.family("mocra_dlq_total", .counter, "URLs and inputs that were given up as dead letters.")
+        writer.samples(totals.tallies) { tally in
+            guard case .deadLetter(let module, let kind) = tally else { return nil }
+            return ["queue": module, "kind": kind.rawValue]
+        }
     }
 
     private func writeFrontier(_ writer: inout MetricsWriter) {
         let progress = look.runs.values.map(\.progress)
+        writer.family("mocra_robots_total", .counter, "URLs by what robots.txt said of them.")
+        writer.sample(look.totals.tallies[.robotsPassed(isObeyed: true)] ?? 0, ["decision": "allowed"])
+        writer.sample(look.totals.skips[.robots] ?? 0, ["decision": "disallowed"])
+        writer.sample(look.totals.tallies[.robotsPassed(isObeyed: false)] ?? 0, ["decision": "ignored"])
         writer.family("mocra_frontier_urls", .gauge, "URLs of the runs that go on.")
-        writer.sample(progress.reduce(0) { $0 + $1.ledger.queued }, ["state": "queued"])
+        writer.sample(progress.reduce(0) { $0 + max(0, $1.ledger.queued - $1.blocked) }, ["state": "queued"])
+        writer.sample(progress.reduce(0) { $0 + $1.blocked }, ["state": "blocked"])
         writer.sample(progress.reduce(0) { $0 + $1.ledger.leased }, ["state": "active"])
         writer.family("mocra_frontier_seen_total", .counter, "URLs that pages led to.")
-        writer.sample(look.totals.discovered, ["result": "new"])
-        writer.sample(look.totals.duplicates, ["result": "duplicate"])
+        writer.sample(look.totals.ledger.discovered, ["result": "new"])
+        writer.sample(look.totals.ledger.duplicates, ["result": "duplicate"])
         writer.family("mocra_skipped_total", .counter, "URLs that were refused, by the reason.")
-        for (reason, count) in look.totals.skips.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            writer.sample(count, ["reason": reason.rawValue])
-        }
+        writer.samples(look.totals.skips) { ["reason": $0.rawValue] }
         writer.single(
             "mocra_ledger_imbalance", .gauge, "Runs whose URLs do not add up: a fault of mocra.",
             Double(progress.count { !$0.ledger.isBalanced }))
@@ -111,27 +174,16 @@ struct NodeMetrics {
         for scope in paused.subtracting([.node]).map(\.description).sorted() {
             writer.sample(1, ["scope": scope])
         }
-        writer.single(
-            "mocra_dlq_messages", .gauge, "Dead letters of all runs that are kept.", Double(deadLetters))
         writer.family(
             "mocra_limits_enforced_total", .counter,
             "Runs beyond limits.max_queue_depth: they waited (queue), were refused, or dropped others (shed)."
         )
-        for (policy, count) in enforced.sorted(by: { $0.key < $1.key }) {
-            writer.sample(count, ["policy": policy])
-        }
-        writer.single(
-            "mocra_dlq_total", .counter, "URLs and inputs that were given up as dead letters.",
-            Double(look.totals.dead))
-        writer.family("mocra_queue_depth", .gauge, "Runs that wait for their turn.")
-        writer.sample(waitingRuns, ["queue": "runs"])
-        writer.family("mocra_queue_paused", .gauge, "Runs that begin nothing, since the disk is nearly full.")
-        writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
+        writer.samples(enforced) { ["policy": $0] }
         writer.single(
             "mocra_accounts_active", .gauge, "Accounts with runs that go on.", Double(accounts))
         writeBreakers(&writer)
         writer.family("mocra_cron_misfires_total", .counter, "Times that passed without a run.")
-        for (name, count) in missed.sorted(by: { $0.key < $1.key }) { writer.sample(count, ["module": name]) }
+        writer.samples(missed) { ["module": $0] }
     }
 
     private func writeBreakers(_ writer: inout MetricsWriter) {
@@ -149,30 +201,21 @@ struct NodeMetrics {
     }
 
     private func writeStore(_ writer: inout MetricsWriter) {
-        let bounds = PhaseTimes.boundsUs.map { Double($0) / 1_000_000 }
         writer.family("mocra_parse_duration_seconds", .histogram, "What nodes took to read pages.")
         for (place, times) in look.totals.parses.sorted(by: {
             ($0.key.module, $0.key.node) < ($1.key.module, $1.key.node)
         }) {
-            writer.histogram(
-                bounds: bounds, cumulated: times.cumulated, sum: Double(times.sumUs) / 1_000_000,
-                ["module": place.module, "node": place.node])
+            writer.histogram(times, ["module": place.module, "node": place.node])
         }
         writer.family("mocra_module_errors_total", .counter, "Failures of modules' own code.")
-        for (fault, count) in look.totals.moduleErrors.sorted(by: { "\($0.key)" < "\($1.key)" }) {
-            writer.sample(
-                count, ["module": fault.place.module, "node": fault.place.node, "kind": fault.kind.rawValue])
+        writer.samples(look.totals.tallies) { tally in
+            guard case .moduleError(let place, let kind) = tally else { return nil }
+            return ["module": place.module, "node": place.node, "kind": kind.rawValue]
         }
         writer.family("mocra_store_write_seconds", .histogram, "What the stores of runs took to write.")
-        writer.histogram(
-            bounds: bounds, cumulated: look.totals.storeWrites.cumulated,
-            sum: Double(look.totals.storeWrites.sumUs) / 1_000_000, ["op": "commit"])
+        writer.histogram(look.totals.storeWrites, ["op": "commit"])
         writer.family("mocra_store_bytes_written_total", .counter, "Bytes of their batches.")
         writer.sample(look.totals.storeBytes, ["op": "commit"])
-        writer.family("mocra_sink_outbox", .gauge, "Bytes of items that wait for a sink.")
-        var outbox: [String: Int] = [:]
-        for run in look.runs.values { outbox.merge(run.progress.outbox) { $0 + $1 } }
-        for (sink, bytes) in outbox.sorted(by: { $0.key < $1.key }) { writer.sample(bytes, ["sink": sink]) }
         writer.single(
             "mocra_body_copies_total", .counter, "Bodies that were copied beyond kernel, TLS and decoder.",
             Double(look.totals.bodyCopies))
@@ -191,11 +234,7 @@ struct NodeMetrics {
         writer.single("mocra_api_in_flight", .gauge, "Requests under way.", Double(api.inFlight))
         writer.single("mocra_api_connections", .gauge, "Connections of callers.", Double(api.connections))
         writer.family("mocra_api_auth_total", .counter, "Keys that callers gave.")
-        for (key, count) in api.authentications.sorted(by: {
-            ($0.key.method, $0.key.result) < ($1.key.method, $1.key.result)
-        }) {
-            writer.sample(count, ["method": key.method, "result": key.result])
-        }
+        writer.samples(api.authentications) { ["method": $0.method, "result": $0.result] }
     }
 
     private static func writeProcess(_ writer: inout MetricsWriter, _ startedAt: Double) {

@@ -13,6 +13,8 @@ final class NodePulse: Sendable {
     /// A run that goes on.
     struct Run: Sendable {
         var modules: String
+        /// Of the sinks that take items; never a path or a URL, which would name the run, or a secret.
+        var sinkNames: [String]
         var progress = RunProgress()
         var loops: [LoopStatistics] = []
         var pause: IntakePause?
@@ -23,13 +25,16 @@ final class NodePulse: Sendable {
         /// Pages since the look before.
         var pagesPerSecond = 0.0
 
+        var sinks: [(String, SinkProgress)] { Array(zip(sinkNames, progress.sinks)) }
+
         /// What keeps it from fetching, or from its end; nil: nothing does.
         var waitsFor: String? {
             if let pause { return pause.description }
             if progress.ledger.queued + progress.ledger.leased == 0 {
-                guard let slowest = progress.outbox.max(by: { $0.value < $1.value }), slowest.value > 0
+                guard let (name, sink) = sinks.max(by: { $0.1.waitingBytes < $1.1.waitingBytes }),
+                    sink.waitingBytes > 0
                 else { return nil }
-                return "the sink \(slowest.key) has yet to take \(slowest.value) bytes of items"
+                return "the sink \(name) has yet to take \(sink.waitingBytes) bytes of items"
             }
             guard progress.inFlight == 0, let nextMs = progress.nextMs, nextMs >= Self.longMs else {
                 return nil
@@ -58,7 +63,6 @@ final class NodePulse: Sendable {
         /// Somebody was told that fetches do not go by io_uring.
         var hasToldDriver = false
         var looks = 0
-
     }
 
     /// Of so many runs what they had come to is remembered.
@@ -77,14 +81,16 @@ final class NodePulse: Sendable {
 
     var last: Look { state.withLock { Look(runs: $0.runs.mapValues(\.run), totals: $0.totals) } }
 
-    func began(_ record: RunRecord, _ engine: Engine) {
+    func began(_ record: RunRecord, _ engine: Engine, sinkNames: [String]) {
         let pagesMax = engine.configuration.frontier.maxPages
         state.withLock { state in
             state.runs[record.id] = Watched(
                 engine: engine,
-                run: Run(modules: record.modules.joined(separator: "+"), deadLetters: record.deadLetters),
+                run: Run(
+                    modules: record.modules.joined(separator: "+"), sinkNames: sinkNames,
+                    deadLetters: record.deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
-                counted: record.starts > 1 ? state.before[record.id].map(\.goingOn) : RunProgress(),
+                counted: record.starts > 1 ? state.before[record.id] : RunProgress(),
                 lookedAt: .now())
         }
     }
@@ -93,9 +99,7 @@ final class NodePulse: Sendable {
     func ended(_ record: RunRecord, _ progress: RunProgress?) {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: record.id) else { return }
-            if let progress, let counted = watched.counted {
-                state.totals.add(progress, since: counted, module: watched.run.modules)
-            }
+            if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
             if state.before.count >= Self.beforeMax { state.before = [:] }
             state.before[record.id] = progress ?? watched.counted
         }
@@ -143,9 +147,9 @@ final class NodePulse: Sendable {
             let letters = countsLetters ? await Self.letterCount(engine) : nil
 
             state.withLock { state in
-                guard var watched = state.runs[id] else { return }
+                guard var watched = state.runs[id], watched.engine === engine else { return }
+                state.totals.add(progress, of: watched.run, counted: watched.counted)
                 if let counted = watched.counted {
-                    state.totals.add(progress, since: counted, module: watched.run.modules)
                     let ms = max(1, watched.lookedAt.milliseconds(to: .now()))
                     let pages = progress.counters.pages - counted.counters.pages
                     watched.run.pagesPerSecond = Double(pages) * 1_000 / Double(ms)
@@ -154,7 +158,7 @@ final class NodePulse: Sendable {
                 watched.counted = progress
                 watched.run.progress = progress
                 state.totals.add(loops, since: watched.run.loops)
-                watched.run.loops = loops
+                if !loops.isEmpty { watched.run.loops = loops }
                 watched.run.pause = pause
                 if let letters { watched.run.deadLetters = letters }
 
@@ -162,88 +166,5 @@ final class NodePulse: Sendable {
                 state.runs[id] = watched
             }
         }
-    }
-}
-
-extension RunProgress {
-    /// As the next engine of the run counts: phases are those of a process.
-    fileprivate var goingOn: RunProgress {
-        var progress = self
-        progress.phases = PhaseTimes()
-        (progress.parses, progress.moduleErrors) = ([:], [:])
-        (progress.storeWrites, progress.storeBytes) = (DurationHistogram(), 0)
-        return progress
-    }
-}
-
-/// What the runs of a node came to since its process began.
-struct NodeTotals: Sendable {
-    struct Module: Sendable {
-        var statusClasses = StatusClasses()
-        var items = 0
-        var retries = 0
-    }
-
-    private(set) var modules: [String: Module] = [:]
-    private(set) var errors: [ErrorKind: Int] = [:]
-    private(set) var skips: [SkipReason: Int] = [:]
-    private(set) var bytes = 0
-    private(set) var wireBytes = 0
-    private(set) var discovered = 0
-    private(set) var duplicates = 0
-    private(set) var phases = PhaseTimes()
-    private(set) var parses: [NodePlace: DurationHistogram] = [:]
-    private(set) var storeWrites = DurationHistogram()
-    private(set) var storeBytes = 0
-    private(set) var moduleErrors: [NodeFault: Int] = [:]
-    /// URLs and inputs that were given up.
-    private(set) var dead = 0
-    private(set) var bodyCopies = 0
-    private(set) var dnsCacheHits = 0
-    private(set) var dnsCacheMisses = 0
-
-    var pages: Int { modules.values.reduce(0) { $0 + $1.statusClasses.named.reduce(0) { $0 + $1.count } } }
-
-    /// Counts what a run's loops did between two looks.
-    mutating func add(_ now: [LoopStatistics], since before: [LoopStatistics]) {
-        func growth(_ path: KeyPath<LoopStatistics, Int>) -> Int {
-            max(0, now.reduce(0) { $0 + $1[keyPath: path] } - before.reduce(0) { $0 + $1[keyPath: path] })
-        }
-        bodyCopies += growth(\.bodyCopies)
-        dnsCacheHits += growth(\.dnsCacheHits)
-        dnsCacheMisses += growth(\.dnsCacheMisses)
-    }
-
-    /// Counts what a run came to between two looks.
-    mutating func add(_ now: RunProgress, since before: RunProgress, module name: String) {
-        var module = modules[name] ?? Module()
-        for index in 0..<6 {
-            module.statusClasses[index] +=
-                max(0, now.counters.statusClasses[index] - before.counters.statusClasses[index])
-        }
-        module.items += max(0, now.counters.items - before.counters.items)
-        module.retries += max(0, now.counters.retries - before.counters.retries)
-        modules[name] = module
-        for (kind, count) in now.counters.errors {
-            errors[kind, default: 0] += max(0, count - before.counters.errors[kind, default: 0])
-        }
-        for (reason, count) in now.skips {
-            skips[reason, default: 0] += max(0, count - before.skips[reason, default: 0])
-        }
-        bytes += max(0, now.counters.bytes - before.counters.bytes)
-        wireBytes += max(0, now.counters.wireBytes - before.counters.wireBytes)
-        discovered += max(0, now.ledger.discovered - before.ledger.discovered)
-        duplicates += max(0, now.ledger.duplicates - before.ledger.duplicates)
-        phases = phases + (now.phases - before.phases)
-        for (place, times) in now.parses {
-            parses[place, default: DurationHistogram()] =
-                parses[place, default: DurationHistogram()] + (times - before.parses[place, default: .init()])
-        }
-        for (fault, count) in now.moduleErrors {
-            moduleErrors[fault, default: 0] += max(0, count - before.moduleErrors[fault, default: 0])
-        }
-        dead += max(0, now.ledger.dead - before.ledger.dead)
-        storeWrites = storeWrites + (now.storeWrites - before.storeWrites)
-        storeBytes += max(0, now.storeBytes - before.storeBytes)
     }
 }

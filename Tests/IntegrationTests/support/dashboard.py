@@ -125,6 +125,9 @@ async def look(page):
     buttons = "[...document.querySelectorAll('#letters button')]"
     requeue = f"{buttons}.find(one => one.textContent === 'Requeue')"
     await page.until("it has the dead letter", f"!!{requeue}")
+    for table, words in [("ledger", "balanced"), ("queues", "1,024"), ("events", "begins")]:
+        text = f"document.getElementById('{table}').textContent"
+        await page.until(f"it shows the {table}", f"{text}.includes('{words}')")
 
     tree = await page.ask("Accessibility.getFullAXTree")
     for node in tree["nodes"]:
