@@ -149,7 +149,8 @@ public final class NodeService: Service {
         ) { [end] in end.yield(.failed(.stuck($0))) }
         state.withLock { $0.office = office }
         let schedules = try NodeSchedules(setup.modules, office, files.schedules, logger)
-        let health = NodeHealth(office)
+        let warmup = NodeWarmup(office, logger)
+        let health = NodeHealth(office, warmup)
         var listeners: [APIListener] = []
         do {
             try await openAPI(office, schedules, health, logger, &listeners)
@@ -159,33 +160,15 @@ public final class NodeService: Service {
             throw error
         }
         let beat = Task { await pulse.beat() }
-        let idling = Task { [end] in if await office.idlesTooLong() { end.yield(.asked) } }
-        defer { idling.cancel() }
         let times = Task { [end] in
             // Without its times a node seems well, and does nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
-        await office.open()
-        do throws(NodeError) {
-            try await startOnce(office)
-        } catch {
-            end.yield(.failed(error))
-        }
-        health.enter(.open)
-        opened(true)
-        logger.info("the node \(name) is ready")
-
-        let reason = await withTaskCancellationHandler {
-            await withGracefulShutdownHandler {
-                for await reason in ends { return reason }
-                return .asked
-            } onGracefulShutdown: {
-                self.stop()
-            }
-        } onCancel: {
-            stop()
-        }
+        let opening = Task { await self.open(office, warmup, health) }
+        let reason = await waitForEnd()
+        opening.cancel()
+        await opening.value
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
@@ -196,6 +179,37 @@ public final class NodeService: Service {
         for listener in listeners { await listener.close() }
         await traces.finish()
         if case .failed(let error) = reason { throw error }
+    }
+
+    /// Warms up and begins; then looks after what is left of that, until it is cancelled.
+    private func open(_ office: RunOffice, _ warmup: NodeWarmup, _ health: NodeHealth) async {
+        await warmup.warmUp()
+        if Task.isCancelled { return }
+        await office.open()
+        do throws(NodeError) {
+            try await startOnce(office)
+        } catch {
+            end.yield(.failed(error))
+        }
+        health.enter(.open)
+        opened(true)
+        log.logger.info("the node \(name) is ready")
+        async let trying: Void = warmup.keepTrying()
+        if await office.idlesTooLong() { end.yield(.asked) }
+        await trying
+    }
+
+    private func waitForEnd() async -> End {
+        await withTaskCancellationHandler {
+            await withGracefulShutdownHandler {
+                for await reason in ends { return reason }
+                return .asked
+            } onGracefulShutdown: {
+                self.stop()
+            }
+        } onCancel: {
+            stop()
+        }
     }
 
     /// Begins nothing more, lets runs finish what they fetch, for 25 s at most, and then lets `run` return.
@@ -209,6 +223,7 @@ public final class NodeService: Service {
     public func reload(_ layers: ConfigurationLayers, modules: [NodeModule]) async throws -> NodeReload {
         var (name, setup) = try Self.read(layers, modules)
         let keys = try APIKeys(setup.configuration.api)
+        if let warning = keys.warning { log.logger.warning("\(warning)") }
         try NodeLog.check(setup.configuration.logger)
         guard
             case (let office?, let server, let certificate) = state.withLock({

@@ -67,7 +67,8 @@ final class TestNode: Sendable {
 
     /// Starts a node whose file is `text`, with an API on a free port.
     init(
-        _ text: String, in folder: TemporaryDirectory, environment: [String: String] = [:], tls: TLS? = nil
+        _ text: String, in folder: TemporaryDirectory, environment: [String: String] = [:], tls: TLS? = nil,
+        waitsForWarmup: Bool = true
     ) async throws {
         self.folder = folder
         scheme = tls == nil ? "http" : "https"
@@ -117,6 +118,7 @@ final class TestNode: Sendable {
         configuration.clientKey = tls?.own.keyPath
         fetcher = try Fetcher(configuration)
         try #require(try await eventually { service.port != nil })
+        if waitsForWarmup { try #require(await service.isReady()) }
     }
 
     var base: String { "\(scheme)://127.0.0.1:\(service.port ?? 0)" }

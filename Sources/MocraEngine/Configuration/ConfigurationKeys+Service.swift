@@ -66,6 +66,15 @@ extension EngineConfiguration {
             "limits.readiness_cache_ms", .number(\.limits.readinessCacheMs, 50...60_000, .milliseconds),
             "How long an answer about readiness is believed."),
         ConfigurationKey(
+            "warmup.timeout_ms", .number(\.warmup.timeoutMs, 1...3_600_000, .milliseconds),
+            "For one attempt to reach a sink when a node starts."),
+        ConfigurationKey(
+            "warmup.attempts", .number(\.warmup.attempts, 1...1_000, .count),
+            "Attempts at each; after the last the node begins all the same, and is degraded."),
+        ConfigurationKey(
+            "warmup.backoff_ms", .number(\.warmup.backoffMs, 1...30_000, .milliseconds),
+            "The pause after the first attempt; it doubles, up to 30 s."),
+        ConfigurationKey(
             "scheduler.misfire_tolerance_secs",
             .number(\.scheduler.misfireToleranceMs, 0...(365 * 86_400_000), .seconds),
             "How late a run may start whose time passed while no node was there."),

@@ -18,6 +18,7 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var policy = PolicyConfiguration()
     public var api = APIConfiguration()
     public var limits = LimitsConfiguration()
+    public var warmup = WarmupConfiguration()
     public var scheduler = SchedulerConfiguration()
     public var eventBus = EventBusConfiguration()
     public var logger = LoggerConfiguration()

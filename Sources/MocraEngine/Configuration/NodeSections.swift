@@ -59,6 +59,18 @@ public struct LimitsConfiguration: Sendable, Equatable {
     public init() {}
 }
 
+/// Section `warmup`: how a node that starts tries each of its components.
+public struct WarmupConfiguration: Sendable, Equatable {
+    /// For one attempt. Units: milliseconds.
+    public var timeoutMs = 30_000
+    /// After so many the node begins without the component, and is degraded.
+    public var attempts = 5
+    /// After the first attempt; it doubles with each further one. Units: milliseconds.
+    public var backoffMs = 500
+
+    public init() {}
+}
+
 /// Section `telemetry`.
 public struct TelemetryConfiguration: Sendable, Equatable {
     /// Whether there are metrics for others.

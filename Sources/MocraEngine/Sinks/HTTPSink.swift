@@ -87,6 +87,14 @@ public final class HTTPSink: Sink {
     }
 
     public func close() async throws(SinkError) { try await sender.close() }
+
+    /// Why the server cannot be reached; nil: it answers an OPTIONS request, with whichever status.
+    static func probe(_ url: WebURL, _ options: Options) async throws(SinkError) -> String? {
+        let receiver = try HTTPReceiver(url, options)
+        let fault = await receiver.probe()
+        await receiver.close()
+        return fault
+    }
 }
 
 /// Makes requests of batches, and receipts of answers.
@@ -151,6 +159,15 @@ private final class HTTPReceiver: ItemReceiver {
             case .config: return .refused(error.message)
             default: return .failed(error.message)
             }
+        }
+    }
+
+    func probe() async -> String? {
+        do throws(FetchError) {
+            _ = try await fetcher.fetch(FetchRequest(url, method: "OPTIONS"))
+            return nil
+        } catch {
+            return "\(place): \(error.message)"
         }
     }
 

@@ -1,5 +1,6 @@
 // An output that a file declares: `[[sinks]]`. Must not know who runs what.
 
+import Glibc
 import MocraFastPath
 
 /// Where the items of a node's runs go.
@@ -154,26 +155,62 @@ public struct SinkDeclaration: Sendable, Equatable {
                 rotateBytes: rotateBytes)
         case .warc: return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes)
         case .http:
-            guard let url = url.flatMap({ try? WebURL($0) }) else {
-                preconditionFailure("a sink without the URL that was checked")
-            }
-            var options = HTTPSink.Options()
-            options.batch = batch ?? options.batch
-            options.timeoutMs = timeoutMs ?? options.timeoutMs
-            options.headerFile = headerFile
-            options.allowsPrivate = allowsPrivate
+            var options = httpOptions(allowsPrivate: allowsPrivate)
             options.cutsFile = "\(place.directory)/batches-\(number)"
             options.refusedFile = refused
-            return try HTTPSink(url, options: options, onTrouble: onTrouble)
+            return try HTTPSink(server, options: options, onTrouble: onTrouble)
         case .postgres:
-            var options = PostgresSink.Options()
-            options.batch = batch ?? options.batch
-            options.timeoutMs = timeoutMs ?? options.timeoutMs
-            options.table = table ?? ""
-            options.dsnFile = dsnFile
+            var options = postgresOptions
             options.refusedFile = refused
             return try PostgresSink(options: options, onTrouble: onTrouble)
         }
+    }
+
+    /// Why the sink could take no items now; nil: it could. Sends none, and heeds cancellation.
+    package func probe(timeoutMs: Int, allowsPrivate: Bool) async -> String? {
+        var sink = self
+        sink.timeoutMs = timeoutMs
+        do throws(SinkError) {
+            switch kind {
+            case .http:
+                return try await HTTPSink.probe(server, sink.httpOptions(allowsPrivate: allowsPrivate))
+            case .postgres: return try await PostgresSink.probe(sink.postgresOptions)
+            case .jsonl, .csv, .warc:
+                guard !path.hasPrefix("{directory}") else { return nil }
+                // As far as it is the same for all runs.
+                let common = path.prefix { $0 != "{" }
+                try Self.makeFolder(of: String(common))
+                let folder = common.lastIndex(of: "/").map { String(common[...$0]) } ?? "."
+                return unsafe access(folder, W_OK) == 0 ? nil : "the folder \(folder) cannot be written"
+            }
+        } catch {
+            return "\(error)"
+        }
+    }
+
+    private var server: WebURL {
+        guard let url = url.flatMap({ try? WebURL($0) }) else {
+            preconditionFailure("a sink without the URL that was checked")
+        }
+        return url
+    }
+
+    private func httpOptions(allowsPrivate: Bool) -> HTTPSink.Options {
+        var options = HTTPSink.Options()
+        options.batch = batch ?? options.batch
+        options.timeoutMs = timeoutMs ?? options.timeoutMs
+        options.headerFile = headerFile
+        options.allowsPrivate = allowsPrivate
+        return options
+    }
+
+    private var postgresOptions: PostgresSink.Options {
+        var options = PostgresSink.Options()
+        options.batch = batch ?? options.batch
+        options.timeoutMs = timeoutMs ?? options.timeoutMs
+        options.table = table ?? ""
+        options.dsnFile = dsnFile
+        return options
     }
 
     private static func makeFolder(of path: String) throws(SinkError) {

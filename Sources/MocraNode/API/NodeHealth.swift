@@ -24,6 +24,8 @@ final class NodeHealth: Sendable {
         var status: String
         var durationMs: Double
         var error: String?
+        /// Of the warm-up: those that have failed, at the sink with the most.
+        var attempts: Int?
     }
 
     struct Readiness: Codable, Sendable {
@@ -55,11 +57,20 @@ final class NodeHealth: Sendable {
         var known: (readiness: Readiness, at: LoopInstant)?
     }
 
+    /// From so many failed look-ups in a row DNS counts as degraded, for `lookupsMs` after the last. The node
+    /// makes none of its own.
+    private static let lookupsMax = 3
+    private static let lookupsMs = 300_000
+
     private let office: RunOffice
+    private let warmup: NodeWarmup
     private let startedAt = LoopInstant.now()
     private let state = Mutex(State())
 
-    init(_ office: RunOffice) { self.office = office }
+    init(_ office: RunOffice, _ warmup: NodeWarmup) {
+        self.office = office
+        self.warmup = warmup
+    }
 
     func enter(_ phase: Phase) {
         state.withLock { state in
@@ -73,7 +84,7 @@ final class NodeHealth: Sendable {
     /// Something that readiness depends on is another now.
     func changed() { state.withLock { $0.known = nil } }
 
-    /// How the parts are that this node has; the others are not named.
+    /// How its parts are. Everybody may read it, so it names no path and no server.
     func report() -> Report {
         var components: [String: Component] = [:]
         let reserve = office.setup.configuration.store.diskReserveBytes
@@ -87,10 +98,24 @@ final class NodeHealth: Sendable {
         } else {
             components["store"] = Component(status: "up")
         }
-        let paused = office.pulse.last.runs.values.count { $0.pause != nil }
-        components["queue"] = Component(
-            status: paused > 0 ? "degraded" : "up",
-            error: paused > 0 ? "runs that wait for room on the disk: \(paused)" : nil)
+        func part(_ name: String, isDegraded: Bool, _ error: String) {
+            components[name] = Component(
+                status: isDegraded ? "degraded" : "up", error: isDegraded ? error : nil)
+        }
+        let look = office.pulse.last
+        let paused = look.runs.values.count { $0.pause != nil }
+        part("queue", isDegraded: paused > 0, "runs that wait for room on the disk: \(paused)")
+        let sinks = Set(warmup.unreached.keys).union(look.runs.values.flatMap(\.failingSinks)).sorted()
+        part(
+            "sinks", isDegraded: !sinks.isEmpty,
+            "no items go to \(sinks.joined(separator: ", ")): see the log")
+        part("cache", isDegraded: office.cache.hasFailed, "answers cannot be kept: see the log")
+        let lookups =
+            look.totals.failedLookups.map { $1.milliseconds(to: .now()) < Self.lookupsMs ? $0 : 0 } ?? 0
+        part(
+            "dns", isDegraded: lookups >= Self.lookupsMax,
+            "\(lookups) look-ups failed since a page was answered")
+        components["raft"] = Component(status: "not_configured")
         let states = Set(components.values.map(\.status))
         let status = states.contains("down") ? "down" : states.contains("degraded") ? "degraded" : "up"
         return Report(
@@ -113,7 +138,8 @@ final class NodeHealth: Sendable {
                 durationMs: Double(LoopInstant.now().nanoseconds - began.nanoseconds) / 1_000_000,
                 error: error)
         }
-        check("warmup") { phase == .warmingUp ? "runs of an earlier process are looked at" : nil }
+        check("warmup") { phase == .warmingUp ? "the node tries its sinks; the log says how that goes" : nil }
+        if phase == .warmingUp { checks["warmup"]?.attempts = warmup.unreached.values.max() ?? 0 }
         check("disk") { Self.writeFault(office.files.path) }
         if let word = office.gates.all(at: .now())["disk"] {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
@@ -140,7 +166,10 @@ final class NodeHealth: Sendable {
     /// Why modules get no new run; nil: they may have one. A pause is no reason: their runs wait for its end.
     func refusal(of modules: [String]) async -> String? {
         if let reason = office.gates.refusal(of: modules, at: .now()) { return reason }
-        return await readiness().checks["disk"]?.error
+        let checks = await readiness().checks
+        // A first attempt is over in a moment, and a run waits for that.
+        if let warmup = checks["warmup"], warmup.attempts ?? 0 > 0 { return warmup.error }
+        return checks["disk"]?.error
     }
 
     /// Every check, with the modules that depend on it.
@@ -158,7 +187,7 @@ final class NodeHealth: Sendable {
         var all: [String: ComponentView] = [:]
         for (name, check) in await readiness().checks {
             all[name] = ComponentView(
-                status: check.status, error: check.error, gates: name == "disk" ? modules : [],
+                status: check.status, error: check.error, gates: name == "pause" ? [] : modules,
                 override: word(name))
         }
         let breakers = await office.table.breakers

@@ -57,6 +57,7 @@ struct NodeRoutes: Sendable {
             .map(
                 .object([
                     .init("status", .string), .init("duration_ms", .number),
+                    .init("attempts", .integer(nil), isRequired: false),
                     .init("error", .string, isRequired: false),
                 ]))),
     ])

@@ -11,6 +11,7 @@ final class NodeCache: Sendable {
         var cache: ResponseCache?
         var sweptAt = LoopInstant.now()
         var isClosed = false
+        var hasFailed = false
     }
 
     private static let sweepMs = 86_400_000
@@ -23,6 +24,9 @@ final class NodeCache: Sendable {
         path = files.responseCache
         self.log = log
     }
+
+    /// Whether the last run that wanted it had to do without.
+    var hasFailed: Bool { state.withLock { $0.hasFailed } }
 
     /// Nil: it cannot be opened, and pages are fetched as if nobody had asked for it.
     func open() -> ResponseCache? {
@@ -43,6 +47,7 @@ final class NodeCache: Sendable {
             } catch {
                 log.warning("answers are not kept: \(error)")
             }
+            state.hasFailed = state.cache == nil
             return state.cache
         }
     }

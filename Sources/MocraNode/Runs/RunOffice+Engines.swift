@@ -35,14 +35,15 @@ extension RunOffice {
                     milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
             directory: directory)
         let isBegun = KeptRun.hasBegunOutput(directory)
-        for (number, (_, sink)) in setup.usedSinks.enumerated() {
-            let log = log
+        for (number, (name, sink)) in setup.usedSinks.enumerated() {
+            let (log, pulse) = (log, pulse)
             try engine.add(
                 sink.open(
                     for: place, number: number, appending: isBegun,
                     capacity: configuration.channel.capacity,
                     allowsPrivate: configuration.download.fetch.addressPolicy == .any
                 ) { reason in
+                    pulse.sink(name, of: record.id, isFailing: reason != nil)
                     log.warning("run \(record.id): \(reason ?? "the items are taken again")")
                 })
         }

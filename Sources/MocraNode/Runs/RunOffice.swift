@@ -69,6 +69,8 @@ actor RunOffice {
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
+    /// False while the node warms up: runs are taken, and none begins.
+    private var isOpen = false
     private var isStopping = false
     /// When what holds runs up may be over, and who sleeps until then.
     private var waking: (at: WallClockInstant, task: Task<Void, Never>)?
@@ -129,6 +131,7 @@ actor RunOffice {
 
     /// Begins what was left, and from then on what is asked for.
     func open() {
+        isOpen = true
         let left = table.waitingCount
         if left > 0 { log.info("runs go on that an earlier process left: \(left)") }
         dropOldRuns()
@@ -253,7 +256,7 @@ actor RunOffice {
     // MARK: Engines
 
     private func beginNext() {
-        guard !isStopping else { return }
+        guard isOpen, !isStopping else { return }
         let now = WallClockInstant.now()
         // Many runs wait for the same.
         var heldBack: [NodeSettings.Subject: Bool] = [:]

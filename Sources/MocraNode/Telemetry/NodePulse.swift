@@ -15,6 +15,8 @@ final class NodePulse: Sendable {
         var modules: String
         /// Of the sinks that take items; never a path or a URL, which would name the run, or a secret.
         var sinkNames: [String]
+        /// Those whose servers take nothing right now.
+        var failingSinks: Set<String> = []
         var progress = RunProgress()
         var loops: [LoopStatistics] = []
         var pause: IntakePause?
@@ -102,6 +104,13 @@ final class NodePulse: Sendable {
             if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
             if state.before.count >= Self.beforeMax { state.before = [:] }
             state.before[record.id] = progress ?? watched.counted
+        }
+    }
+
+    func sink(_ name: String, of run: String, isFailing: Bool) {
+        state.withLock { state in
+            state.runs[run]?.run.failingSinks.remove(name)
+            if isFailing { state.runs[run]?.run.failingSinks.insert(name) }
         }
     }
 

@@ -32,6 +32,8 @@ struct NodeTotals: Sendable {
     private(set) var bodyCopies = 0
     private(set) var dnsCacheHits = 0
     private(set) var dnsCacheMisses = 0
+    /// Look-ups that failed since a page was answered, and when the last one was seen.
+    private(set) var failedLookups: (count: Int, at: LoopInstant)?
 
     /// Counts what a run's loops did between two looks.
     mutating func add(_ all: [LoopStatistics], since earlier: [LoopStatistics]) {
@@ -52,6 +54,9 @@ struct NodeTotals: Sendable {
     mutating func add(_ now: RunProgress, of run: NodePulse.Run, counted: RunProgress?) {
         if let counted { addKept(now, since: counted) }
         let before = run.progress
+        let failed = now.tallies[.lookupFailure, default: 0] - before.tallies[.lookupFailure, default: 0]
+        if failed > 0 { failedLookups = ((failedLookups?.count ?? 0) + failed, .now()) }
+        if let counted, now.counters.pages > counted.counters.pages { failedLookups = nil }
         tallies.add(now.tallies, since: before.tallies)
         phases = phases + (now.phases - before.phases)
         parses.merge(now.parses.map { ($0, $1 - before.parses[$0, default: .init()]) }) { $0 + $1 }

@@ -73,6 +73,11 @@ public final class PostgresSink: Sink {
     }
 
     public func close() async throws(SinkError) { try await sender.close() }
+
+    /// Why the table cannot be reached; nil: it is there, if need be from now on.
+    static func probe(_ options: Options) async throws(SinkError) -> String? {
+        try await PostgresReceiver(options).probe()
+    }
 }
 
 /// Makes a statement of each batch, on a thread that may wait for the server.
@@ -134,6 +139,17 @@ private actor PostgresReceiver: ItemReceiver {
             _ = try connection?.run(
                 "INSERT INTO \(table) (id, item) VALUES ($1, to_jsonb($2::text)) ON CONFLICT (id) DO NOTHING",
                 [item.identity, String(decoding: item.json, as: UTF8.self)])
+        }
+    }
+
+    /// Connects, and closes.
+    func probe() -> String? {
+        defer { close() }
+        do throws(PostgresFailure) {
+            try connect()
+            return nil
+        } catch {
+            return error.message
         }
     }
 
