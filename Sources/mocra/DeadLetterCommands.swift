@@ -49,6 +49,14 @@ struct DeadLetterSelection: ParsableArguments {
         crawl.state == nil && node.isGiven ? NodeLetterClient(selection: self) : nil
     }
 
+    /// For commands that the API has no route for, so that they take no other crawl for the node.
+    func checkIsDirectory() throws {
+        guard letters != nil else { return }
+        throw Ending(
+            Ending.wrongUse,
+            "export and import work on a directory: name a node's run as --state DATA_DIR/runs/ID")
+    }
+
     /// The letters that are named are the ones, or those that match.
     func checkChoice(_ ids: [String], all: Bool) throws {
         if ids.isEmpty {
@@ -209,6 +217,7 @@ extension DeadLetterCommand {
         var messagepack = false
 
         func run() async throws {
+            try selection.checkIsDirectory()
             try await selection.crawl.open { run in
                 let codec: EnvelopeCodec = messagepack ? .messagePack : .json
                 let result = try run.letters.export(selection.filter, codec) { record in
@@ -238,6 +247,7 @@ extension DeadLetterCommand {
         var skip = false
 
         func run() async throws {
+            try selection.checkIsDirectory()
             let handle: FileHandle
             if file == "-" {
                 handle = FileHandle.standardInput

@@ -40,14 +40,24 @@ struct DiagnosticsCommand: AsyncParsableCommand {
 
         func run() async throws {
             var files = [(name: "version.txt", bytes: Array(Self.version.utf8))]
-            if let config {
-                let lines = try CrawlPlan.checkedLayers(config).lines(changed: false)
-                files.append(("configuration.txt", Array((lines.joined(separator: "\n") + "\n").utf8)))
-            }
             var fault: Ending?
+            do {
+                if let lines = try config.map({ try CrawlPlan.checkedLayers($0).lines(changed: false) }) {
+                    files.append(("configuration.txt", Array((lines.joined(separator: "\n") + "\n").utf8)))
+                }
+            } catch let ending as Ending {
+                // Not the faults themselves: they quote the file, which may have secrets.
+                fault = ending
+                files.append(("configuration.txt.error", Array("mocra config check finds faults\n".utf8)))
+            }
             for (name, path) in Self.routes {
                 do {
-                    files.append((name, try await node.answer(path).bytes))
+                    let (status, bytes) = try await node.answer(path)
+                    let isRefused = status == 401 || status == 403
+                    if isRefused {
+                        fault = Ending(Ending.failed, "most of it needs a key of the node: see --key-file")
+                    }
+                    files.append((isRefused ? name + ".error" : name, bytes))
                 } catch let ending as Ending {
                     fault = ending
                     files.append((name + ".error", Array((ending.message ?? "").utf8)))

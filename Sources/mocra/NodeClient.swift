@@ -3,6 +3,7 @@ import ArgumentParser
 internal import Foundation
 internal import MocraEngine
 internal import MocraFastPath
+internal import MocraNode
 
 /// Which node, and with which key.
 struct NodeAddress: ParsableArguments {
@@ -12,7 +13,7 @@ struct NodeAddress: ParsableArguments {
     var api: String?
     @Option(
         help: ArgumentHelp(
-            "A file whose first word is the key (default: what MOCRA_API_KEY_FILE says).", valueName: "file"))
+            "A file whose first key is used (default: what MOCRA_API_KEY_FILE says).", valueName: "file"))
     var keyFile: String?
     @Option(
         help: ArgumentHelp(
@@ -60,30 +61,40 @@ struct NodeAddress: ParsableArguments {
             request.headers.append(HeaderField("Content-Type", "application/json"))
             request.body = Array(try JSONSerialization.data(withJSONObject: body))
         }
-        return try await Self.fetch(request, base, caFile: caFile ?? environment["MOCRA_API_CA_FILE"])
+        // A command may ask more often than `api.rate_limit` allows; what is refused so was not done.
+        var waitsLeft = 10
+        while true {
+            let answer = try await Self.fetch(
+                request, base, caFile: caFile ?? environment["MOCRA_API_CA_FILE"])
+            guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else {
+                return (answer.status, answer.bytes)
+            }
+            waitsLeft -= 1
+            try await Task.sleep(for: .seconds(1))
+        }
     }
 
     private func key(_ environment: [String: String]) throws -> [HeaderField] {
         guard let path = keyFile ?? environment["MOCRA_API_KEY_FILE"] else { return [] }
         // Also of a pipe, as shells make one of a command.
         guard let data = try? FileHandle(forReadingAtPath: path)?.readToEnd(),
-            let key = String(decoding: data, as: UTF8.self).split(whereSeparator: \.isWhitespace).first
+            let key = APIKeyFile.lines(String(decoding: data, as: UTF8.self)).first?.words.first
         else { throw Ending(Ending.wrongUse, "--key-file \(path): it has no key that can be read") }
         return [HeaderField("Authorization", "Bearer \(key)")]
     }
 
     private static func fetch(
         _ request: FetchRequest, _ base: String, caFile: String?
-    ) async throws -> (status: Int, bytes: [UInt8]) {
+    ) async throws -> (status: Int, bytes: [UInt8], retryAfter: String?) {
         var configuration = FetchConfiguration()
         // A node is on this machine more often than not.
         configuration.addressPolicy = .any
         configuration.caFile = caFile
         let fetcher = try Fetcher(configuration)
-        let result: Result<(Int, [UInt8]), FetchError>
+        let result: Result<(Int, [UInt8], String?), FetchError>
         do throws(FetchError) {
             let response = try await fetcher.fetch(request)
-            result = .success((response.status, response.bodyCopy()))
+            result = .success((response.status, response.bodyCopy(), response.header("retry-after")))
         } catch {
             result = .failure(error)
         }

@@ -2,26 +2,66 @@
 import ArgumentParser
 internal import Foundation
 internal import MocraEngine
+internal import MocraNode
 
 struct VerifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
         abstract:
-            "Reads every byte that a crawl or a node keeps and names each fault with its table and key.",
+            "Reads the stores and web archives of a crawl or a node, and names each fault with its place.",
         discussion: """
             Changes nothing. Exit code 0: whole; 5: damaged. Of a crawl that comes again at times it reads \
-            the last run, of a node all runs.
+            the last run, of a node all runs and its own files. Files of items have no sums, and are not read.
 
             Example: mocra verify .mocra/docs.example.org
             Example: mocra verify data
+            Example: mocra verify pages.warc.gz
             """)
 
-    @Argument(help: ArgumentHelp("The crawl's directory, or a node's data_dir.", valueName: "directory"))
+    @Argument(
+        help: ArgumentHelp(
+            "The crawl's directory, a node's data_dir, or one archive.", valueName: "directory"))
     var directory: String
     @Flag(help: "Print one JSON object.")
     var json = false
 
     func run() async throws {
+        let faults = archiveFaults() + nodeFaults()
+        for fault in faults { Terminal.printError("mocra: \(fault)") }
+        if !Self.isArchive(directory) { try verifyStores() }
+        if !faults.isEmpty { throw Ending(Ending.disk) }
+    }
+
+    private static func isArchive(_ path: String) -> Bool {
+        path.hasSuffix(".warc") || path.hasSuffix(".warc.gz")
+    }
+
+    /// Of the archive that is named, or of all below the directory.
+    private func archiveFaults() -> [String] {
+        let below =
+            FileManager.default.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
+        return ([directory] + below).filter(Self.isArchive).sorted().compactMap { path in
+            let found = WARCVerification(path: path)
+            if !json, found.fault == nil {
+                print(
+                    "\(path): \(found.records) records" + (found.isTorn ? ", and the start of one more" : ""))
+            }
+            return found.fault
+        }
+    }
+
+    /// A crawl has none of these files.
+    private func nodeFaults() -> [String] {
+        guard FileManager.default.fileExists(atPath: directory + "/runs") else { return [] }
+        do throws(NodeError) {
+            try NodeFiles(path: directory).verify()
+            return []
+        } catch {
+            return [error.description]
+        }
+    }
+
+    private func verifyStores() throws {
         let runs = Self.runs(ofNode: directory)
         guard runs.isEmpty else { return try verify(runs) }
         // Messages about damage name the store itself, which lies in the crawl's directory.

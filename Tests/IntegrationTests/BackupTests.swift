@@ -204,4 +204,36 @@ struct BackupTests {
         let all = try await shell("find . -name '*.sst' | wc -l", in: folder.file("backups"))
         #expect(shared == all && all != "0\n", "\(shared) of \(all)")
     }
+
+    @Test(
+        "share the files of items too, and verify finds a flipped byte in an archive and in a node's own file"
+    )
+    func nodeFiles() async throws {
+        let folder = try TemporaryDirectory(prefix: "mocra-backup")
+        let origin = try Self.site(3)
+        let data = folder.file("data")
+        let archive = "[[sinks]]\ntype = \"warc\"\npath = \"\(data)/pages/{run}.warc\"\n"
+        let node = try await NodeProcess(
+            folder.write("mocra.toml", Self.file(data, origin.url()) + "\n" + archive),
+            key: folder.write("key", "# The lab's.\nlab-key\n"))
+        #expect(try await node.completes(node.dispatch("titles")))
+        expectEnded(try await node.mocra("dlq", "export"), ExitCode.wrongUse)
+        try await node.stop()
+
+        let stream = ["backup", "stream", "--data-dir", data, "--destination", folder.file("b")]
+        _ = try await shell("touch -d yesterday items/*", in: data)
+        expectEnded(try await Mocra.run(stream), ExitCode.done)
+        _ = try await shell("mv b/2* b/20200101T000000Z", in: folder.path)
+        expectEnded(try await Mocra.run(stream), ExitCode.done)
+        #expect(try await shell("stat -c %h b/*/items/*", in: folder.path) == "2\n2\n")
+
+        expectEnded(try await Mocra.run(["verify", data]), ExitCode.done)
+        _ = try await shell(
+            "sed -i 's,>Page /2,>Qage /2,' pages/*.warc; sed -i 's/{/z/' runs/*/run.json", in: data)
+        let verified = try await Mocra.run(["verify", data])
+        expectEnded(verified, ExitCode.disk)
+        for words in ["has another digest", "run.json is damaged"] {
+            #expect(verified.standardError.contains(words), "\(verified.standardError)")
+        }
+    }
 }

@@ -72,7 +72,7 @@ final class TestNode: Sendable {
     ) async throws {
         self.folder = folder
         scheme = tls == nil ? "http" : "https"
-        let keys = try folder.write("keys", "\(Self.key)\n\(Self.readKey) read\n")
+        let keys = try folder.write("keys", "# Lab\r\n\(Self.key)\r\n\n\(Self.readKey) read\n")
         let file = try folder.write(
             "mocra.toml",
             """

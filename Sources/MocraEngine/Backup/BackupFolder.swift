@@ -1,4 +1,4 @@
-// Backups as folders beside one another. A file that never changes again is there once, however many of them
+// Backups as folders beside one another. A file that has not changed is there once, however many of them
 // have it. Must not know when they are made.
 
 import Foundation
@@ -88,7 +88,7 @@ package final class BackupFolder: BackupWriter {
         if let slash = file.name.lastIndex(of: "/") {
             try StoreDirectory(partial + "/" + file.name[..<slash]).make()
         }
-        if file.isFinal, let previous, let sum = previousSums[file.name],
+        if file.isSettled, let previous, let sum = previousSums[file.name],
             Self.isSame(previous + "/" + file.name, file),
             unsafe link(previous + "/" + file.name, partial + "/" + file.name) == 0
         {
@@ -96,7 +96,8 @@ package final class BackupFolder: BackupWriter {
         }
         let copy = try NewFile(partial + "/" + file.name, mode: file.mode)
         try pieces { piece throws(StoreError) in try copy.write(piece) }
-        try copy.finish(modifiedS: file.modifiedS)
+        // One that may still change within its second gets a time that the next backup does not take for it.
+        try copy.finish(modifiedS: file.modifiedS - (file.isSettled ? 0 : 2))
         return nil
     }
 

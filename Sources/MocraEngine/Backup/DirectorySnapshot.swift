@@ -81,7 +81,7 @@ package struct DirectorySnapshot {
     /// What a new process makes anew: which work was in whose hands, who has the directory, answers of sites,
     /// and files that were being replaced. And the sums of a backup that somebody has unpacked by hand.
     private static func isPassing(_ name: String) -> Bool {
-        ["leases", "lock", "store.dropped", "response-cache", Backup.sumsName].contains(name)
+        ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name.hasSuffix(".new")
     }
 

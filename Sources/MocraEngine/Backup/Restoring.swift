@@ -55,13 +55,21 @@ struct Restoring: ~Copyable {
 
     /// Compares all files with the backup's sums, and gives the directory its name.
     ///
-    /// Errors: `io`, with a file that is another one, or missing.
+    /// Errors: `io`, with a file that is another one, or missing; `format`, of another version.
     mutating func finish() throws(StoreError) -> Backup.Summary {
+        let mark = "/store/CURRENT"
+        let runs = sums.keys.map { "/" + $0 }.filter { $0.hasSuffix(mark) }.map { $0.dropLast(mark.count) }
         for (name, sum) in try Backup.sums(of: partial) where sums.removeValue(forKey: name) != sum {
             throw .io(path: target, reason: "the backup's \(name) is not what was saved")
         }
         if let other = sums.keys.min() {
             throw .io(path: target, reason: "the backup has a file that it does not know, \(other)")
+        }
+        do throws(StoreError) {
+            for run in runs { try KeptRun.checkFormat(partial + run) }
+        } catch {
+            guard case .format(_, let found, let known) = error else { throw error }
+            throw .format(path: "the backup", found: found, known: known)
         }
         unsafe unlink(partial + "/" + Backup.sumsName)
         keepOwner()

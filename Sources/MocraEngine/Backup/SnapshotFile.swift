@@ -13,8 +13,8 @@ struct SnapshotFile {
     let byteCount: Int
     let mode: mode_t
     let modifiedS: Int
-    /// Its content is as it will always be.
-    let isFinal: Bool
+    /// It never changes, or last did so long ago that a change would give it another `modifiedS`.
+    let isSettled: Bool
     private let folder: String
     private let descriptor: Int32
 
@@ -27,10 +27,11 @@ struct SnapshotFile {
             if errno == ENOENT { return nil }
             throw StoreError(errno: errno, path: path, what: "cannot be read")
         }
-        (self.folder, self.name, self.isFinal) = (folder, name, isFinal)
+        (self.folder, self.name) = (folder, name)
         byteCount = Int(status.st_size)
         mode = status.st_mode & 0o777
         modifiedS = status.st_mtim.tv_sec
+        isSettled = isFinal || modifiedS < time(nil) - 2
     }
 
     func close() { Glibc.close(descriptor) }

@@ -64,6 +64,17 @@ package final class KeptRun: Sendable {
         }
     }
 
+    /// Refuses the run in `directory` if another version wrote it. Whatever else is wrong, opening it says.
+    ///
+    /// Errors: `format`.
+    package static func checkFormat(_ directory: String) throws(StoreError) {
+        do throws(StoreError) {
+            try RocksDBStore.openReadOnly(path: directory + "/store").close()
+        } catch {
+            if case .format = error { throw error }
+        }
+    }
+
     package func close() async {
         await writer?.stop()
         store.close()

@@ -17,6 +17,16 @@ struct APICaller: Sendable, Equatable {
     var name: String
 }
 
+/// A file of keys, as a node and the commands that ask it read it.
+package enum APIKeyFile {
+    /// The lines that are neither empty nor comments, with their numbers from 1.
+    package static func lines(_ text: String) -> [(number: Int, words: [Substring])] {
+        zip(1..., text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline))
+            .map { ($0, $1.split(whereSeparator: \.isWhitespace)) }
+            .filter { $0.words.first?.hasPrefix("#") == false }
+    }
+}
+
 /// The keys of an API.
 struct APIKeys: Sendable, Equatable {
     private struct Key: Sendable, Equatable {
@@ -48,16 +58,14 @@ struct APIKeys: Sendable, Equatable {
         guard let data = FileManager.default.contents(atPath: path) else {
             throw .keys(path: path, reason: "it cannot be read: check the path and its permissions")
         }
-        for (number, line) in String(decoding: data, as: UTF8.self).split(separator: "\n").enumerated() {
-            let words = line.split(whereSeparator: \.isWhitespace)
-            guard let first = words.first, !first.hasPrefix("#") else { continue }
+        for (number, words) in APIKeyFile.lines(String(decoding: data, as: UTF8.self)) {
             guard words.count <= 2,
                 let role = words.count == 2 ? APICaller.Role(rawValue: "\(words[1])") : .write
             else {
                 throw .keys(
-                    path: path, reason: "line \(number + 1): accepted: a key, and read or write behind it")
+                    path: path, reason: "line \(number): accepted: a key, and read or write behind it")
             }
-            keys.append(Self.key(String(first), role))
+            keys.append(Self.key(String(words[0]), role))
         }
         guard !keys.isEmpty else { throw .keys(path: path, reason: "it has no key") }
         self.keys = keys

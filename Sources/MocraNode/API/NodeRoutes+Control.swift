@@ -77,6 +77,17 @@ extension NodeRoutes {
                 others: [(404, "There is no such module.")], answers: (200, Self.gates),
                 handle: { try await fallbackGates($0, resets: false) }),
             APIRoute(
+                method: .put, pattern: "/control/fallback-gates/{module}", access: .write,
+                text: "As DELETE, for one run alone.", body: .object([.init("run", .text(APIBody.textMax))]),
+                others: [(404, "There is no such module, or it has no such run.")],
+                answers: (200, Self.gates),
+                handle: { call in
+                    guard let run = try call.body?.text("run") else {
+                        throw APIFault(400, "field", "run: it is missing", hint: "DELETE resets all runs")
+                    }
+                    return try await fallbackGates(call, resets: true, run: run)
+                }),
+            APIRoute(
                 method: .delete, pattern: "/control/fallback-gates/{module}", access: .write,
                 text: "Lets these pages be asked once more again. Answers with what was reset.",
                 others: [(404, "There is no such module.")], answers: (200, Self.gates),
@@ -148,14 +159,19 @@ extension NodeRoutes {
 
     private static let gates: APISchema = .object([.init("runs", .map(.map(.integer(nil))))])
 
-    private func fallbackGates(_ call: APICall, resets: Bool) async throws -> APIAnswer {
+    private func fallbackGates(_ call: APICall, resets: Bool, run only: String? = nil) async throws
+        -> APIAnswer
+    {
         let module = call.place["module"] ?? ""
         guard office.setup.modules.contains(where: { $0.name == module }) else {
             throw NodeError.noModule(module, nearest: nil)
         }
         var runs: [String: [String: Int]] = [:]
-        let records = await office.table.runs.values.filter { $0.starts > 0 && $0.modules.contains(module) }
-        for id in records.map(\.id) {
+        let records = await office.table.runs.values.filter {
+            $0.modules.contains(module) && only ?? $0.id == $0.id
+        }
+        if let only, records.isEmpty { throw NodeError.noRun(only) }
+        for id in records.filter({ $0.starts > 0 }).map(\.id) {
             var used: [String: Int]?
             if let engine = await office.engine(of: id) {
                 used = try await engine.fallbackGates(of: module, resets: resets)

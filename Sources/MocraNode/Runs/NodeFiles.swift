@@ -17,12 +17,14 @@ import MocraEngine
 /// data/schedules/                what the scheduler remembers
 /// data/response-cache/           answers of sites, for modules that want them kept
 /// ```
-struct NodeFiles: Sendable {
+package struct NodeFiles: Sendable {
     private struct Control: Codable {
         var paused: [String] = []
     }
 
     let path: String
+
+    package init(path: String) { self.path = path }
 
     func directory(of run: String) -> String { "\(path)/runs/\(run)" }
 
@@ -65,6 +67,22 @@ struct NodeFiles: Sendable {
         }
         return records
     }
+
+    /// Errors: `format`, where another version has left a run that is not over, which would fail.
+    func checkFormats(of records: [RunRecord]) throws(NodeError) {
+        do throws(StoreError) {
+            for record in records where record.starts > 0 && !record.state.isOver {
+                try KeptRun.checkFormat(directory(of: record.id))
+            }
+        } catch {
+            throw .store(error)
+        }
+    }
+
+    /// Reads what a node reads when it starts, but for stores.
+    ///
+    /// Errors: `damaged`, `store`.
+    package func verify() throws(NodeError) { _ = try (records(), paused(), orders(), gates(), settings()) }
 
     func paused() throws(NodeError) -> Set<PauseScope> {
         let control: Control? = try read(path + "/node.json")

@@ -105,6 +105,7 @@ actor RunOffice {
         settings = try NodeSettings(files)
         gates = try NodeGates(files)
         let records = try files.records()
+        try files.checkFormats(of: records)
         let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - Self.owedMsMax)
         hosts = SharedHosts(
             isRestart: records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description })

@@ -15,6 +15,7 @@ spec:
       labels: {{- include "mocra.selector" . | nindent 8 }}
       annotations:
         checksum/config: {{ sha256sum .Values.config }}
+        checksum/keys: {{ sha256sum .Values.keys }}
     spec:
       # SIGTERM lets fetches finish for 25 s.
       terminationGracePeriodSeconds: 40
