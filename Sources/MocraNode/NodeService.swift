@@ -168,11 +168,12 @@ public final class NodeService: Service {
         let opening = Task { await self.open(office, warmup, health) }
         let reason = await waitForEnd()
         opening.cancel()
-        await opening.value
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
         await office.stop()
+        // Not before the runs have drained: a sink's look-up may not heed its cancellation.
+        await opening.value
         await times.value
         beat.cancel()
         await beat.value
@@ -191,6 +192,7 @@ public final class NodeService: Service {
         } catch {
             end.yield(.failed(error))
         }
+        if Task.isCancelled { return }
         health.enter(.open)
         opened(true)
         log.logger.info("the node \(name) is ready")

@@ -26,9 +26,12 @@ struct VerifyCommand: AsyncParsableCommand {
     var json = false
 
     func run() async throws {
-        let faults = archiveFaults() + nodeFaults()
-        for fault in faults { Terminal.printError("mocra: \(fault)") }
-        if !Self.isArchive(directory) { try verifyStores() }
+        let faults = fileFaults()
+        if Self.isArchive(directory) {
+            print(json ? filesJSON(faults) : faults.first.map { "fault: \($0)" } ?? "whole")
+        } else {
+            try verifyStores(beside: faults)
+        }
         if !faults.isEmpty { throw Ending(Ending.disk) }
     }
 
@@ -36,45 +39,59 @@ struct VerifyCommand: AsyncParsableCommand {
         path.hasSuffix(".warc") || path.hasSuffix(".warc.gz")
     }
 
-    /// Of the archive that is named, or of all below the directory.
-    private func archiveFaults() -> [String] {
-        let below =
-            FileManager.default.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
-        return ([directory] + below).filter(Self.isArchive).sorted().compactMap { path in
-            let found = WARCVerification(path: path)
-            if !json, found.fault == nil {
-                print(
-                    "\(path): \(found.records) records" + (found.isTorn ? ", and the start of one more" : ""))
-            }
-            return found.fault
-        }
-    }
-
-    /// A crawl has none of these files.
-    private func nodeFaults() -> [String] {
-        guard FileManager.default.fileExists(atPath: directory + "/runs") else { return [] }
+    /// Of a node's own files, and of the archive that is named or those below the directory.
+    private func fileFaults() -> [String] {
+        let files = FileManager.default
+        var (faults, completed) = ([String](), [String]())
         do throws(NodeError) {
-            try NodeFiles(path: directory).verify()
-            return []
+            if files.fileExists(atPath: directory + "/runs") {
+                completed = try NodeFiles(path: directory).verify()
+            }
         } catch {
-            return [error.description]
+            faults.append(error.description)
         }
+        let below = files.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
+        for path in ([directory] + below).filter(Self.isArchive).sorted() {
+            let found = WARCVerification(path: path)
+            let text = "\(path): \(found.records) records" + (found.isTorn ? ", and a part of one more" : "")
+            // A run that goes on cuts off what is torn.
+            let isCut = found.isTorn && (path == directory || completed.contains { path.contains($0) })
+            if let fault = found.fault ?? (isCut ? text : nil) {
+                faults.append(fault)
+            } else if !json {
+                print(text)
+            }
+        }
+        return faults
     }
 
-    private func verifyStores() throws {
+    private func filesJSON(_ faults: [String]) -> String {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.field("path", directory)
+        writer.field("whole", faults.isEmpty)
+        writer.field("fault_count", faults.count)
+        writer.field("faults", faults)
+        writer.endObject()
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+
+    /// The faults of other files come last, so that nobody takes "whole" for the verdict.
+    private func verifyStores(beside faults: [String]) throws {
+        defer { for fault in faults where !json { print("fault: \(fault)") } }
         let runs = Self.runs(ofNode: directory)
-        guard runs.isEmpty else { return try verify(runs) }
+        guard runs.isEmpty else { return try verify(runs, beside: faults) }
         // Messages about damage name the store itself, which lies in the crawl's directory.
         let isStore = !CrawlState.exists(directory) && directory.hasSuffix("/store")
         let isOne = isStore || FileManager.default.fileExists(atPath: directory + "/store")
         let directory = isOne ? directory : try StatePath.find(directory)
         let report = try Self.report(isStore ? String(directory.dropLast("/store".count)) : directory)
-        if json { print(Self.json(report)) } else { Self.show(report) }
+        if json { print(Self.json(report, beside: faults)) } else { Self.show(report) }
         if !report.isWhole { throw Ending(Ending.disk) }
     }
 
     /// Of a node, one after the other, whatever the ones before came to.
-    private func verify(_ runs: [String]) throws {
+    private func verify(_ runs: [String], beside faults: [String]) throws {
         var (shown, isWhole) = ([String](), true)
         for run in runs {
             if !json { print("run \(run)") }
@@ -87,6 +104,7 @@ struct VerifyCommand: AsyncParsableCommand {
                 isWhole = false
             }
         }
+        if !faults.isEmpty { shown.append(filesJSON(faults)) }
         if json { print("[" + shown.joined(separator: ",\n") + "]") }
         if !isWhole { throw Ending(Ending.disk) }
     }
@@ -123,11 +141,11 @@ struct VerifyCommand: AsyncParsableCommand {
         print(report.isWhole ? "whole (\(format))" : "damaged: \(report.faultCount) faults (\(format))")
     }
 
-    private static func json(_ report: StoreVerification.Report) -> String {
+    private static func json(_ report: StoreVerification.Report, beside faults: [String] = []) -> String {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("path", report.path)
-        writer.field("whole", report.isWhole)
+        writer.field("whole", report.isWhole && faults.isEmpty)
         if let format = report.format { writer.field("format", format) }
         writer.key("tables")
         writer.beginObject()
@@ -140,8 +158,8 @@ struct VerifyCommand: AsyncParsableCommand {
             writer.endObject()
         }
         writer.endObject()
-        writer.field("fault_count", report.faultCount)
-        writer.field("faults", report.faults.map(\.description))
+        writer.field("fault_count", report.faultCount + faults.count)
+        writer.field("faults", report.faults.map(\.description) + faults)
         writer.endObject()
         return String(decoding: writer.bytes, as: UTF8.self)
     }

@@ -228,12 +228,16 @@ struct BackupTests {
         #expect(try await shell("stat -c %h b/*/items/*", in: folder.path) == "2\n2\n")
 
         expectEnded(try await Mocra.run(["verify", data]), ExitCode.done)
+        _ = try await shell("head -c -20 pages/*.warc > ../cut.warc", in: data)
+        let cut = try await Mocra.run(["verify", "--json", folder.file("cut.warc")])
+        expectEnded(cut, ExitCode.disk)
+        #expect(cut.standardOutput.contains("\"whole\":false"))
         _ = try await shell(
             "sed -i 's,>Page /2,>Qage /2,' pages/*.warc; sed -i 's/{/z/' runs/*/run.json", in: data)
         let verified = try await Mocra.run(["verify", data])
         expectEnded(verified, ExitCode.disk)
         for words in ["has another digest", "run.json is damaged"] {
-            #expect(verified.standardError.contains(words), "\(verified.standardError)")
+            #expect(verified.standardOutput.contains(words), "\(verified.standardOutput)")
         }
     }
 }

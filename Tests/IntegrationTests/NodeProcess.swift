@@ -58,13 +58,13 @@ struct NodeProcess: Sendable {
         (self.process, self.api, self.key) = (process, api, key)
     }
 
-    /// Starts a node, and waits until its API listens.
+    /// Starts a node, and waits until it is ready.
     init(_ file: String, key: String, environment: [String: String] = [:]) async throws {
         let process = try RunningProcess(
             try Mocra.binary(), ["run", file], environment: Self.environment.merging(environment) { $1 },
             input: .null, output: .captured)
         let mark = "the API listens at "
-        _ = try await eventually { process.standardError.contains(mark) || !process.isRunning }
+        _ = try await eventually { process.standardError.contains(" is ready") || !process.isRunning }
         let line = process.standardError.split(separator: "\n").first { $0.contains(mark) }
         let api = try #require(line?.components(separatedBy: mark).last, "\(process.standardError)")
         self.init(process: process, api: api, key: key)

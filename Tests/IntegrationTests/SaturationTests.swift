@@ -62,6 +62,32 @@ struct SaturationTests {
         try await node.stop()
     }
 
+    @Test("keeps answers in order under forged keys, and answers beside thousands of idle connections")
+    func connections() async throws {
+        let folder = try TemporaryDirectory(prefix: "mocra-flood")
+        let text = NodeProcess.file(
+            data: folder.file("data"), api: "rate_limit = 1", NodeProcess.module("http://127.0.0.1:1/"))
+        let node = try await NodeProcess(
+            folder.write("mocra.toml", text), key: folder.write("key", "lab-key\n"))
+        let script = TestData.packageRoot + "/Tests/IntegrationTests/support/api_connections.py"
+        let port = try #require(node.api.split(separator: ":").last)
+        let peer = try await run("/usr/bin/python3", [script, String(port), "lab-key"], withinMs: 240_000)
+        #expect(
+            peer.standardOutput == """
+                http-1.0 200
+                in-order True
+                right-key-after-forged 200 200
+                beside-idle 200
+                beside-idle 200
+
+                """, "\(peer.standardError)")
+        let metrics = try await Mocra.run(["fetch", "--allow-private", node.api + "/metrics"]).standardOutput
+        #expect(metrics.contains("mocra_api_auth_total{method=\"x-api-key\",result=\"wrong\"} 101\n"))
+        // Commands wait for their turn.
+        for _ in 0..<3 { expectEnded(try await node.mocra("status"), ExitCode.done) }
+        try await node.stop()
+    }
+
     private func pages(_ node: NodeProcess) async throws -> Int {
         let view = try await node.mocra("top", "--once", "--json").standardOutput
         let facts = try JSONSerialization.jsonObject(with: Data(view.utf8)) as? [String: Any]

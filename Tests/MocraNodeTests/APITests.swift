@@ -81,26 +81,6 @@ struct APITests {
         try await node.stop()
     }
 
-    @Test("keeps answers in order under forged keys, and answers beside thousands of idle connections")
-    func connections() async throws {
-        let node = try await TestNode(
-            Self.module, in: TemporaryDirectory(), environment: ["MOCRA_API__RATE_LIMIT": "1"])
-        let script = TestData.packageRoot + "/Tests/MocraNodeTests/support/api_connections.py"
-        let port = try #require(node.base.split(separator: ":").last)
-        let peer = try await run("/usr/bin/python3", [script, String(port), TestNode.key], withinMs: 120_000)
-        #expect(
-            peer.standardOutput == """
-                http-1.0 200
-                in-order True
-                right-key-after-forged 200 200
-                beside-idle 200
-
-                """, "\(peer.standardError)")
-        let metrics = try await node.ask("/metrics", key: nil).text
-        #expect(metrics.contains("mocra_api_auth_total{method=\"x-api-key\",result=\"wrong\"} 101\n"))
-        try await node.stop()
-    }
-
     @Test("lets in who has a key, as far as its role goes, and writes down what is changed")
     func keys() async throws {
         let folder = try TemporaryDirectory()

@@ -23,6 +23,7 @@ struct ConfiguredNodeTests {
             environment: ["MOCRA_FRONTIER__CANONICALIZE": "query_order tracking_parameters trailing_slash"])
         _ = try await node.crawl()
         #expect(origin.requests.map(\.target).sorted() == ["/", "/d", "/d/", "/p?a=2&b=1"])
+        #expect(try await node.ask("/why?url=\(origin.url("/p"))%3Fb=1%26a=2").status == 200)
         try await node.stop()
     }
 

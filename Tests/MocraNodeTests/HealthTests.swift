@@ -70,11 +70,13 @@ struct HealthTests {
         try await node.stop()
     }
 
-    @Test("stops while it warms up", .timeLimit(.minutes(1)))
+    @Test("stops while it warms up", .timeLimit(.minutes(3)))
     func stops() async throws {
-        let text = "[warmup]\nattempts = 1000\n[[sinks]]\ntype = \"http\"\nurl = \"http://127.0.0.1:1/\"\n"
+        let hook = try ScriptedOrigin { _ in Script([.pause(ms: 300_000)]) }
+        let text = "[warmup]\ntimeout_ms = 300000\n[[sinks]]\ntype = \"http\"\nurl = \"\(hook.url())\"\n"
         let node = try await TestNode(
             text + TestNode.titles(), in: TemporaryDirectory(), waitsForWarmup: false)
+        #expect(try await eventually { !hook.requests.isEmpty })
         try await node.stop()
         #expect(!node.log.value.contains { $0.contains("is ready") })
     }

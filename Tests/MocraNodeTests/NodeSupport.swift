@@ -68,7 +68,7 @@ final class TestNode: Sendable {
     /// Starts a node whose file is `text`, with an API on a free port.
     init(
         _ text: String, in folder: TemporaryDirectory, environment: [String: String] = [:], tls: TLS? = nil,
-        waitsForWarmup: Bool = true
+        waitsForWarmup: Bool = true, linked: [NodeModule] = []
     ) async throws {
         self.folder = folder
         scheme = tls == nil ? "http" : "https"
@@ -99,7 +99,7 @@ final class TestNode: Sendable {
             var layers = ConfigurationLayers()
             layers.read(file: file)
             layers.read(environment: environment)
-            return (layers, try DeclaredModule.read(path: file).map { NodeModule($0) })
+            return (layers, try DeclaredModule.read(path: file).map { NodeModule($0) } + linked)
         }
         let (layers, modules) = try read()
         let log = log

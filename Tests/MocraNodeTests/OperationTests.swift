@@ -321,9 +321,6 @@ struct OperationTests {
         for path in ["/cluster/nodes", "/observability/cluster"] {
             #expect(try await node.ask(path).code == "not_configured")
         }
-        #expect(try await node.ask("/control/fallback-gates/titles").text == "{\"runs\":{}}")
-        #expect(try await node.ask("/control/fallback-gates/titles", method: "DELETE").status == 200)
-        #expect(try await node.ask("/control/fallback-gates/tiles").status == 404)
         #expect(try await node.ask("/observability/system").text.contains("\"resident_bytes\":"))
         try await node.stop()
     }

@@ -9,8 +9,7 @@ struct SpecificationTests {
         let document: String
         /// The first words of the row.
         let row: String
-        /// Nil: there is a reason instead.
-        let test: String?
+        let test: String
     }
 
     private static func entries() throws -> [Entry] {
@@ -18,16 +17,10 @@ struct SpecificationTests {
         return try text.split(separator: "\n").filter { !$0.hasPrefix("#") }.map { line in
             let colon = try #require(line.firstIndex(of: ":"), "\(line)")
             let rest = line[line.index(colon, offsetBy: 2)...]
-            // A row's name has neither of the two signs between spaces.
-            let parts = [" = ", " - "].compactMap { sign -> Entry? in
-                guard let place = rest.firstRange(of: sign) else { return nil }
-                let row = String(rest[..<place.lowerBound])
-                guard !row.contains(" = "), !row.contains(" - ") else { return nil }
-                return Entry(
-                    document: String(line[..<colon]), row: row,
-                    test: sign == " = " ? String(rest[place.upperBound...]) : nil)
-            }
-            return try #require(parts.min { $0.row.count < $1.row.count }, "\(line)")
+            let sign = try #require(rest.firstRange(of: " = "), "no test: \(line)")
+            return Entry(
+                document: String(line[..<colon]), row: String(rest[..<sign.lowerBound]),
+                test: String(rest[sign.upperBound...]))
         }
     }
 
@@ -37,7 +30,7 @@ struct SpecificationTests {
             .map(Repository.text).joined()
         let entries = try Self.entries()
         #expect(entries.count > 80)
-        for test in Set(entries.compactMap(\.test)) {
+        for test in Set(entries.map(\.test)) {
             #expect(sources.contains("\"\(test)\"") || sources.contains("`\(test)`"), "no test: \(test)")
         }
     }

@@ -45,7 +45,10 @@ extension CrawlLane {
             let message = "node \"\(key)\" cannot read its input: \(error)"
             note(url: task.parent?.href ?? "", kind: ErrorKind.generate.rawValue, message)
             if let durable = context.durable, let place {
-                return durable.bury(place, .generate, message, delta: takeCounters())
+                let letter = Tally.deadLetter(module: context.modules[position.module].name, .generate)
+                return durable.bury(place, .generate, message, delta: takeCounters()) { [self] in
+                    lane.post { self.assumeIsolated { $0.meter.count(letter) } }
+                }
             }
             count(.generate)
             context.coordinator.removeOutstanding(1)

@@ -180,6 +180,8 @@ public struct SinkDeclaration: Sendable, Equatable {
                 // As far as it is the same for all runs.
                 let common = path.prefix { $0 != "{" }
                 try Self.makeFolder(of: String(common))
+                // Folders of modules may be there already, and the only ones that can be written.
+                if path.dropFirst(common.count).contains("/") { return nil }
                 let folder = common.lastIndex(of: "/").map { String(common[...$0]) } ?? "."
                 return unsafe access(folder, W_OK) == 0 ? nil : "the folder \(folder) cannot be written"
             }

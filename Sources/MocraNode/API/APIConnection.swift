@@ -68,8 +68,10 @@ private final class APIConnection: ChannelDuplexHandler {
     /// Requests that were handed on, and whose answers have not ended.
     private(set) var unanswered = 0
     private(set) var usedAt = NIODeadline.now()
-    /// The request that is being read was answered here.
+    /// The request that is being read is not handed on.
     private var isRefused = false
+    /// The connection ends with the answer to the request that was handed on last.
+    private var isLast = false
 
     init(_ channel: any Channel, _ server: APIServer, _ connections: APIConnections) {
         self.channel = channel
@@ -93,11 +95,17 @@ private final class APIConnection: ChannelDuplexHandler {
             if !isRefused { context.fireChannelRead(data) }
             return
         }
+        // Nobody would answer it, so the connection would never count as idle.
+        if isLast {
+            isRefused = true
+            return
+        }
         // What follows does not know the version, and only this spelling (RFC 9112 §9.3).
-        let isLast = head.version != .http1_1 || !head.isKeepAlive
+        isLast = head.version != .http1_1 || !head.isKeepAlive
         if isLast { head.headers.replaceOrAdd(name: "connection", value: "close") }
-        // Answers keep the order of their requests, and only the long way slows down who reads none.
-        let mayAnswer = !isLast && unanswered == 0 && channel.isWritable
+        // Answers keep the order of their requests, and only the long way slows down who reads none. It
+        // also has the idle timer, which has to hear of the connection now and then.
+        let mayAnswer = !isLast && unanswered == 0 && channel.isWritable && .now() - usedAt < .seconds(30)
         guard mayAnswer, let refusal = server.refusal(of: head, from: address) else {
             isRefused = false
             unanswered += 1

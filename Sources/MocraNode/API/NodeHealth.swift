@@ -74,7 +74,7 @@ final class NodeHealth: Sendable {
 
     func enter(_ phase: Phase) {
         state.withLock { state in
-            state.phase = phase
+            if state.phase != .stopping { state.phase = phase }
             state.known = nil
         }
     }

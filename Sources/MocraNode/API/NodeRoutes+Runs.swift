@@ -236,11 +236,14 @@ extension NodeRoutes {
         writer.key("runs")
         writer.beginArray()
         var isFound = false
+        let rules = office.setup.configuration.frontier.canonicalization
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
                 histories = try await Self.reading(office.files.directory(of: id)) { run in
-                    try run.history(of: url)
+                    // As a link, or else as the target of a redirect.
+                    let found = try run.history(of: url.canonicalized(rules))
+                    return try found.isEmpty ? run.history(of: url) : found
                 }
             } catch let error as StoreError where call.query["run"] == nil {
                 await office.leftOut(id, error)

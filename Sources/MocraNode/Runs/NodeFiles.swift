@@ -79,10 +79,13 @@ package struct NodeFiles: Sendable {
         }
     }
 
-    /// Reads what a node reads when it starts, but for stores.
+    /// Reads what a node reads when it starts, but for stores. Returns the runs that have completed.
     ///
     /// Errors: `damaged`, `store`.
-    package func verify() throws(NodeError) { _ = try (records(), paused(), orders(), gates(), settings()) }
+    package func verify() throws(NodeError) -> [String] {
+        _ = try (paused(), orders(), gates(), settings())
+        return try records().filter { $0.state == .completed }.map(\.id)
+    }
 
     func paused() throws(NodeError) -> Set<PauseScope> {
         let control: Control? = try read(path + "/node.json")

@@ -173,9 +173,9 @@ actor RunOffice {
                 guard let known = table.runs[id] else { throw .noRun(id) }
                 return known
             case .full:
-                // Each has one of the API's places, and whoever makes room needs one too.
-                let most = min(
-                    setup.configuration.limits.maxInflight, setup.configuration.api.maxConcurrency / 2)
+                // Each caller has one of the API's places, and whoever makes room needs one too.
+                let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
+                let most = min(setup.configuration.limits.maxInflight, places)
                 guard table.limits.policy == .queue, roomWaiters.count < most else {
                     enforced["reject", default: 0] += 1
                     throw .full

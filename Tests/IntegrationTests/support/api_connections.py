@@ -35,13 +35,14 @@ mixed = statuses((get("/runs", "forged") + get("/nowhere")) * 100 + LAST)
 print("in-order", mixed[1::2] == ["404"] * 100 and set(mixed[:-1:2]) <= {"401", "429"} and "429" in mixed)
 print("right-key-after-forged", *statuses(get("/runs") + LAST))
 
-# More than a node takes, none of which ever ends its request.
+# More than a node takes, each with a request that never ends, or that is never answered.
 most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
 resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-idle = []
-for number in range(min(4_500, most // 2)):
-    idle.append(connect())
-    idle[-1].sendall(b"GET /runs HT")
-    if number % 500 == 0:
-        statuses(LAST)
-print("beside-idle", *statuses(LAST))
+for sent in (b"GET /runs HT", b"GET /live HTTP/1.0\r\nConnection: keep-alive\r\n\r\n" * 2):
+    idle = []
+    for number in range(min(4_200, most // 2)):
+        idle.append(connect())
+        idle[-1].sendall(sent)
+        if number % 100 == 0:
+            statuses(LAST)
+    print("beside-idle", *statuses(LAST))
