@@ -118,10 +118,13 @@ extension Engine {
             ordersByDepth: configuration.frontier.strategy == .breadth)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         frontier.trace = options.trace
-        if syncMode == .async, !opening.isNew {
-            // Sinks may have got items of commits that the disk does not have. Items are known by their
-            // numbers, so none of those is given out again.
-            frontier.counts.outboxSequence += 1 << 32
+        if !opening.isNew {
+            // Sinks may have got items of commits that this store lacks: they were not synced, or it is a
+            // backup. Items are known by their numbers, so none of those is given out again. No run commits a
+            // page each microsecond, so the clock is ahead of them, unless it was set back.
+            let nowUs = UInt64(clamping: WallClockInstant.now().milliseconds) * 1_000
+            let last = frontier.counts.outboxSequence
+            frontier.counts.outboxSequence = nowUs > last ? nowUs : last + 1 << 32
             var batch = StoreBatch()
             frontier.count(RunCounters(), &batch)
             try store.write(batch, durably: true)

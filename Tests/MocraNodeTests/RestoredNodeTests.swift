@@ -1,4 +1,4 @@
-// What another version of mocra has left is refused, and stays as it is for that version.
+// A node on a directory from another time, or from another version.
 import Foundation
 import TestSupport
 import Testing
@@ -6,9 +6,9 @@ import Testing
 @testable import MocraEngine
 @testable import MocraNode
 
-@Suite("Data of another version")
-struct OtherVersionTests {
-    @Test("is neither restored nor run")
+@Suite("A restored node")
+struct RestoredNodeTests {
+    @Test("refuses data of another version, and leaves it as it is")
     func refused() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<a href=/next></a>") }
@@ -42,5 +42,35 @@ struct OtherVersionTests {
             try await next.run()
         }
         #expect(try NodeFiles(path: folder.file("data")).records().map(\.state) == [.queued])
+    }
+
+    @Test("gives no item the identity of another one that was sent after the backup")
+    func identities() async throws {
+        let folder = try TemporaryDirectory()
+        let answers = Locked(0)
+        let origin = try ScriptedOrigin { _ in
+            answers.update { $0 += 1 }
+            return .html("<h1>Answer \(answers.value)</h1><a href=/next></a>")
+        }
+        let hook = try ScriptedOrigin { _ in .html("") }
+        let text = "[[sinks]]\ntype = \"http\"\nurl = \"\(hook.url())\"\n" + TestNode.titles(origin.url())
+        let first = try await TestNode(
+            text, in: folder, environment: ["MOCRA_POLITENESS__DELAY_MS": "600000"])
+        let id = try await first.dispatch("{\"module\": \"titles\"}")
+        #expect(try await eventually { answers.value == 1 })
+        try await first.stop()
+        let data = folder.file("data")
+        _ = try BackupFolder.write(DirectorySnapshot(data), in: folder.file("b"), at: .now()) { _ in }
+        for _ in 0..<2 {
+            try FileManager.default.removeItem(atPath: data)
+            _ = try BackupFolder.restore(folder.file("b"), to: data)
+            let node = try await TestNode(text, in: folder)
+            _ = try await node.run(id, reaches: .completed)
+            try await node.stop()
+        }
+        let items = try hook.requests.filter { $0.method == "POST" }.map {
+            try JSONDecoder().decode([String: String].self, from: Data($0.body))
+        }
+        #expect(Set(items.map { $0["title"] }).count == 3 && Set(items.map { $0["_mocra_id"] }).count == 3)
     }
 }
