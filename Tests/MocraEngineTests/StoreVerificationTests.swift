@@ -61,6 +61,30 @@ import Testing
     }
 
     /// A flip anywhere in a table file either is found or touched nothing that holds rows.
+    /// As the outbox leaves its files: rows, and ranges that were deleted.
+    @Test func findsADamagedFileAmongDeletedRanges() async throws {
+        try await onThread {
+            let place = try StorePlace()
+            let store = try place.open()
+            for round in 1...3 {
+                var batch = StoreBatch()
+                for row in 0..<3 { batch.put(.outbox, [UInt8](number: round * 3 + row), [1]) }
+                batch.deleteRange(.outbox, from: [UInt8](number: 0), below: [UInt8](number: round * 3 + 2))
+                try store.write(batch, durably: true)
+                try store.checkpoint(to: place.directory.file("checkpoint-\(round)"))
+            }
+            store.close()
+            for name in try place.files(suffix: ".sst") {
+                let copy = try place.copy()
+                var bytes = try place.bytes(name)
+                bytes[bytes.count / 2] ^= 1
+                try copy.overwrite(name, bytes)
+                let faults = try StoreVerification().verify(copy.path).faults
+                #expect(faults.contains { $0.table != nil }, "\(name): \(faults)")
+            }
+        }
+    }
+
     @Test func findsAFlippedBitInATableFile() async throws {
         try await onThread {
             let (place, rows) = try StorePlace.filled()

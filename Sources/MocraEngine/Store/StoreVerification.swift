@@ -149,7 +149,7 @@ package struct StoreVerification: Sendable {
         while let lower = next {
             next = nil
             do throws(StoreError) {
-                try store.scanUncached(table, from: lower) { key, value in
+                try store.scanUncached(table, from: lower, isDamaged: !report.isWhole) { key, value in
                     found.rows += 1
                     found.bytes += key.byteCount + value.byteCount
                     // Only where a fault may need it: a copy a row would cost more than reading it.
@@ -178,7 +178,8 @@ package struct StoreVerification: Sendable {
 extension RocksDBStore {
     /// Scans a whole table for a look at every byte, and leaves the block cache to those who need it.
     func scanUncached(
-        _ table: StoreTable, from lower: [UInt8], _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
+        _ table: StoreTable, from lower: [UInt8], isDamaged: Bool,
+        _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError) {
         guard let family = unsafe families[table.index] else { return }
         let options = unsafe rocksdb_readoptions_create()!
@@ -186,6 +187,9 @@ extension RocksDBStore {
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         unsafe rocksdb_readoptions_set_fill_cache(options, 0)
         unsafe rocksdb_readoptions_set_readahead_size(options, 2 << 20)
+        // RocksDB 7.8 fails an assertion when it merges deleted ranges beside a file that it cannot open.
+        // Rows that were deleted so are read too, then.
+        unsafe rocksdb_readoptions_set_ignore_range_deletions(options, isDamaged ? 1 : 0)
         try unsafe scan(family, options, from: lower, below: nil, reversed: false, visit)
     }
 
