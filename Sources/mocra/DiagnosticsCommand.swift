@@ -16,7 +16,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
                 Keys and passwords are not in it; names of hosts and URLs are. Where the node does not \
                 answer, the file says why.
 
-                Example: mocra diagnostics export node.tar.zst --config mocra.toml
+                Example: mocra diagnostics export diagnostics.tar.zst --config mocra.toml
                 """)
 
         @Argument(help: ArgumentHelp("The file, as NAME.tar.zst.", valueName: "file"))

@@ -138,6 +138,7 @@ struct NodeAnswer {
     subscript(_ name: String) -> NodeAnswer { NodeAnswer((value as? [String: Any])?[name]) }
 
     var isObject: Bool { value is [String: Any] }
+    var names: [String] { (value as? [String: Any])?.keys.sorted() ?? [] }
     var list: [NodeAnswer] { (value as? [Any])?.map { NodeAnswer($0) } ?? [] }
     /// As a terminal may have it: whatever a site or a caller wrote.
     var text: String? { (value as? String).map { HumanText.printable($0) } }

@@ -16,6 +16,13 @@ struct StatusCommand: AsyncParsableCommand {
         if node.json { return answer.printRaw() }
         let (name, machine) = (answer["name"].text ?? "", answer["node_id"].text ?? "")
         print("\(name) on \(machine), mocra \(answer["version"].text ?? "")")
+        // Both answer 503 with what is wrong.
+        let ready = NodeAnswer(bytes: try await node.address.answer("/ready").bytes)
+        let health = NodeAnswer(bytes: try await node.address.answer("/health").bytes)
+        print("state    \(ready["status"].text ?? ""), \(health["status"].text ?? "")")
+        for part in health["components"].names {
+            if let error = health["components"][part]["error"].text { print("trouble  \(part): \(error)") }
+        }
         print("runs     \(answer["running"].count) running, \(answer["waiting"].count) waiting")
         print("speed    \(answer["pages_per_second"].rate) pages/s")
         let paused = answer["paused"].texts

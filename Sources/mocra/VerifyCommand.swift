@@ -138,7 +138,8 @@ struct VerifyCommand: AsyncParsableCommand {
         let left = report.faultCount - report.faults.count
         if left > 0 { print("and \(left) more") }
         let format = report.format.map { "format \($0)" } ?? "format unknown"
-        print(report.isWhole ? "whole (\(format))" : "damaged: \(report.faultCount) faults (\(format))")
+        let faults = "\(report.faultCount) fault\(report.faultCount == 1 ? "" : "s")"
+        print(report.isWhole ? "whole (\(format))" : "damaged: \(faults) (\(format))")
     }
 
     private static func json(_ report: StoreVerification.Report, beside faults: [String] = []) -> String {

@@ -48,6 +48,8 @@ struct NodeProcessTests {
         #expect(try await node.mocra("top", "--once").standardOutput.contains("PAGES/S"))
         let facts = folder.file("facts.tar.zst")
         expectEnded(try await node.mocra("diagnostics", "export", facts, "--config", file), ExitCode.done)
+        expectOneClearLine(try await node.mocra("diagnostics", "export", facts), mentions: ["there already"])
+        #expect(try await node.mocra("status").standardOutput.contains("state    ready, up\n"))
         let listed = try await TestSupport.run("/bin/sh", ["-c", "zstd -dcq \(facts) | tar -xOf - | cat"])
         for part in ["node.data_dir = ", "mocra_build_info", "\"titles\"", "the node lab is ready"] {
             #expect(listed.standardOutput.contains(part), "\(part)")

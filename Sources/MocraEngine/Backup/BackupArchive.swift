@@ -33,6 +33,10 @@ import MocraFastPath
 
     /// Puts a few small files into one, for whoever is to look at them.
     package static func write(_ files: [(name: String, bytes: [UInt8])], to path: String) throws(StoreError) {
+        // It may be a backup, whose name ends alike.
+        guard unsafe access(path, F_OK) != 0 else {
+            throw .io(path: path, reason: "it is there already: choose another name, or remove it")
+        }
         let archive = try BackupArchive(path)
         for file in files { try archive.add(file.name, file.bytes) }
         try archive.end()

@@ -54,7 +54,7 @@ final class APIConnections: @unchecked Sendable {
 }
 
 /// Answers requests over their rate itself. Handing one to a task and its answer back costs two wake-ups of
-/// threads, which is several times the refusal.
+/// threads, which a flood would take from the crawl.
 private final class APIConnection: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart

@@ -70,7 +70,7 @@ enum DashboardPage {
         svg { width: 100%; height: 5rem; display: block; }
         polyline { fill: none; stroke: var(--accent); stroke-width: 1.5; vector-effect: non-scaling-stroke; }
         table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; }
-        th, td { text-align: left; padding: .3rem .6rem .3rem 0; border-top: 1px solid var(--line); }
+        th, td { text-align: left; padding: .3rem 1.2rem .3rem 0; border-top: 1px solid var(--line); }
         th { color: var(--soft); font-weight: 500; border: 0; }
         td.number, th.number { text-align: right; }
         td.wide { overflow-wrap: anywhere; min-width: 12rem; }
@@ -79,8 +79,13 @@ enum DashboardPage {
         [hidden] { display: none !important; }
         @media (max-width: 40rem) {
           form { margin-left: 0; width: 100%; } input { flex: 1; min-width: 0; }
-          td.spare:not(:empty) { min-width: 9rem; }
-          table { font-size: .85rem; }
+          /* A row becomes a card, each value below its column's name. */
+          #inside thead, #inside td:empty { display: none; }
+          #inside tr { display: flex; flex-wrap: wrap; border-top: 1px solid var(--line); }
+          #inside td { border: 0; text-align: left; overflow-wrap: anywhere; }
+          #inside td::before {
+            content: attr(data-label); display: block; color: var(--soft); font-size: .75rem;
+          }
         }
         """
 
@@ -98,9 +103,10 @@ enum DashboardPage {
         </header>
         <main>
           <p id="message" class="bad" role="alert" hidden></p>
-          <section aria-label="In short"><dl id="figures"></dl></section>
+          <section aria-label="In short"><dl id="figures"></dl>
+            <small class="soft">Pages and items since the node started.</small></section>
           <section>
-            <h2>Pages a second</h2>
+            <h2>Pages a second <small id="scale" class="soft"></small></h2>
             <svg id="chart" viewBox="0 0 120 100" preserveAspectRatio="none" role="img"
               aria-label="Pages a second over the last two minutes"><polyline points=""/></svg>
           </section>
@@ -113,7 +119,7 @@ enum DashboardPage {
             <section>
               <h2>Runs <button id="pause"></button></h2>
               <table id="runs"><thead><tr><th>Module<th class="number">Pages<th class="number">a second
-                <th class="number">Items<th class="number">Queued<th class="spare">Then<th></thead>
+                <th class="number">Items<th class="number">Queued<th>Then<th></thead>
                 <tbody></tbody></table>
             </section>
             <section>
@@ -130,13 +136,13 @@ enum DashboardPage {
             <section>
               <h2>Last runs</h2>
               <table id="ended"><thead><tr><th>Module<th>State<th class="number">Pages
-                <th class="number">Items<th class="number">Dead letters<th class="spare">Notes</thead>
+                <th class="number">Items<th class="number">Dead letters<th>Notes</thead>
                 <tbody></tbody></table>
             </section>
             <section>
               <h2>What waits</h2>
               <table id="waiting"><thead><tr><th>Host<th class="number">URLs<th class="number">Delay
-                <th class="number">Next in<th class="spare">State</thead><tbody></tbody></table>
+                <th class="number">Next in<th>State</thead><tbody></tbody></table>
             </section>
             <section>
               <h2>Slowest hosts</h2>
@@ -149,7 +155,7 @@ enum DashboardPage {
             </section>
             <section>
               <h2>Dead letters <button id="requeue">Requeue all</button></h2>
-              <table id="letters"><thead><tr><th>Page<th>Why<th class="spare">When<th></thead>
+              <table id="letters"><thead><tr><th>Page<th>Why<th>When<th></thead>
                 <tbody></tbody></table>
               <pre id="letter" tabindex="0" hidden></pre>
             </section>

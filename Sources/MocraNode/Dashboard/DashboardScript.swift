@@ -9,6 +9,7 @@ extension DashboardPage {
         let key = '', history = [], before = null, reader = null, paused = [], lastLine = 0, visit = 0;
         let happened = [];
 
+        const when = time => time.slice(0, 19).replace('T', ' ') + ' UTC';
         const ms = value => value == null ? '–'
           : value < 1000 ? Math.round(value) + ' ms' : (value / 1000).toFixed(1) + ' s';
 
@@ -28,6 +29,7 @@ extension DashboardPage {
             cells.forEach((cell, column) => {
               const place = row.cells[column] || row.insertCell();
               place.colSpan = cells.length === 1 ? 9 : 1;
+              place.dataset.label = name && $(table).tHead.rows[0].cells[column].textContent.trim();
               const value = cell?.text ?? cell;
               place.className = cell?.kind || (typeof cell === 'number' ? 'number' : '');
               let words = place;
@@ -132,6 +134,7 @@ extension DashboardPage {
               return group;
             }));
             const most = Math.max(...history, 1);
+            write($('scale'), '0 to ' + number.format(Math.ceil(most)) + ', two minutes');
             $('chart').firstElementChild.setAttribute('points', history.map((value, index) =>
               (120 - (history.length - 1 - index) * 2) + ',' + (97 - value / most * 94)).join(' '));
             rows('phases', ['dns', 'connect', 'tls', 'first_byte', 'total'].map(phase => {
@@ -153,7 +156,7 @@ extension DashboardPage {
           write($('pause'), paused.includes('node') ? 'Resume' : 'Pause');
           rows('runs', view.runs.map(run => [run.id, [
             run.modules, run.pages, Math.round(run.pages_per_second * 10) / 10, run.items, run.queued,
-            { text: run.waits_for || run.trouble || run.forecast || '', kind: 'spare' },
+            { text: run.waits_for || run.trouble || run.forecast || '' },
             { text: 'Cancel', action: () => confirm('Give this run up for good?')
               && ask('/runs/' + run.id + '/cancel', 'POST') },
           ]]));
@@ -186,7 +189,7 @@ extension DashboardPage {
             happened = [entry, ...happened].slice(0, 10);
           }
           rows('events', happened.map(({ number, time, module, message, level }) => [String(number), [
-            time.slice(0, 19).replace('T', ' '), module || 'node',
+            when(time), module || 'node',
             { text: message, kind: 'wide ' + ({ warning: 'warn', error: 'bad' }[level] || '') },
           ]]));
           const log = $('log'), isAtEnd = log.scrollTop + log.clientHeight > log.scrollHeight - 20;
@@ -205,7 +208,7 @@ extension DashboardPage {
             return [letter.id, [
               { text: letter.url || 'input of ' + letter.node, action: open },
               { text: letter.kind + ': ' + letter.text, kind: 'wide' },
-              { text: letter.last_failed, kind: 'spare' },
+              when(letter.last_failed),
               { text: 'Requeue', action: () => ask('/dlq/messages/' + letter.id + '/requeue', 'POST') },
             ]];
           }));
@@ -216,7 +219,7 @@ extension DashboardPage {
           const runs = (await ask('/runs?limit=20')).runs.filter(run => run.state !== 'running').slice(0, 10);
           rows('ended', runs.map(run => [run.id, [
             run.modules.join('+'), run.paused ? 'paused' : run.state, run.figures.pages, run.figures.items,
-            run.dead_letters, { text: run.reason || run.figures.notices[0] || '', kind: 'spare' },
+            run.dead_letters, { text: run.reason || run.figures.notices[0] || '' },
           ]]));
           const isHeld = host => host.blocked_ms || host.order?.blocked_until;
           const held = (await ask('/frontier?limit=10&sort=blocked')).hosts.filter(isHeld);
@@ -229,7 +232,7 @@ extension DashboardPage {
             { text: host.next_ms ? ms(host.next_ms) : 'now', kind: 'number' },
             { text: host.order?.dropped_for ? 'dropped: ' + host.order.dropped_for
               : host.order?.blocked_until ? 'blocked until ' + host.order.blocked_until
-              : host.resting ? 'does not answer' : host.blocked_ms ? 'told to wait' : '', kind: 'spare' },
+              : host.resting ? 'does not answer' : host.blocked_ms ? 'told to wait' : '' },
           ]]));
         }
 

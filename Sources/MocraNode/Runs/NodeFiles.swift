@@ -112,7 +112,7 @@ package struct NodeFiles: Sendable {
         do {
             return try Self.decoder.decode(Value.self, from: Data(bytes))
         } catch {
-            throw .damaged(path: path, reason: "\(error)")
+            throw .damaged(path: path, reason: "it is not the JSON that a node writes")
         }
     }
 

@@ -56,7 +56,7 @@ final class NodeWarmup: Sendable {
             if Task.isCancelled { return }
             failures.withLock { $0[name] = fault == nil ? nil : failed + 1 }
             guard let fault else {
-                if failed > 0 { log.info("the sink \(name) is not waited for any more") }
+                if failed > 0 { log.info("the sink \(name) is in order now") }
                 return
             }
             if failed < settings.attempts {

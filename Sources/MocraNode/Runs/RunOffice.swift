@@ -135,6 +135,7 @@ actor RunOffice {
         isOpen = true
         let left = table.waitingCount
         if left > 0 { log.info("runs go on that an earlier process left: \(left)") }
+        for scope in table.paused { log.info("still paused, until mocra resume: \(scope)") }
         dropOldRuns()
         beginNext()
     }

@@ -81,6 +81,8 @@ class Page:
         await self.ask("Emulation.setEmulatedMedia", features=features)
         is_narrow = await self.value("document.documentElement.scrollWidth <= innerWidth")
         assert is_narrow, f"{name}: it is too wide"
+        fits = "[...document.querySelectorAll('section')].every(one => one.scrollWidth <= one.clientWidth)"
+        assert await self.value(fits), f"{name}: a table is cut off"
         if FOLDER:
             image = await self.ask("Page.captureScreenshot", format="png", captureBeyondViewport=False)
             with open(f"{FOLDER}/{name}.png", "wb") as file:
