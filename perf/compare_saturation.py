@@ -4,14 +4,20 @@
 usage: compare_saturation.py MOCRA [ROUNDS] [SECONDS]
 
 An nginx has pages without end, which the node crawls as fast as it can. In turn, h2load sends far more
-requests a second than `api.rate_limit` to the node's API, and the same to a second nginx. A line a round:
-pages that the node crawled, processor time and memory that it took, what became of the requests, and how
-long a connection of its own waited for /live. At the end the medians.
+requests a second than `api.rate_limit` to nobody (`none`), to the node's API (`api`), to a second node that
+crawls nothing (`twin`: the same work in another process), and to a second nginx (`nginx`: the least that any
+server could do with them). A line a turn, and at the end medians, and the ratios of the rounds:
+
+crawl_cpu_s     processor time that the crawl's own threads got: loop, store, RocksDB, sink
+server_cpu_s    what the other process took for the flood
+twin_mib        memory of the node that is only flooded; node_mib has the crawl's too
 """
 
+import contextlib
 import http.client
 import json
 import os
+import pathlib
 import re
 import statistics
 import subprocess
@@ -22,11 +28,12 @@ import time
 import urllib.request
 
 CLIENTS, RATE = 32, 40
+CRAWL = ("mocra-loop", "mocra-store", "mocra-sink", "rocksdb")
 KEY = {"Authorization": "Bearer lab-key"}
 
 NGINX = """
 daemon off;
-worker_processes 1;
+master_process off;
 pid {folder}/pid-{name};
 error_log {folder}/errors-{name};
 events {{ worker_connections 2048; }}
@@ -104,19 +111,16 @@ class Node:
             file.write(NODE.format(folder=folder, port=self.port, site=site))
         self.process = subprocess.Popen([program, "run", path], stderr=open(f"{folder}/log", "wb"))
         wait_for(self.port, "/live")
+
+    def post(self, path, body):
         request = urllib.request.Request(
-            f"http://127.0.0.1:{self.port}/tasks/dispatch", b'{"module": "titles"}',
+            f"http://127.0.0.1:{self.port}{path}", json.dumps(body).encode(),
             {**KEY, "Content-Type": "application/json"})
         json.load(urllib.request.urlopen(request))
 
     def pages(self):
         text = wait_for(self.port, "/metrics").decode()
         return sum(int(count) for count in re.findall(r"^mocra_fetch_requests_total\S* (\d+)", text, re.M))
-
-    def cpu_s(self):
-        with open(f"/proc/{self.process.pid}/stat", encoding="utf-8") as file:
-            fields = file.read().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
     def resident_mib(self):
         with open(f"/proc/{self.process.pid}/statm", encoding="utf-8") as file:
@@ -140,22 +144,55 @@ def flood(url, seconds):
          "--header=Authorization: Bearer lab-key", url], capture_output=True, text=True, check=True).stdout
 
 
-def measure(node, url, seconds):
+def cpu_s(process, prefixes=""):
+    """Of the whole process, or of the threads whose names begin so."""
+    whole = pathlib.Path(f"/proc/{process.pid}")
+    threads = (whole / "task").iterdir() if prefixes else [whole]
+    ticks = 0
+    for thread in threads:
+        # Those of a pool come and go.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            name, rest = (thread / "stat").read_text().split("(", 1)[1].rsplit(")", 1)
+            if name.startswith(prefixes):
+                ticks += sum(map(int, rest.split()[11:13]))
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def measure(node, twin, port, server, seconds):
+    def counters():
+        return time.monotonic(), node.pages(), cpu_s(node.process, CRAWL), cpu_s(server) if server else 0
+
     took = []
-    pages, cpu_s, memory = node.pages(), node.cpu_s(), node.resident_mib()
+    before = counters()
     watcher = threading.Thread(target=probe, args=(node.port, seconds, took))
     watcher.start()
-    output = flood(url, seconds)
+    output = flood(f"http://127.0.0.1:{port}/runs", seconds) if port else ""
     watcher.join()
-    took.sort()
+    elapsed, pages, crawl_s, server_s = (now - then for now, then in zip(counters(), before))
     refused = re.search(r"(\d+) 4xx", output)
     return {
-        "pages_per_s": (node.pages() - pages) / seconds,
-        "cpu_s": node.cpu_s() - cpu_s,
-        "live_p99_ms": took[int(len(took) * 0.99)] * 1_000,
+        "pages_per_s": pages / elapsed,
+        "crawl_cpu_s": crawl_s * seconds / elapsed,
+        "server_cpu_s": server_s,
+        "live_p99_ms": sorted(took)[int(len(took) * 0.99)] * 1_000,
         "refused": int(refused.group(1)) if refused else 0,
-        "memory_growth_mib": node.resident_mib() - memory,
+        "node_mib": node.resident_mib(),
+        "twin_mib": twin.resident_mib(),
     }
+
+
+def line(figures):
+    return " ".join(f"{key}={round(value, 2):g}" for key, value in figures.items())
+
+
+def report(results):
+    for name, rows in results.items():
+        print("median", name, line({key: statistics.median(row[key] for row in rows) for key in rows[0]}))
+    for key in ("crawl_cpu_s", "pages_per_s"):
+        for other in ("twin", "nginx", "none"):
+            ratios = sorted(own[key] / row[key] for own, row in zip(results["api"], results[other]))
+            median = statistics.median(ratios)
+            print(f"{key}, api ÷ {other}: {median:.3f} ({ratios[0]:.3f} to {ratios[-1]:.3f})")
 
 
 def main():
@@ -171,34 +208,31 @@ def main():
             processes += [site, other]
             wait_for(site_port, "/")
             wait_for(other_port, "/")
-            node = Node(sys.argv[1], folder, site_port)
-            processes.append(node.process)
+            node, twin = (Node(sys.argv[1], tempfile.mkdtemp(dir=folder), site_port) for _ in range(2))
+            processes += [node.process, twin.process]
+            node.post("/tasks/dispatch", {"module": "titles"})
+            # A run that never begins, so that its answers have one as well.
+            twin.post("/control/pause", {"scope": "node"})
+            twin.post("/tasks/dispatch", {"module": "titles"})
             until = time.monotonic() + 30
             while node.pages() < 2_000:
                 if time.monotonic() > until:
                     sys.exit(f"the crawl has come to {node.pages()} pages in 30 s")
                 time.sleep(0.2)
-            before = node.resident_mib()
-            results = {"api": [], "other": []}
-            urls = {"api": f"http://127.0.0.1:{node.port}/runs", "other": f"http://127.0.0.1:{other_port}/"}
+            targets = [("none", None, None), ("api", node.port, None), ("twin", twin.port, twin.process),
+                       ("nginx", other_port, other)]
+            results = {name: [] for name, _, _ in targets}
             for number in range(rounds):
-                for name in ["api", "other"] if number % 2 == 0 else ["other", "api"]:
-                    result = measure(node, urls[name], seconds)
-                    results[name].append(result)
-                    figures = {key: round(value, 2) for key, value in result.items()}
-                    print(number + 1, name, json.dumps(figures), flush=True)
-            medians = {
-                name: {key: statistics.median(row[key] for row in rows) for key in rows[0]}
-                for name, rows in results.items()
-            }
-            print("medians", json.dumps(medians, indent=1))
-            print(f"memory: {before:.0f} MiB before, {node.resident_mib():.0f} MiB after")
-            ratio = medians["api"]["pages_per_s"] / medians["other"]["pages_per_s"]
-            print(f"pages a second, API flooded ÷ other process flooded: {ratio:.3f}")
+                for name, port, server in targets if number % 2 == 0 else reversed(targets):
+                    results[name].append(measure(node, twin, port, server, seconds))
+                    print(number + 1, name, line(results[name][-1]), flush=True)
+            report(results)
+            print(f"{node.pages()} pages, each with nine new URLs")
         finally:
             for process in reversed(processes):
                 process.terminate()
                 process.wait()
 
 
-main()
+if __name__ == "__main__":
+    main()
