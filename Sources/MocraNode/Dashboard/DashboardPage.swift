@@ -79,6 +79,7 @@ enum DashboardPage {
         [hidden] { display: none !important; }
         @media (max-width: 40rem) {
           form { margin-left: 0; width: 100%; } input { flex: 1; min-width: 0; }
+          #phases th, #phases td { padding-right: .4rem; }
           /* A row becomes a card, each value below its column's name. */
           #inside thead, #inside td:empty { display: none; }
           #inside tr { display: flex; flex-wrap: wrap; border-top: 1px solid var(--line); }
