@@ -33,6 +33,7 @@ struct APITests {
         ("POST", "/tasks/dispatch", "{\"module\": [\"titles\", \"titles\"]}", 409, "state"),
         ("POST", "/control/pause", "{\"scope\": \"all\"}", 400, "scope"),
         ("POST", "/control/pause", nil, 400, "scope"),
+        ("POST", "/control/pause", "{\"scope\": \"module:\u{301}\"}", 404, "no_module"),
         ("GET", "/runs?limit=1&limit=2", nil, 400, "repeated_parameter"),
         ("GET", "/runs/1/logs?failed=yes", nil, 400, "failed"),
         ("GET", "/why", nil, 400, "missing_parameter"),

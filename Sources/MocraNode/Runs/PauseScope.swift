@@ -12,8 +12,8 @@ public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
         switch text {
         case "node", "namespace": self = .node
         default:
-            guard text.hasPrefix("module:"), text.utf8.count > 7 else { return nil }
-            self = .module(String(text.dropFirst(7)))
+            guard text.utf8.starts(with: "module:".utf8), text.utf8.count > 7 else { return nil }
+            self = .module(String(Substring(text.utf8.dropFirst(7))))
         }
     }
 
