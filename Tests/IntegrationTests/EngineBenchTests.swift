@@ -135,7 +135,7 @@ struct EngineBenchTests {
     }
 }
 
-@Suite("mocra-bench frontier", .sharesMachine, .timeLimit(.minutes(5)))
+@Suite("mocra-bench frontier", .needsMachineAlone, .timeLimit(.minutes(5)))
 struct FrontierBenchTests {
     @Test("A frontier is filled, started again and asked")
     func measuresAll() async throws {
