@@ -77,10 +77,10 @@ public enum Supervisor {
             guard signal != 0 else { return status >> 8 & 0xFF }
             crashes = max(0, crashes - startedAt.milliseconds(to: .now()) / lifeMsForgiving) + 1
             guard faults.contains(signal), !isAsked, crashes <= crashesMax else {
-                if crashes > crashesMax { say("it ended \(crashes) times: no more") }
+                if crashes > crashesMax { say("crashed \(crashes) times; not restarting") }
                 return 128 + signal
             }
-            say("the program ended by signal \(signal) and is started again")
+            say("the program was terminated by signal \(signal); restarting")
             let pause = max(0, crashes - crashesWithoutPause) * pauseMs
             if let asked = asked(withinMs: pause, signals) { return 128 + asked }
         }
@@ -133,7 +133,7 @@ public enum Supervisor {
             }
         }
         guard failure == 0 else {
-            say("it cannot be started: \(unsafe String(cString: strerror(failure)))")
+            say("cannot start the program: \(unsafe String(cString: strerror(failure)))")
             return nil
         }
         return child

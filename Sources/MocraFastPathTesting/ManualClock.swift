@@ -106,7 +106,7 @@ public final class ManualClock: Clock {
 
     /// Moves the time on and wakes who has waited long enough, in the order of their deadlines.
     public func advance(by duration: Duration) {
-        precondition(duration >= .zero, "time does not go back")
+        precondition(duration >= .zero, "duration must not be negative")
         let woken = state.withLock { state in
             state.now = state.now.advanced(by: duration)
             let now = state.now

@@ -48,7 +48,7 @@ public struct MockAnswer: Sendable {
 
     /// The same answer, later: by the mock's clock, and at most as late as the request's `timeoutMs`.
     public func after(_ delay: Duration) -> MockAnswer {
-        precondition(delay >= .zero, "an answer comes after its question")
+        precondition(delay >= .zero, "delay must not be negative")
         var answer = self
         answer.delay = delay
         return answer

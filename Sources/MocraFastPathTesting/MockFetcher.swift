@@ -125,10 +125,12 @@ public final class MockFetcher: HTTPFetching {
         }
         guard let answer else {
             onUnexpected?(request)
-            let left = known.isEmpty ? "it has none at all" : "it has " + known.joined(separator: ", ")
+            let left =
+                known.isEmpty
+                ? "no responses are registered" : "it has responses for " + known.joined(separator: ", ")
             throw FetchError(
                 kind: .config, code: "MOCK_UNEXPECTED",
-                message: "MockFetcher has no answer left for \(key): \(left)", isRetryable: false)
+                message: "MockFetcher has no response left for \(key): \(left)", isRetryable: false)
         }
         try await wait(answer.delay, timeoutMs: request.timeoutMs)
         return try await Self.respond(answer, to: request)
@@ -154,7 +156,7 @@ public final class MockFetcher: HTTPFetching {
         // Some sequences end when the task is cancelled: that is no end of the content.
         if Task.isCancelled { throw FetchError(scripted: .cancelled) }
         guard content.length == nil || content.length == body.count else {
-            throw FetchError(content: "it has another length than it was said to have")
+            throw FetchError(content: "its length differs from the declared length")
         }
         return body
     }
@@ -195,7 +197,7 @@ public final class MockFetcher: HTTPFetching {
 extension FetchError {
     fileprivate init(content reason: String) {
         self.init(
-            kind: .internal, code: "CONTENT", message: "the request's content could not be made: \(reason)",
+            kind: .internal, code: "CONTENT", message: "cannot produce the request body: \(reason)",
             isRetryable: false)
     }
 }

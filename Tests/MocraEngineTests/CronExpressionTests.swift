@@ -117,21 +117,23 @@ struct CronExpressionTests {
     /// Column, and a part of what it says.
     @Test(
         arguments: [
-            ("0 25 * * *", 3, "there is no hour 25"), ("0 3 * *", nil, "there are 4 fields"),
-            ("", nil, "there are 0 fields"), ("0 0 3 * * * 2026", nil, "a year is none of them"),
-            ("0 0 30 2 *", nil, "this never comes"), ("0 0 31 4,6 ?", nil, "this never comes"),
-            ("*/90 * * * *", 3, "@every 90m"), ("0 */0 * * *", 5, "no step"),
-            ("0 1-x * * *", 5, "x is no hour"),
-            ("0 0 * * mom", 9, "mom is no weekday"), ("0 0 1,,2 * *", 7, "a day of the month is missing"),
-            ("0 0 * * L", 9, "which weekday"), ("0 0 * * 1#6", 9, "#1 to #5"),
+            ("0 25 * * *", 3, "hour 25 is out of range"), ("0 3 * *", nil, "found 4 fields"),
+            ("", nil, "found 0 fields"), ("0 0 3 * * * 2026", nil, "year field is not supported"),
+            ("0 0 30 2 *", nil, "never matches"), ("0 0 31 4,6 ?", nil, "never matches"),
+            ("*/90 * * * *", 3, "@every 90m"), ("0 */0 * * *", 5, "not a valid step"),
+            ("0 1-x * * *", 5, "x is not a valid hour"),
+            ("0 0 * * mom", 9, "mom is not a valid weekday"),
+            ("0 0 1,,2 * *", 7, "the day of the month is missing"),
+            ("0 0 * * L", 9, "requires a weekday"), ("0 0 * * 1#6", 9, "#1 to #5"),
             ("0 0 L-40 * *", 5, "L-1 to L-30"),
-            ("0 ? * * *", 3, "? is no hour"), ("@reboot", 1, "@reboot is not known"),
+            ("0 ? * * *", 3, "? is not a valid hour"), ("@reboot", 1, "@reboot is unknown"),
             ("@every", 1, "one duration"),
-            ("@every 90", 8, "no duration"), ("@every 0s", 8, "out of range"),
-            ("@every 9999999999999s", 8, "no duration"),
-            ("CRON_TZ=Europe/Berln 0 3 * * *", 9, "no such time zone"),
-            ("TZ=../../etc/passwd 0 3 * * *", 4, "is no time zone"), ("0 3 * * *\u{0}", 9, "is no weekday"),
-            ("0 99999999999999999999 * * *", 3, "is no hour"),
+            ("@every 90", 8, "not a valid duration"), ("@every 0s", 8, "out of range"),
+            ("@every 9999999999999s", 8, "not a valid duration"),
+            ("CRON_TZ=Europe/Berln 0 3 * * *", 9, "unknown time zone"),
+            ("TZ=../../etc/passwd 0 3 * * *", 4, "is not a valid time zone"),
+            ("0 3 * * *\u{0}", 9, "is not a valid weekday"),
+            ("0 99999999999999999999 * * *", 3, "is not a valid hour"),
         ] as [(String, Int?, String)])
     func refuses(_ text: String, _ column: Int?, _ words: String) throws {
         let error = #expect(throws: CronError.self) { try CronExpression(text, timeZone: .utc) }

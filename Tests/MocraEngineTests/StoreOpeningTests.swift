@@ -76,7 +76,7 @@ import Testing
         try store.put(.dead, [2], [3])
         #expect(try reader.rows(.dead) == [StoreRow(key: [1], value: [2])])
         #expect(try RocksDBStore.openReadOnly(path: place.path).rows(.dead).count == 2)
-        #expect(throws: StoreError.readOnly(path: place.path, reason: "it was opened for reading")) {
+        #expect(throws: StoreError.readOnly(path: place.path, reason: "it was opened read-only")) {
             try reader.put(.dead, [3], [])
         }
         #expect(try store.rows(.dead).count == 2)
@@ -107,15 +107,16 @@ import Testing
         try directory.write("access.log", "hello")
         let refused = try #require(refusal(directory.path))
         #expect(
-            refused == .foreign(path: directory.path, reason: "it holds other files (access.log, notes.txt)"))
-        #expect("\(refused)".contains("choose another directory"))
+            refused
+                == .foreign(path: directory.path, reason: "it contains other files: access.log, notes.txt"))
+        #expect("\(refused)".contains("a new or empty directory"))
         let left = try FileManager.default.contentsOfDirectory(atPath: directory.path).sorted()
         #expect(left == ["access.log", "notes.txt"])
     }
 
     @Test(arguments: ["", "a\0b"])
     func refusesWhatIsNoPath(path: String) {
-        #expect(refusal(path) == .io(path: path, reason: "this is no path of a directory"))
+        #expect(refusal(path) == .io(path: path, reason: "invalid directory path"))
     }
 
     @Test func refusesAFileInPlaceOfADirectory() throws {
@@ -152,7 +153,7 @@ import Testing
         store.close()
         #expect(
             refusal(place.path)
-                == .corrupt(path: place.path, reason: "the row that names the format has 2 bytes"))
+                == .corrupt(path: place.path, reason: "the format version row has an invalid size, 2 bytes"))
     }
 
     @Test func refusesRowsWithoutAFormat() throws {
@@ -164,7 +165,7 @@ import Testing
         try store.write(batch, durably: true)
         store.close()
         let error = StoreError.corrupt(
-            path: place.path, reason: "the table meta has no row that names the format")
+            path: place.path, reason: "the meta table has no format version row")
         #expect(refusal(place.path) == error)
         #expect(throws: error) { try RocksDBStore.openReadOnly(path: place.path) }
     }

@@ -44,7 +44,7 @@ import Testing
         let child = try RunningProcess(storeChild, ["crawl", place.path])
         #expect(try await child.ended(withinMs: 120_000) == .exited(0), "\(child.standardError.suffix(500))")
         #expect(child.standardOutput == "completed dead 2 poison 2\n")
-        #expect(child.standardError.split(separator: "\n").count { $0.contains("started again") } == 6)
+        #expect(child.standardError.split(separator: "\n").count { $0.contains("; restarting") } == 6)
         let items = try String(contentsOfFile: place.path + ".jsonl", encoding: .utf8)
         let expected = (0..<40).filter { ![7, 23].contains($0) }.map { "\"\($0)\"" }
         #expect(items.split(separator: "\n").map(String.init).sorted() == expected.sorted())
@@ -55,7 +55,7 @@ import Testing
         let child = try RunningProcess(storeChild, ["loop", place.path])
         #expect(try await child.ended(withinMs: 180_000) == .exited(0), "\(child.standardError.suffix(500))")
         #expect(child.standardOutput == "completed dead 1 poison 1\n")
-        #expect(child.standardError.split(separator: "\n").count { $0.contains("started again") } == 3)
+        #expect(child.standardError.split(separator: "\n").count { $0.contains("; restarting") } == 3)
         let items = try String(contentsOfFile: place.path + ".jsonl", encoding: .utf8)
         #expect(items.split(separator: "\n").count == 39)
     }
@@ -104,7 +104,7 @@ import Testing
         #expect(acknowledged.count > 10)
         #expect(acknowledged.subtracting(left.compactMap { Int($0) }).isEmpty)
         let error = try #require(told.first { $0.hasPrefix("error: ") })
-        #expect(error.contains("is full") && error.contains("nothing accepted is lost"))
+        #expect(error.contains("is full") && error.contains("no accepted work is lost"))
         #expect(told.contains { $0.hasPrefix("again: ") && $0.dropFirst(7) == error.dropFirst(7) })
     }
 

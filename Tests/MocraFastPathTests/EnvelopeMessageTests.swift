@@ -226,7 +226,8 @@ private struct BrokenStore: BlobStore {
         let folder = try TemporaryDirectory()
         let path = folder.file("blobs")
         #expect(
-            throws: EnvelopeError.blobStore("cannot make the folder \(path)/a: No such file or directory")
+            throws: EnvelopeError.blobStore(
+                "cannot create the directory \(path)/a: No such file or directory")
         ) {
             try FileBlobStore(folder: path + "/a")
         }

@@ -57,7 +57,7 @@ package enum Backup {
     /// Errors: `io` where it does not say so.
     static func sums(of folder: String) throws(StoreError) -> [(name: String, sum: ContentHash)] {
         guard let file = try SnapshotFile(folder, sumsName) else {
-            throw .io(path: folder, reason: "the backup is not whole: it has no \(sumsName)")
+            throw .io(path: folder, reason: "the backup is incomplete: \(sumsName) is missing")
         }
         defer { file.close() }
         var text: [UInt8] = []
@@ -67,7 +67,7 @@ package enum Backup {
         var sums: [(String, ContentHash)] = []
         for line in String(decoding: text, as: UTF8.self).split(separator: "\n") {
             guard let sum = ContentHash(line.prefix(64)), line.dropFirst(64).hasPrefix("  ") else {
-                throw .io(path: folder, reason: "the backup's \(sumsName) has a line that is no sum")
+                throw .io(path: folder, reason: "the backup's \(sumsName) has an invalid checksum line")
             }
             sums.append((String(line.dropFirst(66)), sum))
         }

@@ -35,7 +35,7 @@ import MocraFastPath
     package static func write(_ files: [(name: String, bytes: [UInt8])], to path: String) throws(StoreError) {
         // It may be a backup, whose name ends alike.
         guard unsafe access(path, F_OK) != 0 else {
-            throw .io(path: path, reason: "it is there already: choose another name, or remove it")
+            throw .io(path: path, reason: "the file already exists: choose another name, or remove it")
         }
         let archive = try BackupArchive(path)
         for file in files { try archive.add(file.name, file.bytes) }
@@ -112,7 +112,7 @@ import MocraFastPath
     /// Errors: `foreign` where the directory holds anything; `io` where the file is no whole backup. The
     /// directory is then as before.
     package static func restore(_ path: String, to target: String) throws(StoreError) -> Backup.Summary {
-        guard let archive = unsafe archive_read_new() else { throw .io(path: path, reason: "no memory") }
+        guard let archive = unsafe archive_read_new() else { throw .io(path: path, reason: "out of memory") }
         defer { unsafe archive_read_free(archive) }
         unsafe archive_read_support_filter_zstd(archive)
         unsafe archive_read_support_format_tar(archive)
@@ -120,7 +120,7 @@ import MocraFastPath
             throw StoreError(errno: errno, path: path, what: "cannot be read")
         }
         guard unsafe archive_read_open_filename(archive, path, 1 << 20) == ARCHIVE_OK else {
-            throw .io(path: path, reason: "it is no whole backup")
+            throw .io(path: path, reason: "not a complete backup archive")
         }
         var restoring = try Restoring(to: target)
         do throws(StoreError) {
@@ -137,7 +137,7 @@ import MocraFastPath
     ) throws(StoreError) {
         func failure() -> StoreError {
             let reason = unsafe archive_error_string(archive).map { unsafe String(cString: $0) }
-            return .io(path: path, reason: "it is no whole backup: \(reason ?? "it ends too early")")
+            return .io(path: path, reason: "not a complete backup archive: \(reason ?? "truncated")")
         }
         var buffer = [UInt8](repeating: 0, count: 1 << 20)
         while true {
@@ -150,7 +150,7 @@ import MocraFastPath
                 throw failure()
             }
             guard unsafe archive_entry_filetype(entry) == S_IFREG, unsafe archive_entry_hardlink(entry) == nil
-            else { throw .io(path: path, reason: "it has more than files, and is no backup of mocra") }
+            else { throw .io(path: path, reason: "not a mocra backup: an entry is not a regular file") }
 
             let mode = unsafe archive_entry_perm(entry)
             try restoring.add(unsafe String(cString: name), mode: mode) { take throws(StoreError) in

@@ -26,7 +26,9 @@ package final class BackupFolder: BackupWriter {
         let before = try backups(in: destination).last
         let name = ScheduledRun.text(of: WallClockInstant(milliseconds: time.milliseconds / 1_000 * 1_000))
         guard before.map({ $0 < name }) ?? true else {
-            throw .io(path: destination, reason: "it has a backup of this second or a later one")
+            throw .io(
+                path: destination,
+                reason: "a backup with this timestamp or a later one exists: retry, or check the clock")
         }
         let partial = destination + "/.partial"
         let summary: Backup.Summary
@@ -120,7 +122,7 @@ package final class BackupFolder: BackupWriter {
         var path = path
         if !isWhole(path) {
             guard let newest = try backups(in: path).last else {
-                throw .foreign(path: path, reason: "no backup is there")
+                throw .foreign(path: path, reason: "no backup found")
             }
             path += "/" + newest
         }

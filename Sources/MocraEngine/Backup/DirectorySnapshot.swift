@@ -15,7 +15,7 @@ package struct DirectorySnapshot {
         self.path = path
         let names = try StoreDirectory(path).names()
         guard names.contains("runs") || names.contains("store") else {
-            throw .foreign(path: path, reason: "no crawl is kept there")
+            throw .foreign(path: path, reason: "no crawl state found")
         }
     }
 
@@ -25,7 +25,7 @@ package struct DirectorySnapshot {
     func checkIsOutside(_ folder: String) throws(StoreError) {
         guard let own = FilePaths.resolved(path), let other = FilePaths.resolved(folder) else { return }
         guard other != own, !other.hasPrefix(own + "/") else {
-            throw .foreign(path: folder, reason: "it is in the directory that is copied")
+            throw .foreign(path: folder, reason: "it is inside the directory being backed up")
         }
     }
 
@@ -41,7 +41,9 @@ package struct DirectorySnapshot {
         _ folder: String, depth: Int, _ body: (SnapshotFile) throws(StoreError) -> Void
     ) throws(StoreError) {
         guard depth < Self.depthMax else {
-            throw .io(path: path + "/" + folder, reason: "links lead in a circle here")
+            throw .io(
+                path: path + "/" + folder,
+                reason: "directories are nested too deeply: check for a symbolic link loop")
         }
         let names: [String]
         do throws(StoreError) {

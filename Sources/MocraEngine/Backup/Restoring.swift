@@ -22,7 +22,7 @@ struct Restoring: ~Copyable {
         // What an earlier attempt left.
         giveUp()
         if isInside, try !StoreDirectory(target).names().allSatisfy({ $0 == "lost+found" }) {
-            throw .foreign(path: target, reason: "it holds files: restore to a new directory")
+            throw .foreign(path: target, reason: "it is not empty")
         }
         try StoreDirectory(partial).make()
     }
@@ -33,7 +33,7 @@ struct Restoring: ~Copyable {
     ) throws(StoreError) {
         let parts = name.split(separator: "/", omittingEmptySubsequences: false)
         guard !parts.contains(where: { ["", ".", ".."].contains($0) }), !name.utf8.contains(0) else {
-            throw .io(path: target, reason: "the backup has a file named \(name.debugDescription)")
+            throw .io(path: target, reason: "the backup has an invalid file name, \(name.debugDescription)")
         }
         if parts.count > 1 {
             try StoreDirectory(partial + "/" + parts.dropLast().joined(separator: "/")).make()
@@ -60,10 +60,10 @@ struct Restoring: ~Copyable {
         let mark = "/store/CURRENT"
         let runs = sums.keys.map { "/" + $0 }.filter { $0.hasSuffix(mark) }.map { $0.dropLast(mark.count) }
         for (name, sum) in try Backup.sums(of: partial) where sums.removeValue(forKey: name) != sum {
-            throw .io(path: target, reason: "the backup's \(name) is not what was saved")
+            throw .io(path: target, reason: "the backup's \(name) is missing or fails its checksum")
         }
         if let other = sums.keys.min() {
-            throw .io(path: target, reason: "the backup has a file that it does not know, \(other)")
+            throw .io(path: target, reason: "the backup has no checksum for the file \(other)")
         }
         do throws(StoreError) {
             for run in runs { try KeptRun.checkFormat(partial + run) }

@@ -12,7 +12,7 @@ package struct DeadLetter: Sendable, Hashable {
 
     /// - Precondition: the carrier is one of a dead letter.
     package init(carrier: Envelope, message: DeadLetterMessage) {
-        precondition(carrier.kind == .deadLetter, "a dead letter's envelope says so")
+        precondition(carrier.kind == .deadLetter, "the envelope's kind must be deadLetter")
         self.carrier = carrier
         self.carrier.payload = .inline([])
         self.message = message

@@ -109,8 +109,8 @@ package struct DeadLetterStream: Sendable {
                 }
                 number += 1
                 let why =
-                    buffer.count - start > recordBytesMax ? tooLong : "it is no MessagePack map: \(error)"
-                let rest = "\(why); what follows it cannot be told apart and was not read"
+                    buffer.count - start > recordBytesMax ? tooLong : "not a MessagePack map: \(error)"
+                let rest = "\(why); the next record cannot be located, so the rest was not read"
                 found.append(Numbered(number: number, piece: .fault(rest)))
                 isLost = true
             }

@@ -87,13 +87,13 @@ extension ErrorThresholdMachine.Stop: CustomStringConvertible {
     package var description: String {
         switch self {
         case .task(let errors, let last):
-            "\(errors) failures in a row that no site is to blame for, the last one \(last.rawValue)"
+            "\(errors) consecutive failures not caused by a site, most recently \(last.rawValue)"
                 + " (crawler.task_max_errors)"
         case .module(_, let errors, let last):
-            "the module failed \(errors) times in a row, the last time with \(last.rawValue)"
-                + " (crawler.module_max_errors, or what the module itself allows)"
+            "the module failed \(errors) times in a row, most recently with \(last.rawValue)"
+                + " (crawler.module_max_errors, or the module's own limit)"
         case .threads(_, let count):
-            "it did not return from \(count) pages, each of which still has a thread"
+            "the module hung on \(count) pages, each of which still blocks a thread"
         }
     }
 }

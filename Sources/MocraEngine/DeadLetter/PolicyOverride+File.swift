@@ -55,7 +55,7 @@ extension PolicyOverride {
         table.finish()
         guard let baseMs, let maxMs else {
             if table.value("base_ms") == nil || table.value("max_ms") == nil {
-                table.fault("", "it needs base_ms and max_ms")
+                table.fault("", "base_ms and max_ms are required")
             }
             return nil
         }

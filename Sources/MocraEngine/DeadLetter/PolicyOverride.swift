@@ -59,14 +59,13 @@ public struct PolicyOverride: Sendable, Equatable {
         if let domain, !Self.isDomain(domain) {
             refuse(
                 "domain", domain,
-                "a host name in lower case, such as example.org, which counts for all"
-                    + " names below it")
+                "a lowercase host name, such as example.org (also matches its subdomains)")
         }
         if let maxRetries, !(0...Self.retriesMax).contains(maxRetries) {
             refuse("max_retries", String(maxRetries), "0 to \(Self.retriesMax)")
         }
         if isRetryable == false, let maxRetries, maxRetries > 0 {
-            refuse("max_retries", String(maxRetries), "nothing beside retryable = false")
+            refuse("max_retries", String(maxRetries), "only 0 when retryable = false")
         }
         if let fault = backoff.flatMap(Self.fault) { refuse("backoff", fault.found, fault.accepted) }
         if !setsAnything {
@@ -97,8 +96,8 @@ public struct PolicyOverride: Sendable, Equatable {
     private static func refusal(_ kind: ErrorKind) -> String? {
         switch ErrorPolicyRow.standard(kind).ending {
         case .item, .deadLetter: nil
-        case .skip: "a kind of error; this one is a reason to skip a URL, and its own section decides"
-        case .waits: "a kind that costs a URL retries; this one is waited for"
+        case .skip: "an error kind; this is a skip reason, configured in its own section"
+        case .waits: "an error kind that uses retries; on this one the crawl waits instead"
         }
     }
 

@@ -100,10 +100,10 @@ package enum QueueError: Error, Sendable, Equatable, CustomStringConvertible {
             "the queue \(queue) is full: publish less, consume faster, or raise channel_config.capacity or"
                 + " capacity_bytes"
         case .tooLarge(let queue, let bytes, let bytesMax):
-            "\(bytes) bytes never fit the queue \(queue), which holds \(bytesMax)"
-                + " (channel_config.capacity_bytes)"
+            "\(bytes) bytes exceed the \(bytesMax)-byte capacity of the queue \(queue): raise"
+                + " channel_config.capacity_bytes"
         case .closed(let queue): "the queue \(queue) is closed"
-        case .cancelled: "the wait for room in the queue was cancelled: nothing was published"
+        case .cancelled: "cancelled while waiting for queue capacity: nothing was published"
         case .store(let error): error.description
         }
     }

@@ -51,7 +51,7 @@ struct QueueOpening {
             let bytes = unsafe value.withUnsafeBytes { unsafe Array($0) }
             guard let place = rows.place(kind, key: key),
                 let delivery = QueueRows.readDelivery(bytes, place)
-            else { throw corrupt(store, "row of deliveries") }
+            else { throw corrupt(store, "delivery record") }
             found[place] = delivery
             return true
         }

@@ -40,7 +40,7 @@ struct QueueRows: Sendable {
 
     init(name: String) {
         let bytes = Array(name.utf8)
-        precondition((1...255).contains(bytes.count), "a queue's name has 1 to 255 bytes")
+        precondition((1...255).contains(bytes.count), "a queue name must be 1 to 255 bytes long")
         self.name = [UInt8(bytes.count)] + bytes
     }
 

@@ -72,7 +72,7 @@ final class QueueWaits: Sendable {
 
     /// Hands out what is ready, or waits for it.
     func lease(max: Int, forMs: Int, waitMs: Int) async throws(QueueError) -> [LeaseMachine.Handed] {
-        precondition(max > 0 && forMs > 0, "a lease is for something, and for a time")
+        precondition(max > 0 && forMs > 0, "a lease's count and duration must be positive")
         let (ready, number) = update { core, now, _ in
             let ready = core.lease(max: max, forMs: forMs, at: now)
             return (ready, ready == nil && waitMs > 0 ? core.number() : 0)

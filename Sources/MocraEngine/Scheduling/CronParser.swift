@@ -52,7 +52,7 @@ struct CronParser {
         guard text.utf8.count <= Self.lengthMax else {
             throw CronError(
                 text: text.prefix(40) + "…", column: nil,
-                reason: "\(text.utf8.count) bytes are no cron expression", wayOut: Self.form)
+                reason: "the cron expression is too long (\(text.utf8.count) bytes)", wayOut: Self.form)
         }
         var words: [Word] = []
         var start: String.Index?
@@ -79,7 +79,7 @@ struct CronParser {
     /// Milliseconds of an `@every`; nil for other expressions.
     func interval() throws(CronError) -> Int64? {
         guard let first = words.first, first.text.lowercased() == "@every" else { return nil }
-        let accepted = "write how long, as in \"@every 90s\" or \"@every 1h30m\""
+        let accepted = "specify an interval, as in \"@every 90s\" or \"@every 1h30m\""
         guard words.count == 2 else { throw error(first, "@every takes one duration", accepted) }
         let word = words[1]
         var seconds: Int64 = 0
@@ -90,12 +90,12 @@ struct CronParser {
             let units: [Character: Int64] = ["s": 1, "m": 60, "h": 3_600, "d": 86_400]
             guard let number = Int64(digits), number <= 1_000_000_000, let unit = rest.first,
                 let factor = units[unit]
-            else { throw error(word, "\(word.text) is no duration", accepted) }
+            else { throw error(word, "\(word.text) is not a valid duration", accepted) }
             seconds += number * factor
             rest = rest.dropFirst()
         } while !rest.isEmpty
         guard (1...366 * 86_400).contains(seconds) else {
-            throw error(word, "\(word.text) is out of range", "from 1s to 366d are accepted")
+            throw error(word, "\(word.text) is out of range", "1s to 366d are accepted")
         }
         return seconds * 1_000
     }
@@ -106,18 +106,19 @@ struct CronParser {
         if let first = words.first, first.text.hasPrefix("@") {
             guard let long = Self.shorthands[first.text.lowercased()], words.count == 1 else {
                 throw error(
-                    first, "\(first.text) is not known here",
-                    "there are @yearly, @monthly, @weekly, @daily, @hourly and @every 90s")
+                    first, "\(first.text) is unknown or followed by extra fields",
+                    "use @yearly, @monthly, @weekly, @daily, @hourly or @every 90s")
             }
             words = long.split(separator: " ").map { Word(text: $0, column: first.column) }
         }
         guard words.count == 5 || words.count == 6 else {
             let reason =
                 words.count == 7
-                ? "there are 7 fields, and a year is none of them" : "there are \(words.count) fields, not 5"
+                ? "found 7 fields, but a year field is not supported"
+                : "found \(words.count) fields, expected 5"
             throw CronError(
                 text: text, column: nil, reason: reason,
-                wayOut: Self.form + ", or with the SECOND in front")
+                wayOut: Self.form + ", optionally with SECOND first")
         }
         var fields = CronFields()
         if words.count == 6 { fields.seconds = try set(words.removeFirst(), .second) }
@@ -133,8 +134,8 @@ struct CronParser {
         }
         guard fields.next(from: 0) != nil else {
             throw CronError(
-                text: text, column: nil, reason: "this never comes: no such month has such a day",
-                wayOut: "name a day that there is; L is the last one of a month")
+                text: text, column: nil, reason: "never matches: the day does not exist in those months",
+                wayOut: "use a valid date, or L for the last day of the month")
         }
         return fields
     }
@@ -197,26 +198,26 @@ struct CronParser {
         if let place = kind.names.firstIndex(of: word.text.lowercased()) {
             return kind.range.lowerBound + place
         }
-        guard !word.text.isEmpty else { throw error(word, "a \(kind.name) is missing", accepted) }
+        guard !word.text.isEmpty else { throw error(word, "the \(kind.name) is missing", accepted) }
         guard word.text.utf8.allSatisfy(ASCII.isDigit), let number = Int(word.text) else {
-            throw error(word, "\(word.text) is no \(kind.name)", accepted)
+            throw error(word, "\(word.text) is not a valid \(kind.name)", accepted)
         }
         guard kind.range.contains(number) else {
-            throw error(word, "there is no \(kind.name) \(number)", accepted)
+            throw error(word, "\(kind.name) \(number) is out of range", accepted)
         }
         return number
     }
 
     private func step(_ word: Word, _ kind: Kind) throws(CronError) -> Int {
         guard word.text.utf8.allSatisfy(ASCII.isDigit), let step = Int(word.text), step > 0 else {
-            throw error(word, "\(word.text.debugDescription) is no step", "write a number from 1 on")
+            throw error(word, "\(word.text.debugDescription) is not a valid step", "use a positive integer")
         }
         // Such a step would begin anew with every round of the field, which nobody means.
         guard step <= kind.count else {
             let unit = [Kind.second.name: "s", Kind.minute.name: "m", Kind.hour.name: "h"][kind.name]
             throw error(
-                word, "a step of \(step) goes over the \(kind.count) values of a \(kind.name)",
-                unit.map { "for every \(step) of them write \"@every \(step)\($0)\"" }
+                word, "a step of \(step) exceeds the \(kind.count) values of the \(kind.name) field",
+                unit.map { "for a fixed interval, use \"@every \(step)\($0)\"" }
                     ?? "up to \(kind.count) is accepted")
         }
         return step
@@ -234,7 +235,7 @@ struct CronParser {
         } else if text.hasPrefix("L-") {
             let accepted = "L-1 to L-30 count back from the month's last day"
             guard let before = Int(text.dropFirst(2)), (0...30).contains(before) else {
-                throw error(part, "\(part.text) is no day of the month", accepted)
+                throw error(part, "\(part.text) is not a valid day of the month", accepted)
             }
             days.daysBeforeLast |= 1 << UInt32(before)
         } else if text.hasSuffix("W") {
@@ -252,7 +253,7 @@ struct CronParser {
         if pieces.count == 2 {
             let weekday = try value(Word(text: pieces[0], column: part.column), .weekday) % 7
             guard let number = Int(pieces[1]), (1...5).contains(number) else {
-                throw error(part, "no month has this weekday", "write #1 to #5, as in FRI#2")
+                throw error(part, "invalid weekday occurrence", "write #1 to #5, as in FRI#2")
             }
             days.numbered |= 1 << UInt64(7 * (number - 1) + weekday)
             return true
@@ -262,7 +263,7 @@ struct CronParser {
         let isFirst = text.hasPrefix("L")
         let rest = isFirst ? part.text.dropFirst() : part.text.dropLast()
         guard !rest.isEmpty else {
-            throw error(part, "L does not say which weekday", "FRIL is the month's last Friday")
+            throw error(part, "L requires a weekday", "FRIL is the month's last Friday")
         }
         let weekday = try value(Word(text: rest, column: part.column + (isFirst ? 1 : 0)), .weekday) % 7
         days.last |= 1 << UInt8(weekday)

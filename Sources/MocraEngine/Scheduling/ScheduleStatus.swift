@@ -15,7 +15,9 @@ public struct ScheduleStatus: Sendable, Equatable {
 
     /// `the next run is at 2026-01-31T03:00:00+01:00, in 9:12:05`.
     public func nextText(at now: WallClockInstant) -> String {
-        guard let next else { return isPaused ? "no run comes: it is paused" : "no run comes any more" }
+        guard let next else {
+            return isPaused ? "no run is scheduled: the schedule is paused" : "no further runs are scheduled"
+        }
         let waitMs = Int(max(0, next.milliseconds - now.milliseconds))
         return "the next run is at \(cron.timeZone.text(of: next)), in \(HumanText.duration(ms: waitMs))"
     }

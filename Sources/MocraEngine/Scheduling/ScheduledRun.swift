@@ -47,9 +47,9 @@ extension SchedulerEvent.Miss: CustomStringConvertible {
     /// As it stands in a sentence.
     public var description: String {
         switch self {
-        case .late: "nothing ran then"
-        case .running: "the run before had not ended"
-        case .busy: "too many others ran"
+        case .late: "the scheduler was not running"
+        case .running: "the previous run had not finished"
+        case .busy: "too many other runs were active"
         }
     }
 }

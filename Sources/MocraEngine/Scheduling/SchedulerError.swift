@@ -20,14 +20,15 @@ extension SchedulerError: CustomStringConvertible {
         switch self {
         case .store(let error): error.description
         case .damaged(let path, let reason):
-            "\(path) cannot be read (\(reason)): restore it, or remove it to begin anew, which forgets what"
-                + " was missed and what was broken off"
+            "\(path) cannot be read (\(reason)): restore it, or delete it to discard the record of missed"
+                + " and interrupted runs"
         case .name(let name):
-            "\(name.debugDescription) names no schedule: it is there twice, or has other characters than"
-                + " letters, digits, -, _ and ."
-        case .noSchedules: "there is no schedule: add one before the scheduler runs"
+            "invalid schedule name \(name.debugDescription): names must be unique and contain only letters,"
+                + " digits, -, _ and ."
+        case .noSchedules: "no schedules: add one before starting the scheduler"
         case .alreadyRun:
-            "the scheduler runs already: add schedules before, and make a new one for each start"
+            "the scheduler was already started: add schedules first, and create a new scheduler for each"
+                + " start"
         }
     }
 }

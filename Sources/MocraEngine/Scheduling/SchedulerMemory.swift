@@ -34,18 +34,18 @@ struct SchedulerMemory {
         do {
             file = try JSONDecoder().decode(File.self, from: Data(bytes))
         } catch {
-            throw .damaged(path: path, reason: "it is no list of schedules")
+            throw .damaged(path: path, reason: "not a valid schedule state file")
         }
         guard file.format == File().format else {
             throw .damaged(
-                path: path, reason: "it has format \(file.format), which this version does not know")
+                path: path, reason: "this version does not support format \(file.format)")
         }
         var memories: [String: SchedulerMachine.Memory] = [:]
         for (name, entry) in file.schedules {
             let running = entry.running.map { CalendarDate.parse($0) }
             guard let since = CalendarDate.parse(entry.since), let last = CalendarDate.parse(entry.last),
                 !running.contains(nil)
-            else { throw .damaged(path: path, reason: "\(name) has a date that is none") }
+            else { throw .damaged(path: path, reason: "\(name) has an invalid date") }
             memories[name] = SchedulerMachine.Memory(
                 rhythm: entry.cron, since: since, last: last, running: running.compactMap { $0 },
                 isPaused: entry.isPaused)

@@ -3,7 +3,7 @@
 import Glibc
 
 extension TimeZoneRules {
-    private static let wayOut = "name it as in Europe/Berlin; `ls /usr/share/zoneinfo` lists all"
+    private static let wayOut = "use a name such as Europe/Berlin; see `ls /usr/share/zoneinfo`"
 
     /// A zone of the system's, such as `Europe/Berlin`, from `/usr/share/zoneinfo` or where `TZDIR` says.
     ///
@@ -17,13 +17,14 @@ extension TimeZoneRules {
             ASCII.isLetter($0) || ASCII.isDigit($0) || "/_+-".utf8.contains($0)
         }
         guard isName, let first = name.utf8.first, ASCII.isLetter(first) else {
-            throw TimeZoneError(reason: "\(name.debugDescription) is no time zone", wayOut: Self.wayOut)
+            throw TimeZoneError(
+                reason: "\(name.debugDescription) is not a valid time zone name", wayOut: Self.wayOut)
         }
         let folder = Self.variable("TZDIR") ?? "/usr/share/zoneinfo"
         guard unsafe access(folder, R_OK) == 0 else {
             throw TimeZoneError(
-                reason: "\(folder) is missing, so \(name) is not known",
-                wayOut: "install the system's package tzdata, or use UTC")
+                reason: "cannot look up \(name): \(folder) is missing",
+                wayOut: "install the tzdata package, or use UTC")
         }
         try self.init(path: folder + "/" + name, name: name)
     }
@@ -62,11 +63,11 @@ extension TimeZoneRules {
         do throws(SmallFile.Failure) {
             bytes = try SmallFile.read(path)
         } catch {
-            let reason = error.code == ENOENT ? "there is no such time zone" : "\(path): \(error.reason)"
+            let reason = error.code == ENOENT ? "unknown time zone" : "\(path): \(error.reason)"
             throw TimeZoneError(reason: "\(name): \(reason)", wayOut: Self.wayOut)
         }
         guard let rules = TimeZoneFile.rules(bytes, name: name) else {
-            throw TimeZoneError(reason: "\(path) is no zone file that is known here", wayOut: Self.wayOut)
+            throw TimeZoneError(reason: "\(path) is not a supported time zone file", wayOut: Self.wayOut)
         }
         self = rules
     }

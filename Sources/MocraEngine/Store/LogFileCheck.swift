@@ -61,19 +61,19 @@ struct LogFileCheck {
             let type = Int(block[header + 6])
             if length == 0, type == 0 { return zeroFault(block, from: offset) }
             guard 1...Self.typeMax ~= type else {
-                return Fault(offset: offset, reason: "a record of the unknown type \(type)")
+                return Fault(offset: offset, reason: "unknown record type \(type)")
             }
             let body = header + Self.headerBytes - 1
             if offset + Self.headerBytes + length > block.count {
                 guard isLast, !isWholeRecord(block[header...]) else {
-                    return Fault(offset: offset, reason: "a record with a wrong length")
+                    return Fault(offset: offset, reason: "invalid record length")
                 }
                 return nil
             }
             if verifiesChecksums,
                 Self.masked(Self.checksum(of: block[body...body + length])) != checksum(at: header, block)
             {
-                return Fault(offset: offset, reason: "a record with a wrong checksum")
+                return Fault(offset: offset, reason: "record checksum mismatch")
             }
             offset += Self.headerBytes + length
         }
@@ -83,7 +83,7 @@ struct LogFileCheck {
     /// RocksDB skips what follows a header of zeros in its block, so it has to be the end.
     private func zeroFault(_ block: ArraySlice<UInt8>, from offset: Int) -> Fault? {
         block[(block.startIndex + offset)...].allSatisfy { $0 == 0 }
-            ? nil : Fault(offset: offset, reason: "a record without a type")
+            ? nil : Fault(offset: offset, reason: "missing record type")
     }
 
     /// Whether a record whose length points beyond the end is whole with a smaller one: then it was not being

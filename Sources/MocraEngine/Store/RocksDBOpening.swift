@@ -36,7 +36,7 @@ struct RocksDBOpening {
         }
         guard others.isEmpty else {
             throw .foreign(
-                path: path, reason: "it is a database of another program, with a table \(others[0])")
+                path: path, reason: "it is another program's database, with a table \(others[0])")
         }
     }
 
@@ -89,7 +89,7 @@ struct RocksDBOpening {
         let there = try familyNames()
         let tables = StoreTable.allCases.map(\.rawValue).filter(there.contains)
         guard tables.contains(StoreTable.meta.rawValue) else {
-            throw .foreign(path: path, reason: "it is a database of another program")
+            throw .foreign(path: path, reason: "it is another program's database")
         }
         let opened = try open([Self.defaultFamily] + tables, readOnly: true, rocksDB)
         return RocksDBStore(directory, opened, lock: -1)
@@ -116,7 +116,8 @@ struct RocksDBOpening {
 
     static func checkFormat(_ row: [UInt8], _ path: String) throws(StoreError) {
         guard let version = StoreFormat.version(in: row) else {
-            throw .corrupt(path: path, reason: "the row that names the format has \(row.count) bytes")
+            throw .corrupt(
+                path: path, reason: "the format version row has an invalid size, \(row.count) bytes")
         }
         guard version == StoreFormat.current else {
             throw .format(path: path, found: version, known: StoreFormat.current)

@@ -107,7 +107,7 @@ import Synchronization
 
     private func writeLocked(_ changes: StoreBatch, durably: Bool) throws(StoreError) {
         try checkOpen()
-        if isReadOnly { throw .readOnly(path: path, reason: "it was opened for reading") }
+        if isReadOnly { throw .readOnly(path: path, reason: "it was opened read-only") }
         if changes.isEmpty {
             // Nothing to write, yet what was written before may have to reach the disk.
             if durably { try unsafe callingRocksDB(path) { unsafe rocksdb_flush_wal(database, 1, $0) } }
@@ -219,7 +219,7 @@ import Synchronization
     func checkEmpty() throws(StoreError) {
         for table in StoreTable.allCases {
             try scan(table, from: [], below: nil, reversed: false) { _, _ throws(StoreError) in
-                throw .corrupt(path: path, reason: "the table meta has no row that names the format")
+                throw .corrupt(path: path, reason: "the meta table has no format version row")
             }
         }
     }

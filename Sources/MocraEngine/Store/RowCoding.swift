@@ -83,7 +83,7 @@ struct RowReader: ~Escapable {
     var isAtEnd: Bool { offset == bytes.byteCount }
 
     func finish() throws(RowError) {
-        guard isAtEnd else { throw RowError(reason: "more bytes than the row has", offset: offset) }
+        guard isAtEnd else { throw RowError(reason: "unexpected trailing data", offset: offset) }
     }
 
     @_lifetime(self: copy self)
@@ -103,7 +103,7 @@ struct RowReader: ~Escapable {
             value |= part << shift
             if next < 0x80 { return value }
         }
-        throw RowError(reason: "a number of more than 64 bits", offset: offset)
+        throw RowError(reason: "integer exceeds 64 bits", offset: offset)
     }
 
     /// A number that counts something in memory.
@@ -111,7 +111,7 @@ struct RowReader: ~Escapable {
     mutating func count() throws(RowError) -> Int {
         let start = offset
         guard let value = Int(exactly: try number()) else {
-            throw RowError(reason: "a count beyond all bounds", offset: start)
+            throw RowError(reason: "count out of range", offset: start)
         }
         return value
     }
@@ -133,7 +133,7 @@ struct RowReader: ~Escapable {
         let start = offset
         let part = try part(try count())
         let text = unsafe part.withUnsafeBytes { unsafe String(validating: $0, as: UTF8.self) }
-        guard let text else { throw RowError(reason: "a text that is no UTF-8", offset: start) }
+        guard let text else { throw RowError(reason: "invalid UTF-8", offset: start) }
         return text
     }
 
@@ -159,5 +159,5 @@ struct RowReader: ~Escapable {
         return bytes.extracting(offset..<offset + count)
     }
 
-    private func short() -> RowError { RowError(reason: "the row ends too early", offset: bytes.byteCount) }
+    private func short() -> RowError { RowError(reason: "truncated row", offset: bytes.byteCount) }
 }

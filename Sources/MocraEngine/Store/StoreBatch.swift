@@ -144,7 +144,7 @@ package struct StoreBatch: Sendable {
         _ kind: Kind, _ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan
     ) {
         guard let keyBytes = UInt32(exactly: key.byteCount), let valueBytes = UInt32(exactly: value.byteCount)
-        else { preconditionFailure("a key or value of 4 GiB") }
+        else { preconditionFailure("keys and values must be under 4 GiB") }
         // One call for the whole header: byte by byte it cost more than key and value together.
         let header = (
             UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(keyBytes) << 32, valueBytes

@@ -17,7 +17,7 @@ struct StoreDirectory {
 
     init(_ path: String) throws(StoreError) {
         guard !path.isEmpty, !path.utf8.contains(0) else {
-            throw .io(path: path, reason: "this is no path of a directory")
+            throw .io(path: path, reason: "invalid directory path")
         }
         self.path = path
     }
@@ -28,22 +28,22 @@ struct StoreDirectory {
         var above = path
         var status = stat()
         while unsafe stat(above, &status) != 0 {
-            guard errno == ENOENT else { throw failure(errno, "cannot be looked at") }
+            guard errno == ENOENT else { throw failure(errno, "cannot be accessed") }
             missing.append(above)
             above = Self.parent(of: above)
         }
         guard status.st_mode & S_IFMT == S_IFDIR else {
-            throw .io(path: above, reason: "this is a file, and a directory is needed: choose another path")
+            throw .io(path: above, reason: "is a file, not a directory: choose another path")
         }
         for directory in missing.reversed() {
             guard unsafe mkdir(directory, 0o755) == 0 || errno == EEXIST else {
-                throw failure(errno, "cannot be made")
+                throw failure(errno, "cannot be created")
             }
             // The entry in the parent has to survive a power cut as well as what is written below it.
             let parent = unsafe open(Self.parent(of: directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-            guard parent >= 0 else { throw failure(errno, "cannot be made") }
+            guard parent >= 0 else { throw failure(errno, "cannot be created") }
             defer { close(parent) }
-            guard fsync(parent) == 0 else { throw failure(errno, "cannot be made") }
+            guard fsync(parent) == 0 else { throw failure(errno, "cannot be created") }
         }
     }
 
@@ -94,7 +94,7 @@ struct StoreDirectory {
         let others = names.filter { !Self.isOfStore($0) }.sorted()
         guard others.isEmpty || names.contains(where: { Self.isNumbered($0, ".sst") }) else {
             let shown = others.prefix(3).joined(separator: ", ") + (others.count > 3 ? ", …" : "")
-            throw .foreign(path: path, reason: "it holds other files (\(shown))")
+            throw .foreign(path: path, reason: "it contains other files: \(shown)")
         }
         throw .corrupt(path: path, reason: "the file CURRENT is missing")
     }

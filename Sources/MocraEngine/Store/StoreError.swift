@@ -26,24 +26,25 @@ public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
         case .locked(let path):
             "\(path) is in use by another mocra process: stop that one first, or choose another directory"
         case .format(let path, let found, let known) where found > known:
-            "\(path) was written by a newer mocra (format \(found), this one knows \(known)): use that"
-                + " version, or another directory"
+            "\(path) was written by a newer mocra (format \(found), this version supports \(known)):"
+                + " upgrade mocra, or use another directory"
         case .format(let path, let found, let known):
             "\(path) has the older format \(found), this mocra writes \(known): use the version that wrote"
                 + " it, or another directory"
         case .foreign(let path, let reason):
-            "\(path) is no store of mocra (\(reason)): choose another directory, empty or new"
+            "\(path) cannot be used for mocra data (\(reason)): check the path; new data needs a new or"
+                + " empty directory"
         case .corrupt(let path, let reason):
-            "\(path) is damaged (\(reason)): run `mocra verify \(path)` to see what, and restore a backup"
+            "\(path) is damaged (\(reason)): run `mocra verify \(path)` for details, and restore a backup"
         case .full(let path, let reason):
-            "the disk of \(path) is full (\(reason)): free some space and start again; nothing accepted is"
-                + " lost"
+            "the disk containing \(path) is full (\(reason)): free some space and restart; no accepted work"
+                + " is lost"
         case .nearlyFull(let path, let free, let reserve):
-            "the disk of \(path) has only \(HumanText.bytes(free)) free, and a crawl keeps"
-                + " \(HumanText.bytes(reserve)) in reserve (store.disk_reserve): free some space, or lower"
-                + " the reserve"
+            "the disk containing \(path) has only \(HumanText.bytes(free)) free, less than the"
+                + " \(HumanText.bytes(reserve)) reserve (store.disk_reserve): free some space, or lower the"
+                + " reserve"
         case .readOnly(let path, let reason):
-            "\(path) cannot be written (\(reason)): check its owner, its mode and how its disk is mounted"
+            "\(path) cannot be written (\(reason)): check its owner, permissions and mount options"
         case .io(let path, let reason):
             "\(path): \(reason)"
         case .closed(let path):

@@ -162,7 +162,7 @@ package struct StoreVerification: Sendable {
                 }
             } catch {
                 guard case .corrupt(_, let reason) = error else { throw error }
-                let fault = last == nil ? "from its first key on: \(reason)" : "after this key: \(reason)"
+                let fault = last == nil ? "from the first key: \(reason)" : "after this key: \(reason)"
                 if fault != reported { report.add(table, last, fault) }
                 reported = fault
                 // What the damaged block holds is lost; the next file begins elsewhere.

@@ -133,6 +133,7 @@ public struct ModuleTesterError: Error, CustomStringConvertible {
     var nodes: [NodeKey]
 
     public var description: String {
-        "module \"\(module)\" has no node \"\(node)\", but \(nodes.map(\.name).joined(separator: ", "))"
+        "module \"\(module)\" has no step \"\(node)\"; its steps are"
+            + " \(nodes.map(\.name).joined(separator: ", "))"
     }
 }

@@ -135,7 +135,7 @@ struct NodeInputError: Error, CustomStringConvertible {
     var accepted: String
 
     var description: String {
-        "node \"\(node)\" takes an input of type \(accepted), not \(found):"
-            + " pass that type to next(\"\(node)\", …)"
+        "step \"\(node)\" takes an input of type \(accepted), not \(found): pass the expected type to"
+            + " next(\"\(node)\", …)"
     }
 }

@@ -40,7 +40,7 @@ struct HeldInput: Sendable, Equatable {
         let until = try reader.signed()
         let decision = Int(try reader.byte())
         guard Self.decisions.indices.contains(decision) else {
-            throw RowError(reason: "a decision that is none", offset: reader.offset)
+            throw RowError(reason: "invalid decision", offset: reader.offset)
         }
         isEscalated = try reader.byte() != 0
         approval = Approval(try reader.text(), timeoutDecision: Self.decisions[decision])
@@ -116,7 +116,7 @@ extension WorkflowTable {
                 var reader = unsafe RowReader(bytes.span.bytes)
                 number += try reader.count()
             } catch {
-                throw .corrupt(path: path, reason: "the count of inputs that wait for a person: \(error)")
+                throw .corrupt(path: path, reason: "count of suspended inputs: \(error)")
             }
         }
         var writer = RowWriter()
@@ -131,7 +131,7 @@ extension WorkflowTable {
         do throws(RowError) {
             return unsafe try HeldInput(bytes.span.bytes)
         } catch {
-            throw .corrupt(path: path, reason: "an input that waits for a person: \(error)")
+            throw .corrupt(path: path, reason: "suspended input: \(error)")
         }
     }
 

@@ -180,7 +180,7 @@ extension WorkflowTable {
         do throws(RowError) {
             return unsafe try OpenJoin(bytes.span.bytes)
         } catch {
-            throw .corrupt(path: path, reason: "a join that waits: \(error)")
+            throw .corrupt(path: path, reason: "pending join: \(error)")
         }
     }
 

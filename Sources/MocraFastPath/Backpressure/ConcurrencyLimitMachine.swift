@@ -158,7 +158,7 @@ public struct ConcurrencyLimitMachine: Sendable {
 
     /// A request that was let pass has ended.
     public mutating func finished(_ ticket: Ticket, _ outcome: Outcome, at now: LoopInstant) {
-        precondition(inFlight > 0, "a request ends once")
+        precondition(inFlight > 0, "no request is in flight")
         let load = inFlight
         inFlight -= 1
         switch outcome {

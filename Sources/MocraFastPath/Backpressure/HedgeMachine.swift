@@ -49,7 +49,7 @@ public struct HedgeMachine: Sendable {
             precondition(quantile > 0 && quantile < 1 && (0...1).contains(budgetRatio))
             precondition((1...1_000_000).contains(burst) && delayMsMin >= 0)
             precondition(
-                (1...LatencyHistogram.fadeAt).contains(samplesMin), "1 to 1,000 answers are remembered")
+                (1...LatencyHistogram.fadeAt).contains(samplesMin), "samplesMin must be 1 to 1,000")
         }
     }
 

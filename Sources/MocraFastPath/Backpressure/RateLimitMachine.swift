@@ -18,7 +18,7 @@ public struct RateLimitMachine<Key: Hashable & Sendable>: Sendable {
 
         /// `perSecond` is above 0; `burst` is 1 or more, and 1 spaces requests evenly.
         public init(perSecond: Double, burst: Int = 1) {
-            precondition(perSecond > 0 && burst > 0, "a limit lets something through")
+            precondition(perSecond > 0 && burst > 0, "perSecond and burst must be positive")
             // Not more often than once a nanosecond, not more seldom than once in 31 years.
             let interval = min(max((1e9 / perSecond).rounded(), 1), 1e18)
             intervalNs = UInt64(interval)

@@ -26,7 +26,7 @@ public struct RetryBudget: Sendable {
         /// Every value has a default.
         public init(ratio: Double = 0.2, perSecondMin: Double = 1, windowMs: Int = 10_000) {
             precondition(ratio >= 0 && ratio.isFinite && perSecondMin >= 0 && perSecondMin.isFinite)
-            precondition(windowMs >= 10 && windowMs <= 86_400_000, "a window of 10 ms to a day")
+            precondition(windowMs >= 10 && windowMs <= 86_400_000, "the window must be 10 ms to one day")
             self.ratio = ratio
             self.perSecondMin = perSecondMin
             self.windowMs = windowMs

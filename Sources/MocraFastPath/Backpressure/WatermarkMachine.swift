@@ -29,8 +29,8 @@ public struct WatermarkMachine: Sendable, Equatable {
             self.messagesLow = messagesLow ?? messagesHigh / 2
             self.bytesHigh = bytesHigh
             self.bytesLow = bytesLow ?? bytesHigh / 2
-            precondition(self.messagesLow >= 0 && self.messagesLow < messagesHigh, "low is below high")
-            precondition(self.bytesLow >= 0 && self.bytesLow < bytesHigh, "low is below high")
+            precondition(self.messagesLow >= 0 && self.messagesLow < messagesHigh, "requires 0 <= low < high")
+            precondition(self.bytesLow >= 0 && self.bytesLow < bytesHigh, "requires 0 <= low < high")
         }
     }
 

@@ -26,7 +26,7 @@ public struct ContentHash: Sendable, Hashable {
                     content.baseAddress, content.count, digest.baseAddress, &length, EVP_sha256(), nil)
             }
         }
-        precondition(done == 1 && length == 32, "OpenSSL has SHA-256, and memory for it")
+        precondition(done == 1 && length == 32, "OpenSSL failed to compute SHA-256")
         bytes = digest
     }
 
@@ -63,7 +63,7 @@ extension ContentHash: CustomStringConvertible {
     /// Nothing yet.
     package init() {
         guard let context = unsafe EVP_MD_CTX_new(), unsafe EVP_DigestInit_ex(context, EVP_sha256(), nil) == 1
-        else { preconditionFailure("OpenSSL has SHA-256, and memory for it") }
+        else { preconditionFailure("OpenSSL failed to compute SHA-256") }
         unsafe self.context = context
     }
 
@@ -78,7 +78,7 @@ extension ContentHash: CustomStringConvertible {
     package mutating func finish() -> ContentHash {
         var digest = [UInt8](repeating: 0, count: 32)
         guard unsafe EVP_DigestFinal_ex(context, &digest, nil) == 1, let hash = ContentHash(stored: digest)
-        else { preconditionFailure("a hash was asked for twice") }
+        else { preconditionFailure("the hash was already finalized") }
         return hash
     }
 }
@@ -101,7 +101,7 @@ package struct SHA1Digest: Sendable, Hashable {
                     content.baseAddress, content.count, digest.baseAddress, &length, EVP_sha1(), nil)
             }
         }
-        precondition(done == 1 && length == 20, "OpenSSL has SHA-1, and memory for it")
+        precondition(done == 1 && length == 20, "OpenSSL failed to compute SHA-1")
         let word = { (bytes: Range<Int>) in digest[bytes].reduce(0 as UInt64) { $0 << 8 | UInt64($1) } }
         words = (word(0..<8), word(8..<16), UInt32(word(16..<20)))
     }

@@ -58,21 +58,23 @@ extension EnvelopeError: CustomStringConvertible {
         switch self {
         case .messagePack(let error): "the envelope is damaged: \(error)"
         case .json(let fault, let offset): "the envelope is damaged: JSON, byte \(offset): \(fault)"
-        case .unknownCodec: "this is no envelope: it begins with neither a MessagePack map nor a JSON object"
+        case .unknownCodec: "not an envelope: expected a MessagePack map or a JSON object"
         case .unordered(let field, let offset):
-            "the envelope is damaged: field \(field) at byte \(offset) does not follow the one before it"
+            "the envelope is damaged: field \(field) at byte \(offset) is out of order"
         case .unsupportedVersion(let version):
-            "the envelope is of version \(version), this mocra reads up to \(Envelope.version): update it"
-        case .unknownKind(let kind): "the envelope is of kind \(kind), which this mocra does not know"
-        case .missing(let field): "the envelope lacks \(field)"
-        case .invalid(let field): "the envelope's \(field) means nothing"
-        case .otherKind(let expected, let found): "a \(expected) was expected, the envelope has a \(found)"
-        case .damagedPayload: "the envelope's payload does not unpack to what was packed"
+            "the envelope has version \(version), but this mocra supports up to \(Envelope.version):"
+                + " upgrade mocra"
+        case .unknownKind(let kind): "the envelope has the unknown kind \(kind)"
+        case .missing(let field): "the envelope is missing \(field)"
+        case .invalid(let field): "the envelope's \(field) is invalid"
+        case .otherKind(let expected, let found): "expected an envelope of kind \(expected), found \(found)"
+        case .damagedPayload: "the envelope's compressed payload is corrupt"
         case .tooLarge(let bytesMax): "the envelope's payload is over the limit of \(bytesMax) bytes"
         case .noBlobStore: "the envelope's payload is in a blob store: configure the one it was written to"
-        case .missingBlob(let hash): "the blob store has no \(hash): was it deleted too early?"
-        case .damagedBlob(let hash): "the blob \(hash) is not what was stored: restore it from a backup"
-        case .blobStore(let what): "the blob store: \(what)"
+        case .missingBlob(let hash):
+            "blob \(hash) is missing from the blob store: check whether it was deleted"
+        case .damagedBlob(let hash): "blob \(hash) fails its checksum: restore it from a backup"
+        case .blobStore(let what): "blob store error: \(what)"
         }
     }
 }

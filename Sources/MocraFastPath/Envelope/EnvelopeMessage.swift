@@ -139,7 +139,7 @@ extension Envelope {
         _ message: Message, _ codec: EnvelopeCodec, limits: EnvelopeLimits = EnvelopeLimits(),
         blobs: (any BlobStore)? = nil
     ) throws(EnvelopeError) {
-        precondition(Message.kind == kind, "an envelope carries the message of its kind")
+        precondition(Message.kind == kind, "the message kind must match the envelope kind")
         try setPayload(message.encoded(codec), limits: limits, blobs: blobs)
     }
 

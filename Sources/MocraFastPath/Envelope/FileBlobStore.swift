@@ -86,7 +86,7 @@ public struct FileBlobStore: BlobStore {
 
     private static func makeFolder(_ path: String) throws(EnvelopeError) {
         guard unsafe mkdir(path, 0o700) == 0 || errno == EEXIST else {
-            throw failure("make the folder", path)
+            throw failure("create the directory", path)
         }
         // Of a folder that was there too: who made it may not have come to sync its name.
         let slash = path.lastIndex(of: "/")
@@ -129,9 +129,9 @@ public struct FileBlobStore: BlobStore {
 
     private static func sync(folder path: String) throws(EnvelopeError) {
         let descriptor = unsafe open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw failure("open the folder", path) }
+        guard descriptor >= 0 else { throw failure("open the directory", path) }
         defer { _ = close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw failure("sync the folder", path) }
+        guard fsync(descriptor) == 0 else { throw failure("sync the directory", path) }
     }
 
     private static func failure(_ what: String, _ path: String) -> EnvelopeError {

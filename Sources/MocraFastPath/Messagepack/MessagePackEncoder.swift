@@ -42,7 +42,7 @@ private final class EncodingStorage {
 
     /// Codable lets a value ask for its container more than once, as long as it is of one kind.
     func begin(_ wanted: Shape) {
-        precondition(shape == .nothing || shape == wanted, "a value encodes into one kind of container")
+        precondition(shape == .nothing || shape == wanted, "a value must use only one kind of container")
         shape = wanted
     }
 
@@ -258,7 +258,7 @@ private struct SingleContainer: SingleValueEncodingContainer {
 
     private func only() -> EncodingStorage {
         precondition(
-            encoder.storage.shape == .nothing, "a value encodes once into its single value container")
+            encoder.storage.shape == .nothing, "a single value container can encode only one value")
         encoder.storage.begin(.single)
         return encoder.storage
     }
@@ -281,7 +281,7 @@ private struct SingleContainer: SingleValueEncodingContainer {
 
     func encode(_ value: some Encodable) throws {
         precondition(
-            encoder.storage.shape == .nothing, "a value encodes once into its single value container")
+            encoder.storage.shape == .nothing, "a single value container can encode only one value")
         // Into the same storage: what stands for this value stands for the one that it wraps.
         try encoder.storage.encode(value, encoder)
     }

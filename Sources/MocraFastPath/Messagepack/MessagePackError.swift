@@ -48,18 +48,18 @@ extension MessagePackError: CustomStringConvertible {
         if kind == .noRoom { return "MessagePack needs a buffer of \(offset) bytes" }
         let what =
             switch kind {
-            case .truncated: "the input ends inside the value"
-            case .mismatch(let expected, let found): "\(expected) was expected, \(found) found"
-            case .outOfRange: "the number does not fit the type that was asked for"
+            case .truncated: "unexpected end of input"
+            case .mismatch(let expected, let found): "expected \(expected), found \(found)"
+            case .outOfRange: "the number is out of range for the requested type"
             case .invalidUTF8: "the string is not UTF-8"
-            case .reserved: "0xc1 starts no value"
+            case .reserved: "0xc1 is a reserved byte"
             case .invalidTimestamp:
-                "the extension is no timestamp, by its type, its length or its nanoseconds"
+                "invalid timestamp: wrong extension type, length or nanoseconds"
             case .tooDeep: "arrays and maps are nested deeper than the limit"
             case .tooLong: "the value is longer than the limit"
             case .tooMany: "the array or map has more elements than the limit"
-            case .duplicateKey: "the map has this key twice"
-            case .trailingBytes: "something stands behind the last value"
+            case .duplicateKey: "duplicate map key"
+            case .trailingBytes: "trailing bytes after the last value"
             case .noRoom: "the buffer is too small"
             }
         return "MessagePack, byte \(offset): \(what)"

@@ -108,7 +108,7 @@ public struct MessagePackLimits: Sendable, Equatable {
     /// By default 128 deep, and as long as the format can say.
     @inlinable
     public init(depthMax: Int = 128, lengthBytesMax: Int = Int(UInt32.max), countMax: Int = Int(UInt32.max)) {
-        precondition(depthMax > 0 && lengthBytesMax >= 0 && countMax >= 0, "limits are not negative")
+        precondition(depthMax > 0 && lengthBytesMax >= 0 && countMax >= 0, "limits are out of range")
         self.depthMax = depthMax
         self.lengthBytesMax = lengthBytesMax
         self.countMax = countMax

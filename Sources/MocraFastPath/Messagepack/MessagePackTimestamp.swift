@@ -14,7 +14,7 @@ public struct MessagePackTimestamp: Sendable, Hashable {
     /// `nanoseconds` is under a thousand million.
     @inlinable
     public init(seconds: Int64, nanoseconds: UInt32 = 0) {
-        precondition(nanoseconds < 1_000_000_000, "nanoseconds are less than a second")
+        precondition(nanoseconds < 1_000_000_000, "nanoseconds must be under one second")
         self.seconds = seconds
         self.nanoseconds = nanoseconds
     }
@@ -39,7 +39,7 @@ extension MessagePackTimestamp: Codable {
         let nanoseconds = try container.decode(UInt32.self, forKey: .nanoseconds)
         guard nanoseconds < 1_000_000_000 else {
             throw DecodingError.dataCorruptedError(
-                forKey: .nanoseconds, in: container, debugDescription: "nanoseconds are less than a second")
+                forKey: .nanoseconds, in: container, debugDescription: "nanoseconds must be under one second")
         }
         self.init(seconds: try container.decode(Int64.self, forKey: .seconds), nanoseconds: nanoseconds)
     }

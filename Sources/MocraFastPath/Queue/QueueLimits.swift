@@ -35,9 +35,9 @@ public struct QueueLimits: Sendable, Equatable {
 
     @inlinable
     func check() {
-        precondition(messagesMax > 0 && bytesMax > 0, "a queue holds at least one element of one byte")
-        precondition((1...64).contains(lanes), "a queue has 1 to 64 lanes")
-        precondition(laneStride > 1, "lane 0 is served more often than the lanes below it")
+        precondition(messagesMax > 0 && bytesMax > 0, "messagesMax and bytesMax must be positive")
+        precondition((1...64).contains(lanes), "a queue must have 1 to 64 lanes")
+        precondition(laneStride > 1, "laneStride must be greater than 1")
         precondition(
             highWatermark > 0 && highWatermark <= 1 && lowWatermark >= 0 && lowWatermark < highWatermark,
             "0 <= low watermark < high watermark <= 1")
@@ -70,9 +70,9 @@ extension QueueRefusal: CustomStringConvertible {
     public var description: String {
         switch self {
         case .full: "the queue is full: the element was not sent"
-        case .tooLarge: "the element is larger than the queue's bound in bytes: it was not sent"
+        case .tooLarge: "the element exceeds the queue's byte limit: it was not sent"
         case .closed: "the queue is closed: nothing more can be sent to it"
-        case .cancelled: "the wait for room in the queue was cancelled: the element was not sent"
+        case .cancelled: "cancelled while waiting for queue capacity: the element was not sent"
         }
     }
 }

@@ -54,7 +54,7 @@ package struct QueueMachine<Element: ~Copyable>: ~Copyable {
     /// Why an element of so many bytes is not taken now; nil when it is.
     @inlinable
     package func refusal(bytes size: Int) -> QueueRefusal? {
-        precondition(size >= 0, "no element has fewer than 0 bytes")
+        precondition(size >= 0, "an element's size must not be negative")
         if isClosed { return .closed }
         if size > limits.bytesMax { return .tooLarge }
         // What is in the queue never exceeds the bound, so the difference does not overflow.

@@ -20,7 +20,7 @@ public struct RingBuffer<Element: ~Copyable>: ~Copyable {
     /// An empty ring. One with a capacity of 0 is both empty and full.
     @inlinable
     public init(capacity: Int) {
-        precondition(capacity >= 0, "a ring has no negative capacity")
+        precondition(capacity >= 0, "capacity must not be negative")
         self.capacity = capacity
         // Without slots nothing ever looks there: the address only has to be one.
         unsafe slots =
