@@ -8,15 +8,17 @@ internal import MocraFastPath
 struct BackupCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "backup",
-        abstract: "Copies what a node or a crawl keeps; it may go on meanwhile.",
+        abstract: "Back up a crawl or node, even while it runs.",
         discussion: """
-            A copy is what a process would find that was killed at that moment: it goes on from there, and \
-            what came later is fetched again. Files that `path` of a sink puts elsewhere are not in it.
+            A backup is crash-consistent: a restored crawl resumes from the time of the backup and fetches \
+            later pages again. Files that a sink's `path` places outside the directory are not included.
             """,
         subcommands: [Snapshot.self, Stream.self])
 
     struct Source: ParsableArguments {
-        @Option(help: ArgumentHelp("The node's data_dir, or a crawl's directory.", valueName: "directory"))
+        @Option(
+            help: ArgumentHelp(
+                "Node data directory or crawl state directory to back up.", valueName: "directory"))
         var dataDir = "data"
 
         func open() throws(Ending) -> DirectorySnapshot {
@@ -37,16 +39,17 @@ struct BackupCommand: ParsableCommand {
 
     struct Snapshot: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "snapshot", abstract: "Makes one file of it, which tar can read as well.",
+            commandName: "snapshot", abstract: "Write a backup to one compressed tar archive.",
             discussion: "Example: mocra backup snapshot --data-dir data --output node.tar.zst")
 
         @OptionGroup var source: Source
-        @Option(name: .shortAndLong, help: ArgumentHelp("The file, as NAME.tar.zst.", valueName: "file"))
+        @Option(
+            name: .shortAndLong, help: ArgumentHelp("Archive to create (NAME.tar.zst).", valueName: "file"))
         var output: String
 
         func validate() throws {
             guard output.hasSuffix(".tar.zst") else {
-                throw ValidationError("--output \(output.debugDescription): accepted: NAME.tar.zst")
+                throw ValidationError("--output \(output.debugDescription): the name must end in .tar.zst")
             }
         }
 
@@ -63,36 +66,43 @@ struct BackupCommand: ParsableCommand {
             }
             let size = try? FileManager.default.attributesOfItem(atPath: output)[.size] as? Int
             Terminal.printError(
-                "mocra: \(output): \(BackupProgress.text(summary)), packed \(HumanText.bytes(size ?? 0))")
+                "mocra: \(output): \(BackupProgress.text(summary)), \(HumanText.bytes(size ?? 0))"
+                    + " compressed")
         }
     }
 
     struct Stream: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "stream",
-            abstract: "Adds a backup to a directory, again and again with --every.",
+            abstract: "Add incremental backups to a directory.",
             discussion: """
-                Each is a folder of its own, named by its time. What does not change again takes room once.
+                Each backup is a subdirectory named by its timestamp. Immutable files are shared between \
+                backups and stored once.
 
-                Example: mocra backup stream --data-dir data --destination /backup/node --every 10m --keep 144
+                Example: mocra backup stream --data-dir data --destination /backup/node --every 10m --keep \
+                144
                 """)
 
         @OptionGroup var source: Source
-        @Option(help: ArgumentHelp("Where the backups are.", valueName: "directory"))
+        @Option(help: ArgumentHelp("Directory that holds the backups.", valueName: "directory"))
         var destination: String
-        @Option(help: ArgumentHelp("Make one so often, such as 10m, until Ctrl-C.", valueName: "time"))
+        @Option(
+            help: ArgumentHelp(
+                "Repeat at this interval, such as 10m, until interrupted. By default, back up once.",
+                valueName: "time"))
         var every: String?
-        @Option(help: ArgumentHelp("Remove all but so many, the oldest first.", valueName: "count"))
+        @Option(
+            help: ArgumentHelp("Number of backups to retain. Older ones are deleted.", valueName: "count"))
         var keep: Int?
 
         func validate() throws {
-            guard keep ?? 1 > 0 else { throw ValidationError("--keep: accepted: 1 or more") }
+            guard keep ?? 1 > 0 else { throw ValidationError("--keep must be at least 1") }
         }
 
         func run() async throws {
             let everyMs = try every.map { try TimeSpan.milliseconds($0, flag: "--every") }
             if let everyMs, everyMs < 1_000 {
-                throw Ending(Ending.wrongUse, "--every \(every ?? ""): accepted: 1s or more")
+                throw Ending(Ending.wrongUse, "--every \(every ?? ""): the interval must be at least 1s")
             }
             let work = Task {
                 while true {
@@ -139,23 +149,25 @@ struct BackupCommand: ParsableCommand {
 struct RestoreCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Brings a backup back to a new directory, after comparing every file with its sum.",
+        abstract: "Restore a backup to a new directory.",
         discussion: """
-            Nothing is overwritten. Then start the node, or go on with the crawl, on that directory.
+            Verifies the checksum of every file and never overwrites existing data. Given a directory of \
+            backups, restores the newest. Afterwards, start the node or resume the crawl from the new \
+            directory.
 
             Example: mocra restore node.tar.zst --data-dir data-2
-            Example: mocra restore /backup/node --data-dir data-2       (the newest one there)
+            Example: mocra restore /backup/node --data-dir data-2
             """)
 
-    @Argument(help: ArgumentHelp("A file of `backup snapshot`, or a directory of `backup stream`."))
+    @Argument(help: ArgumentHelp("Archive from `backup snapshot`, or directory from `backup stream`."))
     var backup: String
-    @Option(help: ArgumentHelp("The new directory.", valueName: "directory"))
+    @Option(help: ArgumentHelp("New or empty directory to restore into.", valueName: "directory"))
     var dataDir: String
 
     func run() throws {
         let attributes = try? FileManager.default.attributesOfItem(atPath: backup)
         guard let kind = attributes?[.type] as? FileAttributeType else {
-            throw Ending(Ending.wrongUse, "\(backup): there is no such backup")
+            throw Ending(Ending.wrongUse, "\(backup): no such backup")
         }
         let summary = try BackupProgress.show { _ throws(StoreError) in
             try kind == .typeDirectory

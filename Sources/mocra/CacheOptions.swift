@@ -6,13 +6,14 @@ internal import MocraEngine
 struct CacheOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Keep answers in this directory, also for other crawls, and ask servers only whether their pages"
-                + " have changed.", valueName: "directory"))
+            "Cache responses in this directory and revalidate them with conditional requests. Other crawls"
+                + " can reuse the cache.", valueName: "directory"))
     var cache: String?
     @Option(
         parsing: .unconditional,
         help: ArgumentHelp(
-            "Take what --cache has for so long without asking, whatever servers say: 10m, 2h, 7d.",
+            "Use cached responses for this long without revalidation, ignoring cache headers: 10m, 2h, 7d."
+                + " Requires --cache.",
             valueName: "time"))
     var cacheTtl: String?
 
@@ -20,7 +21,7 @@ struct CacheOptions: ParsableArguments {
     func plan() throws -> CachePlan? {
         guard let cache else {
             if cacheTtl == nil { return nil }
-            throw Ending(Ending.wrongUse, "--cache-ttl goes with --cache DIR")
+            throw Ending(Ending.wrongUse, "--cache-ttl requires --cache DIR")
         }
         // The crawl may go on from another folder.
         return CachePlan(
@@ -60,7 +61,8 @@ enum TimeSpan {
         else {
             throw Ending(
                 Ending.wrongUse,
-                "\(flag): found \(text.debugDescription), accepted: more than 0, with ms, s, m, h or d")
+                "\(flag): found \(text.debugDescription), accepted: a positive integer with a unit (ms, s,"
+                    + " m, h or d), up to 366d")
         }
         return number * unit
     }

@@ -6,10 +6,10 @@ internal import MocraEngine
 struct ConfigurationCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "config",
-        abstract: "Checks and shows configuration files, and describes their keys.",
+        abstract: "Validate, inspect and migrate configuration.",
         discussion: """
-            A value comes from the file, from a variable such as MOCRA_POLITENESS__DELAY_MS, or from a flag; \
-            the later wins.
+            Command-line flags override environment variables such as MOCRA_POLITENESS__DELAY_MS, which \
+            override the configuration file.
 
             Example: mocra config check mocra.toml
             Example: mocra config show mocra.toml --set politeness.delay_ms=250
@@ -19,14 +19,15 @@ struct ConfigurationCommand: AsyncParsableCommand {
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "check",
-            abstract: "Names everything that is wrong with a file, or says that it is right.",
+            abstract: "Validate configuration files and report all errors.",
             discussion: """
-                Modules that the file declares are checked as well. Exit code 2: something is wrong.
+                Also validates the modules that each file declares. Exits with code 2 if a file is invalid.
 
                 Example: mocra config check mocra.toml
                 """)
 
-        @Argument(help: ArgumentHelp("TOML files, and YAML files by their suffix.", valueName: "file"))
+        @Argument(
+            help: ArgumentHelp("TOML or YAML files. The extension selects the format.", valueName: "file"))
         var files: [String]
 
         func run() throws {
@@ -38,7 +39,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
                     let count = EngineConfiguration.keys.count { layers.source(of: $0.name) != .builtIn }
                     let name = layers.name.map { " \($0);" } ?? ""
                     let hint = modules.isEmpty ? " (mocra run needs one)" : ""
-                    print("\(file): right;\(name) keys set: \(count), modules: \(modules.count)\(hint)")
+                    print("\(file): valid;\(name) keys set: \(count), modules: \(modules.count)\(hint)")
                     for module in modules { print(module.graph) }
                 } catch {
                     Terminal.printError(error.description)
@@ -51,17 +52,19 @@ struct ConfigurationCommand: AsyncParsableCommand {
 
     struct Show: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "show", abstract: "Prints every key with its value and where that comes from.",
+            commandName: "show", abstract: "Print each key's effective value and its source.",
             discussion: "Example: mocra config show mocra.toml --changed")
 
         @Argument(
-            help: ArgumentHelp("The file; without one the environment alone counts.", valueName: "file"))
+            help: ArgumentHelp(
+                "Configuration file. If omitted, only defaults, the environment and --set apply.",
+                valueName: "file"))
         var file: String?
         @Option(
             name: .long, parsing: .unconditionalSingleValue,
-            help: ArgumentHelp("As for mocra crawl. Repeatable.", valueName: "key=value"))
+            help: ArgumentHelp("Override a configuration key. Repeatable.", valueName: "key=value"))
         var set: [String] = []
-        @Flag(help: "Leave out what has its default.")
+        @Flag(help: "Show only keys that were set explicitly.")
         var changed = false
 
         func run() throws {
@@ -78,7 +81,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
 
     struct Schema: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "schema", abstract: "Prints a JSON Schema of the file, for editors.",
+            commandName: "schema", abstract: "Print the configuration's JSON Schema, for editors.",
             discussion: "Example: mocra config schema > mocra.schema.json")
 
         func run() throws { print(EngineConfiguration.schema) }
@@ -87,21 +90,22 @@ struct ConfigurationCommand: AsyncParsableCommand {
     struct Migrate: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "migrate",
-            abstract: "Turns a configuration file of the Rust mocra into one of this.",
+            abstract: "Convert a configuration file from the Rust mocra.",
             discussion: """
-                The new file goes to standard output, what has no place in it to standard error.
+                Writes the converted file to standard output and lists unsupported settings on standard \
+                error.
 
                 Example: mocra config migrate config.toml > mocra.toml
                 """)
 
-        @Argument(help: ArgumentHelp("The file of version 0.3 or 0.4.", valueName: "file"))
+        @Argument(help: ArgumentHelp("Configuration file of Rust mocra 0.3 or 0.4.", valueName: "file"))
         var file: String
 
         func run() throws {
             do throws(FileFaults) {
                 let migration = try ConfigurationMigration(path: file)
                 print(migration.text, terminator: "")
-                for line in migration.dropped { Terminal.printError("left out: \(line)") }
+                for line in migration.dropped { Terminal.printError("not migrated: \(line)") }
             } catch {
                 throw Ending(Ending.wrongUse, error.description)
             }
@@ -111,7 +115,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
     struct Reference: ParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "reference",
-            abstract: "Prints every key with its default and what it takes, in Markdown.",
+            abstract: "Print the configuration reference as Markdown.",
             discussion: "Example: mocra config reference | less")
 
         func run() throws { print(EngineConfiguration.reference, terminator: "") }
@@ -141,7 +145,7 @@ extension CrawlPlan {
     func settings() throws -> EngineConfiguration {
         let layers = try Self.checkedLayers(config ?? module)
         guard layers.proxy == nil else {
-            throw Ending(Ending.wrongUse, "[proxy] is for mocra run: name proxies with --proxy")
+            throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
         }
         do throws(FileFaults) {
             return try layers.finish()

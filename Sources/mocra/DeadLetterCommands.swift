@@ -9,10 +9,11 @@ internal import MocraFastPath
 struct DeadLetterCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "dlq",
-        abstract: "Lists, shows, requeues, removes, exports and imports dead letters.",
+        abstract: "Inspect and manage the dead-letter queue.",
         discussion: """
-            A dead letter is a page, or an input of a module's node, that was given up, with everything it \
-            takes to try it again. They are those of a kept crawl, or with --api those of all runs of a node.
+            A dead letter records a page or step input that failed permanently, with everything needed to \
+            retry it. These commands work on a persistent crawl or, with --api, on all runs of a node. \
+            Stop a crawl before changing its dead letters.
 
             Example: mocra dlq ls --kind http_503
             Example: mocra dlq requeue --all && mocra crawl --resume .mocra/docs.example.org
@@ -25,14 +26,14 @@ struct DeadLetterCommand: AsyncParsableCommand {
 /// Which crawl, and which of its letters.
 struct DeadLetterSelection: ParsableArguments {
     @OptionGroup var crawl: KeptCrawl
-    @OptionGroup var node: NodeAddress
-    @Option(help: ArgumentHelp("Only letters of this kind of error.", valueName: "kind"))
+    @OptionGroup(title: "Node connection") var node: NodeAddress
+    @Option(help: ArgumentHelp("Filter by error kind, such as http_503.", valueName: "kind"))
     var kind: String?
-    @Option(help: ArgumentHelp("Only letters of this host.", valueName: "host"))
+    @Option(help: ArgumentHelp("Filter by host.", valueName: "host"))
     var host: String?
-    @Option(help: ArgumentHelp("Only letters of this module.", valueName: "module"))
+    @Option(help: ArgumentHelp("Filter by module.", valueName: "module"))
     var module: String?
-    @Option(help: ArgumentHelp("At most so many, the newest.", valueName: "count"))
+    @Option(help: ArgumentHelp("Maximum number of dead letters, newest first.", valueName: "count"))
     var limit: Int?
 
     var hasFilter: Bool { kind != nil || host != nil || module != nil || limit != nil }
@@ -54,18 +55,18 @@ struct DeadLetterSelection: ParsableArguments {
         guard letters != nil else { return }
         throw Ending(
             Ending.wrongUse,
-            "export and import work on a directory: name a node's run as --state DATA_DIR/runs/ID")
+            "export and import do not use the API: select a node's run with --state DATA_DIR/runs/ID")
     }
 
     /// The letters that are named are the ones, or those that match.
     func checkChoice(_ ids: [String], all: Bool) throws {
         if ids.isEmpty {
             guard all || hasFilter else {
-                throw Ending(Ending.wrongUse, "which letters? Name their ids, give a filter, or --all")
+                throw Ending(Ending.wrongUse, "no dead letters selected: specify IDs, a filter or --all")
             }
         } else {
             guard !all, !hasFilter else {
-                throw Ending(Ending.wrongUse, "name letters, or choose them with --all or a filter, not both")
+                throw Ending(Ending.wrongUse, "dead letter IDs cannot be combined with --all or a filter")
             }
         }
     }
@@ -83,7 +84,7 @@ struct DeadLetterSelection: ParsableArguments {
         guard let id = UUIDv7(text) else {
             throw Ending(
                 Ending.wrongUse,
-                "\(text.debugDescription) names no dead letter: `mocra dlq ls` shows their ids")
+                "\(text.debugDescription) is not a dead letter ID: list IDs with `mocra dlq ls`")
         }
         return id
     }
@@ -102,11 +103,11 @@ struct DeadLetterSelection: ParsableArguments {
 extension DeadLetterCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists dead letters, the newest first.",
+            commandName: "ls", abstract: "List dead letters, newest first.",
             discussion: "Example: mocra dlq ls --kind parse --limit 20")
 
         @OptionGroup var selection: DeadLetterSelection
-        @Flag(help: "Print one JSON object a letter.")
+        @Flag(help: "Print one JSON object per line.")
         var json = false
 
         func run() async throws {
@@ -119,7 +120,7 @@ extension DeadLetterCommand {
                     case .letter(let letter):
                         print(json ? letter.json() : letter.line())
                     case .damaged(let key, let reason):
-                        Terminal.printError("mocra: letter \(key) cannot be read: \(reason)")
+                        Terminal.printError("mocra: dead letter \(key) cannot be read: \(reason)")
                     }
                 }
                 if count == 0, !json { Terminal.printError("no dead letters") }
@@ -129,13 +130,13 @@ extension DeadLetterCommand {
 
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "show", abstract: "Shows one dead letter with its attempts.",
+            commandName: "show", abstract: "Show a dead letter and its attempts.",
             discussion: "Example: mocra dlq show 0193b2c4-…")
 
         @OptionGroup var selection: DeadLetterSelection
-        @Argument(help: "The letter's id.")
+        @Argument(help: "Dead letter ID, from `mocra dlq ls`.")
         var id: String
-        @Flag(help: "Print the whole letter as JSON.")
+        @Flag(help: "Print the full record as JSON.")
         var json = false
 
         func run() async throws {
@@ -144,7 +145,7 @@ extension DeadLetterCommand {
             try await selection.crawl.open { run in
                 guard let letter = try run.letters.letter(id) else {
                     throw Ending(
-                        Ending.failed, "there is no dead letter \(id): `mocra dlq ls` shows those there are")
+                        Ending.failed, "dead letter \(id) not found: list IDs with `mocra dlq ls`")
                 }
                 print(json ? letter.json() : letter.text())
             }
@@ -153,13 +154,13 @@ extension DeadLetterCommand {
 
     struct Requeue: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "requeue", abstract: "Queues the pages of dead letters again, each exactly once.",
+            commandName: "requeue", abstract: "Requeue dead letters, each exactly once.",
             discussion: "Example: mocra dlq requeue --kind http_503")
 
         @OptionGroup var selection: DeadLetterSelection
-        @Argument(help: "The letters' ids.")
+        @Argument(help: "Dead letter IDs, from `mocra dlq ls`.")
         var ids: [String] = []
-        @Flag(help: "All letters.")
+        @Flag(help: "Requeue all dead letters.")
         var all = false
 
         func run() async throws {
@@ -177,8 +178,8 @@ extension DeadLetterCommand {
                 let change = try await run.requeue(ids)
                 if change.done.isEmpty, let plan { try state.write(plan) }
                 Terminal.printError(
-                    "\(change.done.count) queued again, \(change.gone.count) not there;"
-                        + " go on with: mocra crawl --resume \(path)")
+                    "\(change.done.count) requeued, \(change.gone.count) not found; resume with: mocra"
+                        + " crawl --resume \(path)")
                 if !change.gone.isEmpty { throw Ending(Ending.failed) }
             }
         }
@@ -186,13 +187,13 @@ extension DeadLetterCommand {
 
     struct Remove: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "rm", abstract: "Removes dead letters; their pages stay given up.",
+            commandName: "rm", abstract: "Delete dead letters without retrying them.",
             discussion: "Example: mocra dlq rm --host gone.example.org")
 
         @OptionGroup var selection: DeadLetterSelection
-        @Argument(help: "The letters' ids.")
+        @Argument(help: "Dead letter IDs, from `mocra dlq ls`.")
         var ids: [String] = []
-        @Flag(help: "All letters.")
+        @Flag(help: "Delete all dead letters.")
         var all = false
 
         func run() async throws {
@@ -200,7 +201,7 @@ extension DeadLetterCommand {
             try await selection.crawl.open(changing: true) { run in
                 let ids = try selection.chosen(ids, all: all, of: run)
                 let change = try await run.remove(ids)
-                Terminal.printError("\(change.done.count) removed, \(change.gone.count) not there")
+                Terminal.printError("\(change.done.count) removed, \(change.gone.count) not found")
                 if !change.gone.isEmpty { throw Ending(Ending.failed) }
             }
         }
@@ -209,11 +210,11 @@ extension DeadLetterCommand {
     struct Export: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "export",
-            abstract: "Writes dead letters to standard output, one JSON object a line.",
+            abstract: "Write dead letters to standard output as JSON Lines.",
             discussion: "Example: mocra dlq export > letters.jsonl")
 
         @OptionGroup var selection: DeadLetterSelection
-        @Flag(help: "MessagePack instead of JSON Lines.")
+        @Flag(help: "Write MessagePack instead of JSON Lines.")
         var messagepack = false
 
         func run() async throws {
@@ -223,7 +224,7 @@ extension DeadLetterCommand {
                 let result = try run.letters.export(selection.filter, codec) { record in
                     try StandardOutput.write(record)
                 }
-                for damaged in result.damaged { Terminal.printError("mocra: left out: \(damaged)") }
+                for damaged in result.damaged { Terminal.printError("mocra: not exported: \(damaged)") }
                 Terminal.printError("\(result.written) exported")
                 if !result.damaged.isEmpty { throw Ending(Ending.failed) }
             }
@@ -232,18 +233,18 @@ extension DeadLetterCommand {
 
     struct Import: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "import", abstract: "Adds dead letters from a file that export wrote.",
+            commandName: "import", abstract: "Import dead letters written by `mocra dlq export`.",
             discussion: """
-                What is there already stays as it is. A record that cannot be read ends the import, unless \
-                --skip says to go on.
+                Existing dead letters are unchanged. An invalid record stops the import unless --skip is \
+                set.
 
                 Example: mocra dlq import letters.jsonl --state .mocra/docs.example.org
                 """)
 
         @OptionGroup var selection: DeadLetterSelection
-        @Argument(help: "The file; - for standard input.")
+        @Argument(help: "File to import, or - for standard input.")
         var file: String
-        @Flag(help: "Leave out what cannot be read, and go on.")
+        @Flag(help: "Skip invalid records and continue.")
         var skip = false
 
         func run() async throws {
@@ -265,7 +266,7 @@ extension DeadLetterCommand {
                 for fault in result.faults {
                     Terminal.printError("mocra: \(file), record \(fault.number): \(fault.reason)")
                 }
-                Terminal.printError("\(result.added) imported, \(result.present) there already")
+                Terminal.printError("\(result.added) imported, \(result.present) already present")
                 if !result.faults.isEmpty { throw Ending(Ending.failed) }
             }
         }
@@ -280,7 +281,7 @@ extension DeadLetter {
 
     /// What failed.
     private var subject: String {
-        message.url.isEmpty ? "an input of node \(carrier.node)" : message.url
+        message.url.isEmpty ? "input to step \(carrier.node)" : message.url
     }
 
     func json() -> String {
@@ -292,14 +293,14 @@ extension DeadLetter {
         let version = carrier.moduleVersion > 0 ? " \(carrier.moduleVersion)" : ""
         var lines = [
             "\(id)", "  url       \(subject)",
-            "  module    \(carrier.module)\(version), node \(carrier.node)",
+            "  module    \(carrier.module)\(version), step \(carrier.node)",
             "  error     \(kind) (\(message.reason)): \(message.text)",
         ]
         if !message.parent.isEmpty { lines.append("  found on  \(message.parent)") }
         if !message.nodeID.isEmpty { lines.append("  machine   \(message.nodeID)") }
         for attempt in message.history {
             let moment = WallClockInstant(milliseconds: Int64(clamping: attempt.time))
-            let status = attempt.status > 0 ? "status \(attempt.status)" : "no answer"
+            let status = attempt.status > 0 ? "status \(attempt.status)" : "no response"
             lines.append("  \(moment)  \(status) \(attempt.error) \(attempt.text)")
         }
         for cause in message.causes { lines.append("  caused by \(cause)") }

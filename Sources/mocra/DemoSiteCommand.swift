@@ -7,38 +7,40 @@ public import MocraDemoSite
 struct DemoSiteCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "demo-site",
-        abstract: "Serves a synthetic web on loopback that knows what a correct crawl reaches.",
+        abstract: "Serve synthetic websites on loopback for testing.",
         discussion: """
-            Hosts are 127.0.0.1, 127.0.0.2, … on one port, and one of them has a second site on the next \
-            port. The first line on standard output is the start \
-            URL; /_truth.json there says what a crawl must reach, /_log.json what was asked for.
+            The hosts are 127.0.0.1, 127.0.0.2, … on one port; one host also serves a second site on the \
+            next port. The first line of standard output is the seed URL. On that host, /_truth.json \
+            describes what a correct crawl reaches and /_log.json reports the requests received.
 
-            With --names many sites share the hosts, as on the real web: site1.test, site2.test and on. \
-            --hosts-file says where they are, in the form of /etc/hosts, which a crawl reads.
+            With --names, virtual hosts (site1.test, site2.test, …) share the addresses. --hosts-file \
+            writes the mapping in the format of /etc/hosts, which a crawl uses to resolve names.
 
-            Examples:
-              mocra demo-site --port 8080 --hosts 4 --pages 1000
-              mocra demo-site --names 10000 --hosts 2000 --pages 100000 --hosts-file hosts --log requests
+            Example: mocra demo-site --port 8080 --hosts 4 --pages 1000
+            Example: mocra demo-site --names 10000 --hosts 2000 --pages 100000 --hosts-file hosts --log \
+            requests
             """)
 
-    @Option(parsing: .unconditional, help: "The port of all hosts; 0 takes a free one.")
+    @Option(parsing: .unconditional, help: "Port for all hosts; 0 picks a free port.")
     var port = 0
-    @Option(parsing: .unconditional, help: "How many hosts, from 127.0.0.1 on.")
+    @Option(parsing: .unconditional, help: "Number of hosts, starting at 127.0.0.1.")
     var hosts = 8
-    @Option(parsing: .unconditional, help: "How many sites share the hosts by name; 0: each host is one.")
+    @Option(parsing: .unconditional, help: "Number of virtual hosts; 0 serves one site per address.")
     var names = 0
-    @Option(help: "With --names: write where each is to this file.")
+    @Option(help: "With --names, write the name-to-address mapping to this file.")
     var hostsFile: String?
-    @Option(parsing: .unconditional, help: "The first so many sites take two seconds a page.")
+    @Option(parsing: .unconditional, help: "Make the first N sites take two seconds per page.")
     var slowSites = 0
-    @Option(help: "Write each request to this file, a JSON object a line.")
+    @Option(help: "Log requests to this file as JSON Lines.")
     var log: String?
-    @Option(parsing: .unconditional, help: "HTML pages over all hosts.")
+    @Option(parsing: .unconditional, help: "Total number of HTML pages across all hosts.")
     var pages = 400
-    @Option(help: "Decides sizes, texts and links; the same seed gives the same web.")
+    @Option(help: "Random seed for page sizes, text and links. The same seed gives the same sites.")
     var seed: UInt64 = 1
     @Option(
-        help: "plain, mixed (everything that ends), traps (endless spaces too) or hostile (broken answers).")
+        help: ArgumentHelp(
+            "Content to serve: plain (simple links), mixed (also redirects, errors and slow pages),"
+                + " traps (mixed plus infinite URL spaces) or hostile (malformed responses)."))
     var scenario = Scenario.mixed
 
     func run() async throws {
@@ -61,12 +63,12 @@ struct DemoSiteCommand: AsyncParsableCommand {
             else {
                 await site.shutdown()
                 throw Ending(
-                    Ending.failed, "\(hostsFile) cannot be written; choose another place for --hosts-file")
+                    Ending.failed, "\(hostsFile) cannot be written; choose another path for --hosts-file")
             }
         }
         // Not through a buffer: whoever started the site waits for this line.
         try StandardOutput.write(Array("\(site.startURL)\n".utf8))
-        Terminal.printError("\(site.hosts.count) hosts on port \(site.port); Ctrl-C ends it")
+        Terminal.printError("\(site.hosts.count) hosts on port \(site.port); press Ctrl-C to stop")
         for await _ in ended.stream {}
         await site.shutdown()
     }

@@ -7,7 +7,7 @@ internal import MocraEngine
 struct KeptCrawl: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The crawl's directory (default: the only one in .mocra).", valueName: "directory"))
+            "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
     var state: String?
 
     /// Opens the crawl and closes it after `body`; its errors come out as the command's.
@@ -18,7 +18,7 @@ struct KeptCrawl: ParsableArguments {
         if changing, FileManager.default.fileExists(atPath: path + "/run.json") {
             throw Ending(
                 Ending.wrongUse,
-                "\(path) is a run of a node, which has to hear of it: name the node with --api URL")
+                "\(path) belongs to a node: change it through the node's API (for mocra dlq, use --api URL)")
         }
         do {
             let run = changing ? try KeptRun(changing: path) : try KeptRun(reading: path)

@@ -5,10 +5,10 @@ internal import MocraEngine
 struct LogCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "log",
-        abstract: "Lists the fetches of a kept crawl, a line each, the oldest first.",
+        abstract: "List a persistent crawl's fetches, oldest first.",
         discussion: """
-            Reads the crawl's directory, also beside the crawl that runs. Rows are kept for 30 days, or as \
-            long as store.retention.crawl_log says.
+            Reads the crawl's state directory, even while the crawl runs. Entries expire after \
+            store.retention.crawl_log (30 days by default).
 
             Example: mocra log --last 20
             Example: mocra log --failed --json | jq -r .url
@@ -16,15 +16,15 @@ struct LogCommand: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The crawl's directory (default: the only one in .mocra).", valueName: "directory"))
+            "Crawl state directory (default: the only crawl in .mocra).", valueName: "directory"))
     var state: String?
-    @Option(help: ArgumentHelp("Only the last so many.", valueName: "count"))
+    @Option(help: ArgumentHelp("Show only the last N fetches.", valueName: "count"))
     var last: Int?
-    @Option(help: ArgumentHelp("Only fetches from this host.", valueName: "host"))
+    @Option(help: ArgumentHelp("Show only fetches from this host.", valueName: "host"))
     var host: String?
-    @Flag(help: "Only fetches that failed, or whose answer was an error.")
+    @Flag(help: "Show only failed fetches and error responses.")
     var failed = false
-    @Flag(help: "Print one JSON object a fetch.")
+    @Flag(help: "Print one JSON object per fetch.")
     var json = false
 
     func run() async throws {

@@ -6,25 +6,48 @@ internal import MocraEngine
 struct Mocra: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "mocra",
-        abstract: "Crawls and collects the web.",
+        abstract: "Crawl websites and extract structured data.",
         discussion: """
             Example: mocra crawl https://example.org/ -o pages.jsonl
 
-            mocra -V prints, with the version, what this machine and its libraries have.
+            `mocra -V` prints the mocra, kernel and library versions and the I/O driver.
 
-            Exit codes: 0 done, 1 failed, 2 wrong use, 3 finished with dead letters, 4 stopped by a limit or \
-            waiting for a person, 5 disk, 11 interrupted (drained), 13 forced.
+            Exit codes:
+              0   Success
+              1   Failure
+              2   Invalid usage or configuration
+              3   Finished with dead letters or items rejected by a sink
+              4   Stopped by a limit, or awaiting approval
+              5   Storage error
+              11  Interrupted; shut down gracefully
+              13  Forced to stop
             """,
         version: "mocra \(Engine.version)",
-        subcommands: [
-            CrawlCommand.self, CheckCommand.self, ConfigurationCommand.self, ParseCommand.self,
-            ShellCommand.self, FetchCommand.self,
-            WhyCommand.self, LogCommand.self,
-            DeadLetterCommand.self, SuspensionCommand.self, ReplayCommand.self, VerifyCommand.self,
-            NewCommand.self, DemoSiteCommand.self,
-            RunCommand.self, StatusCommand.self, ModulesCommand.self, RunsCommand.self, DispatchCommand.self,
-            PauseCommand.self, ResumeCommand.self, TopCommand.self, BackupCommand.self, RestoreCommand.self,
-            DiagnosticsCommand.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Crawling", subcommands: [CrawlCommand.self, FetchCommand.self, ReplayCommand.self]),
+            CommandGroup(
+                name: "Development",
+                subcommands: [
+                    NewCommand.self, CheckCommand.self, ParseCommand.self, ShellCommand.self,
+                    ConfigurationCommand.self, DemoSiteCommand.self,
+                ]),
+            CommandGroup(
+                name: "Crawl state",
+                subcommands: [
+                    WhyCommand.self, LogCommand.self, DeadLetterCommand.self, SuspensionCommand.self,
+                ]),
+            CommandGroup(
+                name: "Node",
+                subcommands: [
+                    RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
+                    RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
+                ]),
+            CommandGroup(
+                name: "Maintenance",
+                subcommands: [
+                    BackupCommand.self, RestoreCommand.self, VerifyCommand.self, DiagnosticsCommand.self,
+                ]),
         ])
 }
 
@@ -61,7 +84,7 @@ enum Main {
             let names = Mocra.configuration.subcommands.compactMap { $0.configuration.commandName }
             if !names.contains(word), word != "help" {
                 let hint = EditDistance.nearest(to: word, among: names).map { "; did you mean \($0)?" } ?? ""
-                Terminal.printError("mocra: no command \(word.debugDescription)\(hint)")
+                Terminal.printError("mocra: unknown command \(word.debugDescription)\(hint)")
                 exit(Ending.wrongUse)
             }
         }
@@ -72,7 +95,7 @@ enum Main {
             exit(Ending.done)
         }
         Terminal.printError("mocra: \(Mocra.message(for: error).replacing("\n", with: " "))")
-        Terminal.printError("See --help for what is accepted.")
+        Terminal.printError("See --help for usage.")
         exit(code == .validationFailure ? Ending.wrongUse : Ending.failed)
     }
 }

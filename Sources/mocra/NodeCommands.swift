@@ -6,7 +6,7 @@ internal import MocraEngine
 
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "status", abstract: "Says how a node is.",
+        commandName: "status", abstract: "Show a node's health and activity.",
         discussion: "Example: mocra status --api http://127.0.0.1:8080 --key-file keys")
 
     @OptionGroup var node: NodeOptions
@@ -21,7 +21,7 @@ struct StatusCommand: AsyncParsableCommand {
         let health = NodeAnswer(bytes: try await node.address.answer("/health").bytes)
         print("state    \(ready["status"].text ?? ""), \(health["status"].text ?? "")")
         for part in health["components"].names {
-            if let error = health["components"][part]["error"].text { print("trouble  \(part): \(error)") }
+            if let error = health["components"][part]["error"].text { print("error    \(part): \(error)") }
         }
         print("runs     \(answer["running"].count) running, \(answer["waiting"].count) waiting")
         print("speed    \(answer["pages_per_second"].rate) pages/s")
@@ -32,7 +32,7 @@ struct StatusCommand: AsyncParsableCommand {
 
 struct ModulesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "modules", abstract: "Lists what a node can run, and when it runs by itself.",
+        commandName: "modules", abstract: "List a node's modules and their schedules.",
         discussion: "Example: mocra modules")
 
     @OptionGroup var node: NodeOptions
@@ -53,25 +53,25 @@ struct ModulesCommand: AsyncParsableCommand {
 
 struct RunsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "runs", abstract: "Lists a node's runs, the newest first, or shows or cancels one.",
+        commandName: "runs", abstract: "List a node's runs, or show or cancel one.",
         discussion: """
             Example: mocra runs --state running
             Example: mocra runs 0198c2f1-7e4a-7b3c-9d21-4f6e8a0b1c2d
             """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "One run.")
+    @Argument(help: "Run ID. If omitted, list runs, newest first.")
     var id: String?
-    @Option(help: ArgumentHelp("Only those, such as running or failed.", valueName: "state"))
+    @Option(help: ArgumentHelp("Filter by state, such as running or failed.", valueName: "state"))
     var state: String?
-    @Option(help: ArgumentHelp("At most so many.", valueName: "count"))
+    @Option(help: ArgumentHelp("Maximum number of runs to list.", valueName: "count"))
     var limit = 20
-    @Flag(help: "Break the run off for good.")
+    @Flag(help: "Cancel the run permanently.")
     var cancel = false
 
     func run() async throws {
         guard let id else {
-            guard !cancel else { throw Ending(Ending.wrongUse, "--cancel: name the run") }
+            guard !cancel else { throw Ending(Ending.wrongUse, "--cancel requires a run ID") }
             let answer = try await node.ask("/runs?limit=\(limit)" + (state.map { "&state=\($0)" } ?? ""))
             if node.json { return answer.printRaw() }
             for run in answer["runs"].list { print(Self.line(run)) }
@@ -79,14 +79,14 @@ struct RunsCommand: AsyncParsableCommand {
         }
         if cancel {
             _ = try await node.ask("/runs/\(id)/cancel", method: "POST")
-            return Terminal.printError("mocra: run \(id) is cancelled")
+            return Terminal.printError("mocra: run \(id) cancelled")
         }
         let run = try await node.ask("/runs/\(id)")
         if node.json { return run.printRaw() }
         print(Self.line(run))
         let ledger = run["figures"]["ledger"]
         let columns = ["discovered", "done", "queued", "leased", "filtered", "dead"]
-        print("  ledger   " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
+        print("  URLs     " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
         for notice in run["figures"]["notices"].texts { print("  note     \(notice)") }
     }
 
@@ -99,7 +99,9 @@ struct RunsCommand: AsyncParsableCommand {
             + " \(figures["items"].count) items"
         let letters = run["dead_letters"].count
         if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
-        let texts = [run["waits_for"].text.map { "waits: " + $0 }, run["forecast"].text, run["reason"].text]
+        let texts = [
+            run["waits_for"].text.map { "waiting: " + $0 }, run["forecast"].text, run["reason"].text,
+        ]
         if let text = texts.compactMap(\.self).first { line += "  \(text)" }
         return line
     }
@@ -107,22 +109,23 @@ struct RunsCommand: AsyncParsableCommand {
 
 struct DispatchCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "dispatch", abstract: "Asks a node for a run of modules, and prints its identifier.",
+        commandName: "dispatch", abstract: "Submit a run to a node and print its ID.",
         discussion: """
             Example: mocra dispatch books
             Example: mocra dispatch books --idempotency-key "books $(date +%F)"
             """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "The modules; of several one run is made.")
+    @Argument(help: "Modules to run together in one run.")
     var modules: [String]
-    @Option(help: "For whom.")
+    @Option(help: "Account name for the run.")
     var account: String?
-    @Option(help: "Where.")
+    @Option(help: "Platform name for the run.")
     var platform: String?
-    @Option(parsing: .unconditional, help: "The highest goes first.")
+    @Option(parsing: .unconditional, help: "Run priority; higher values start first.")
     var priority = 0
-    @Option(help: ArgumentHelp("Two requests with the same key are one run.", valueName: "key"))
+    @Option(
+        help: ArgumentHelp("Deduplicate submissions: the same key returns the same run.", valueName: "key"))
     var idempotencyKey: String?
 
     func run() async throws {
@@ -138,11 +141,15 @@ struct DispatchCommand: AsyncParsableCommand {
 
 struct PauseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "pause", abstract: "Lets a node's runs rest, also after a restart, until mocra resume.",
-        discussion: "Example: mocra pause module:books")
+        commandName: "pause", abstract: "Pause a node's runs.",
+        discussion: """
+            The pause persists across restarts until `mocra resume`.
+
+            Example: mocra pause module:books
+            """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "node, or module:NAME.")
+    @Argument(help: "What to pause: node or module:NAME.")
     var scope = "node"
 
     func run() async throws {
@@ -153,10 +160,10 @@ struct PauseCommand: AsyncParsableCommand {
 
 struct ResumeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "resume", abstract: "Ends a pause of a node.", discussion: "Example: mocra resume")
+        commandName: "resume", abstract: "Resume a node's paused runs.", discussion: "Example: mocra resume")
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "node, or module:NAME.")
+    @Argument(help: "What to resume: node or module:NAME.")
     var scope = "node"
 
     func run() async throws {
@@ -168,11 +175,15 @@ struct ResumeCommand: AsyncParsableCommand {
 
 struct TopCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "top", abstract: "Shows what a node runs, anew each second.",
-        discussion: "Ctrl-C ends it. Example: mocra top")
+        commandName: "top", abstract: "Show live statistics for a node's runs.",
+        discussion: """
+            Refreshes every second. Press Ctrl-C to quit.
+
+            Example: mocra top
+            """)
 
     @OptionGroup var node: NodeOptions
-    @Flag(help: "Look once.")
+    @Flag(help: "Print one snapshot and exit.")
     var once = false
 
     func run() async throws {
@@ -187,8 +198,8 @@ struct TopCommand: AsyncParsableCommand {
 
     private func show(_ view: NodeAnswer) {
         var lines = [
-            "\(view["name"].text ?? "")  \(view["pages"].count) pages,"
-                + " \(view["pages_per_second"].rate) a second, dead letters: \(view["dead_letters"].count)"
+            "\(view["name"].text ?? "")  \(view["pages"].count) pages, \(view["pages_per_second"].rate)"
+                + " pages/s, dead letters: \(view["dead_letters"].count)"
         ]
         let paused = view["paused"].texts
         if !paused.isEmpty { lines.append("paused: \(paused.joined(separator: ", "))") }

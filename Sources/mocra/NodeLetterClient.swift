@@ -12,7 +12,7 @@ struct NodeLetterClient {
             if json {
                 letter.printRaw()
             } else {
-                let subject = letter["url"].text ?? "an input of node \(letter["node"].text ?? "")"
+                let subject = letter["url"].text ?? "input to step \(letter["node"].text ?? "")"
                 let words = [
                     letter["id"].text ?? "", letter["kind"].text ?? "", "\(letter["attempts"].count)×",
                     subject,
@@ -33,7 +33,7 @@ struct NodeLetterClient {
                 _ = try await ask(
                     "/dlq/messages/\(DeadLetterSelection.identifier(id))/requeue", method: "POST")
             }
-            return Terminal.printError("\(ids.count) queued again")
+            return Terminal.printError("\(ids.count) requeued")
         }
         var filter: [String: any Sendable] = [:]
         filter["kind"] = selection.kind
@@ -41,7 +41,7 @@ struct NodeLetterClient {
         filter["module"] = selection.module
         filter["limit"] = selection.limit
         let change = try await selection.node.ask("/dlq/requeue", method: "POST", body: filter)
-        Terminal.printError("\(change["done"].count) queued again, \(change["gone"].count) not there")
+        Terminal.printError("\(change["done"].count) requeued, \(change["gone"].count) not found")
     }
 
     func remove(_ ids: [String], all: Bool) async throws {

@@ -7,13 +7,13 @@ internal import MocraFastPath
 struct PageOptions: ParsableArguments {
     @Option(
         name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("Send this field, as 'Name: value'. Repeatable.", valueName: "field"))
+        help: ArgumentHelp("Add a request header, as 'Name: value'. Repeatable.", valueName: "header"))
     var header: [String] = []
     @Option(
         help: ArgumentHelp(
-            "PEM file with the certificate authorities to trust instead of the system's.", valueName: "file"))
+            "PEM file of CA certificates to trust instead of the system store.", valueName: "file"))
     var caFile: String?
-    @Flag(help: "Also connect to loopback, private and other special addresses.")
+    @Flag(help: "Allow connections to loopback, private and other special-use addresses.")
     var allowPrivate = false
 
     private static let redirectsMax = 10

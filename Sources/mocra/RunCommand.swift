@@ -11,33 +11,36 @@ internal import Synchronization
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
-        abstract: "Runs the modules of a file as a service: at their times, and when the API asks.",
+        abstract: "Start a node that runs modules as a service.",
         discussion: """
-            Everything is kept in node.data_dir: killed at any moment, the next start goes on. SIGTERM lets \
-            runs finish what they fetch, for 25 s at most; a second one breaks them off. SIGHUP reads the \
-            file again: keys, limits and the log change at once, the rest for runs that begin from then on.
+            The node starts runs on their schedules and on API requests. It persists all state in \
+            node.data_dir and resumes after a crash or restart.
 
-            With [api] port there are an API, metrics and a dashboard at that port. Without it modules that \
-            have no `cron` run once.
+            If api.port is set, the node serves the API, metrics and dashboard on that port. Otherwise, \
+            modules without a `cron` schedule run once.
+
+            SIGTERM waits up to 25 s for in-flight requests; a second SIGTERM aborts them. SIGHUP reloads \
+            the file: API keys, limits and logging change immediately, and other settings apply to new \
+            runs.
 
             Example: mocra run mocra.toml
             Example: MOCRA_API__API_KEY=… mocra run mocra.toml --set api.port=8080
             """)
 
-    @Argument(help: ArgumentHelp("The configuration, in TOML or YAML.", valueName: "file"))
+    @Argument(help: ArgumentHelp("Configuration file (TOML or YAML).", valueName: "file"))
     var file: String
     @Option(
         name: .long, parsing: .unconditionalSingleValue,
         help: ArgumentHelp(
-            "Set any key of the configuration, such as api.port=8080. Repeatable.", valueName: "key=value"))
+            "Override a configuration key, such as api.port=8080. Repeatable.", valueName: "key=value"))
     var set: [String] = []
-    @Option(help: ArgumentHelp("As node.data_dir.", valueName: "directory"))
+    @Option(help: ArgumentHelp("Directory for persistent state (node.data_dir).", valueName: "directory"))
     var dataDir: String?
-    @Option(help: ArgumentHelp("As crawler.node_id.", valueName: "name"))
+    @Option(help: ArgumentHelp("Identifier of this node (crawler.node_id).", valueName: "name"))
     var nodeId: String?
-    @Option(help: ArgumentHelp("As api.bind.", valueName: "address"))
+    @Option(help: ArgumentHelp("Address that the API listens on (api.bind).", valueName: "address"))
     var bind: String?
-    @Option(help: ArgumentHelp("As logger.level.", valueName: "level"))
+    @Option(help: ArgumentHelp("Minimum level to log (logger.level).", valueName: "level"))
     var logLevel: String?
 
     func run() async throws {
@@ -82,7 +85,7 @@ struct RunCommand: AsyncParsableCommand {
             _ = try await node.reload()
         } catch {
             let message = (error as? Ending ?? Self.refusal(error)).message ?? ""
-            Terminal.printError("mocra: the node goes on as before: \(message)")
+            Terminal.printError("mocra: reload failed, configuration unchanged: \(message)")
         }
     }
 
@@ -111,7 +114,7 @@ struct RunCommand: AsyncParsableCommand {
                 let value = ProcessInfo.processInfo.environment[variable] ?? ""
                 if value.hasSuffix(":4317") {
                     Terminal.printError(
-                        "mocra: \(variable) names the port of gRPC: no traces; use 4318 for HTTP")
+                        "mocra: tracing is disabled: \(variable) uses the gRPC port; use 4318 for HTTP")
                 } else if !value.isEmpty {
                     try layers.set(key, value, flag: variable)
                 }

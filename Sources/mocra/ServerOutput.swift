@@ -24,15 +24,15 @@ enum ServerOutput: Equatable {
             guard !table.isEmpty, !table.hasPrefix("/") else {
                 throw Ending(
                     Ending.wrongUse,
-                    "-o \(output): name the table, as in -o postgres:items; where the server is goes into the"
-                        + " file of --output-secret, or into PGHOST and the other variables of libpq")
+                    "-o postgres: requires a table name, as in -o postgres:items; put the connection string"
+                        + " in the --output-secret file, or set PGHOST and the other libpq variables")
             }
             self = .postgres(table: table)
         } else if text.hasPrefix("postgresql:") {
             throw Ending(
                 Ending.wrongUse,
-                "-o \(output): put this URL into a file that only you can read, and give -o postgres:TABLE"
-                    + " --output-secret FILE")
+                "-o does not accept a postgresql: URL; put it in a file that only you can read, and use -o"
+                    + " postgres:TABLE --output-secret FILE")
         } else {
             return nil
         }
@@ -52,7 +52,7 @@ enum ServerOutput: Equatable {
     /// nothing is kept.
     func sink(_ plan: CrawlPlan, cutsFile: String?, refusedFile: String?) throws(SinkError) -> any Sink {
         let onTrouble = { @Sendable (reason: String?) in
-            Terminal.printError("mocra: " + (reason ?? "the items are taken again"))
+            Terminal.printError("mocra: " + (reason ?? "the sink is accepting items again"))
         }
         switch self {
         case .http(let url):

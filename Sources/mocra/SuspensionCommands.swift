@@ -6,10 +6,10 @@ internal import MocraFastPath
 struct SuspensionCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "suspensions",
-        abstract: "Lists what of a kept crawl waits for a person, and decides on it.",
+        abstract: "Review workflow inputs that await approval.",
         discussion: """
-            A module may ask before it goes on: whether to order, to sign in, to crawl a whole new site. \
-            What is approved goes on when the crawl does.
+            A module can suspend an input until someone approves it, for example before placing an order, \
+            logging in or crawling a new site. Approved inputs are processed when the crawl resumes.
 
             Example: mocra suspensions ls
             Example: mocra suspensions approve 3 4 && mocra crawl --resume .mocra/shop
@@ -20,25 +20,25 @@ struct SuspensionCommand: AsyncParsableCommand {
 extension SuspensionCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "ls", abstract: "Lists what waits, the oldest first.",
+            commandName: "ls", abstract: "List suspended inputs, oldest first.",
             discussion: "Example: mocra suspensions ls --json")
 
         @OptionGroup var crawl: KeptCrawl
-        @Flag(help: "Print one JSON object a line.")
+        @Flag(help: "Print one JSON object per line.")
         var json = false
 
         func run() async throws {
             try await crawl.open { run in
                 let all = try run.suspensions()
                 for suspension in all { print(json ? suspension.json() : suspension.text()) }
-                if all.isEmpty, !json { Terminal.printError("nothing waits for a person") }
+                if all.isEmpty, !json { Terminal.printError("no inputs are awaiting approval") }
             }
         }
     }
 
     struct Approve: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "approve", abstract: "Lets what waits go on.",
+            commandName: "approve", abstract: "Approve suspended inputs.",
             discussion: "Example: mocra suspensions approve 3 4")
 
         @OptionGroup var choice: SuspensionChoice
@@ -48,7 +48,7 @@ extension SuspensionCommand {
 
     struct Reject: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "reject", abstract: "Drops what waits; it is counted as rejected.",
+            commandName: "reject", abstract: "Discard suspended inputs and count them as rejected.",
             discussion: "Example: mocra suspensions reject --all")
 
         @OptionGroup var choice: SuspensionChoice
@@ -59,7 +59,7 @@ extension SuspensionCommand {
     struct Escalate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "escalate",
-            abstract: "Leaves the decision to someone else: it waits without a limit.",
+            abstract: "Mark inputs as escalated and remove their timeout.",
             discussion: "Example: mocra suspensions escalate 3")
 
         @OptionGroup var choice: SuspensionChoice
@@ -71,26 +71,26 @@ extension SuspensionCommand {
 /// Which inputs are decided on.
 struct SuspensionChoice: ParsableArguments {
     @OptionGroup var crawl: KeptCrawl
-    @Argument(help: "Their numbers, as `mocra suspensions ls` shows them.")
+    @Argument(help: "Suspension IDs, from `mocra suspensions ls`.")
     var ids: [Int] = []
-    @Flag(help: "All that wait.")
+    @Flag(help: "Select all suspended inputs.")
     var all = false
 
     func decide(_ decision: Decision) async throws {
         guard all != !ids.isEmpty else {
-            throw Ending(Ending.wrongUse, "which ones? Give their numbers, or --all")
+            throw Ending(Ending.wrongUse, "specify either suspension IDs or --all")
         }
         let path = try StatePath.find(crawl.state)
         try await crawl.open(changing: true) { run in
             let ids = all ? try run.suspensions().map(\.id) : ids
             let done = try await run.decide(ids, decision)
             let gone = ids.filter { !done.contains($0) }
-            let way = decision == .escalate ? "" : "; go on with: mocra crawl --resume \(path)"
+            let way = decision == .escalate ? "" : "; resume with: mocra crawl --resume \(path)"
             Terminal.printError(
                 "\(decision.rawValue): \(done.count) of \(ids.count)\(done.isEmpty ? "" : way)")
             guard gone.isEmpty else {
                 let list = gone.map(String.init).joined(separator: ", ")
-                throw Ending(Ending.failed, "not there any more: \(list)")
+                throw Ending(Ending.failed, "suspensions not found: \(list)")
             }
         }
     }
@@ -103,7 +103,7 @@ extension Suspension {
         for (name, value) in approval.facts.sorted(by: { $0.key < $1.key }) {
             lines.append("   \(name): \(value)")
         }
-        lines.append("   module \(module), node \(node), since \(since)")
+        lines.append("   module \(module), step \(node), since \(since)")
         if let page { lines.append("   from \(page)") }
         if let until { lines.append("   \(approval.timeoutDecision.rawValue) at \(until)") }
         return lines.map { HumanText.printable($0, charactersMax: 4_000) }.joined(separator: "\n")

@@ -8,10 +8,13 @@ struct VerifyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
         abstract:
-            "Reads the stores and web archives of a crawl or a node, and names each fault with its place.",
+            "Check stored state and WARC files for corruption.",
         discussion: """
-            Changes nothing. Exit code 0: whole; 5: damaged. Of a crawl that comes again at times it reads \
-            the last run, of a node all runs and its own files. Files of items have no sums, and are not read.
+            Reports each error with its location and changes nothing. Exits with code 0 if the data is \
+            intact and 5 if it is damaged.
+
+            For a scheduled crawl, checks the latest run. For a node, checks all runs and the node's own \
+            files. Item files have no checksums and are not checked.
 
             Example: mocra verify .mocra/docs.example.org
             Example: mocra verify data
@@ -20,15 +23,15 @@ struct VerifyCommand: AsyncParsableCommand {
 
     @Argument(
         help: ArgumentHelp(
-            "The crawl's directory, a node's data_dir, or one archive.", valueName: "directory"))
+            "Crawl state directory, node data directory or WARC file.", valueName: "directory"))
     var directory: String
-    @Flag(help: "Print one JSON object.")
+    @Flag(help: "Print the report as JSON.")
     var json = false
 
     func run() async throws {
         let faults = fileFaults()
         if Self.isArchive(directory) {
-            print(json ? filesJSON(faults) : faults.first.map { "fault: \($0)" } ?? "whole")
+            print(json ? filesJSON(faults) : faults.first.map { "error: \($0)" } ?? "intact")
         } else {
             try verifyStores(beside: faults)
         }
@@ -53,7 +56,8 @@ struct VerifyCommand: AsyncParsableCommand {
         let below = files.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
         for path in ([directory] + below).filter(Self.isArchive).sorted() {
             let found = WARCVerification(path: path)
-            let text = "\(path): \(found.records) records" + (found.isTorn ? ", and a part of one more" : "")
+            let text =
+                "\(path): \(found.records) records" + (found.isTorn ? ", followed by a truncated record" : "")
             // A run that goes on cuts off what is torn.
             let isCut = found.isTorn && (path == directory || completed.contains { path.contains($0) })
             if let fault = found.fault ?? (isCut ? text : nil) {
@@ -76,9 +80,9 @@ struct VerifyCommand: AsyncParsableCommand {
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
-    /// The faults of other files come last, so that nobody takes "whole" for the verdict.
+    /// The faults of other files come last, so that nobody takes "intact" for the verdict.
     private func verifyStores(beside faults: [String]) throws {
-        defer { for fault in faults where !json { print("fault: \(fault)") } }
+        defer { for fault in faults where !json { print("error: \(fault)") } }
         let runs = Self.runs(ofNode: directory)
         guard runs.isEmpty else { return try verify(runs, beside: faults) }
         // Messages about damage name the store itself, which lies in the crawl's directory.
@@ -134,12 +138,12 @@ struct VerifyCommand: AsyncParsableCommand {
             guard let found = report.tables[table], found.rows > 0 else { continue }
             print("\(table.rawValue): \(found.rows) rows, \(found.bytes) bytes")
         }
-        for fault in report.faults { print("fault: \(fault)") }
+        for fault in report.faults { print("error: \(fault)") }
         let left = report.faultCount - report.faults.count
         if left > 0 { print("and \(left) more") }
         let format = report.format.map { "format \($0)" } ?? "format unknown"
-        let faults = "\(report.faultCount) fault\(report.faultCount == 1 ? "" : "s")"
-        print(report.isWhole ? "whole (\(format))" : "damaged: \(faults) (\(format))")
+        let faults = "\(report.faultCount) error\(report.faultCount == 1 ? "" : "s")"
+        print(report.isWhole ? "intact (\(format))" : "damaged: \(faults) (\(format))")
     }
 
     private static func json(_ report: StoreVerification.Report, beside faults: [String] = []) -> String {

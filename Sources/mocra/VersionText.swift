@@ -13,7 +13,7 @@ enum VersionText {
             }
             lines.append("kernel     Linux \(release)")
         }
-        lines.append("fetches    " + (await driver()))
+        lines.append("I/O driver " + (await driver()))
         for (name, version) in LinkedLibraries.all {
             lines.append(name + String(repeating: " ", count: max(1, 11 - name.count)) + version)
         }
@@ -26,17 +26,17 @@ enum VersionText {
             let fetcher = try Fetcher(FetchConfiguration())
             let statistics = await fetcher.loops[0].statistics()
             await fetcher.shutdown()
-            guard let statistics else { return "nothing: the loop did not start" }
+            guard let statistics else { return "unavailable: the event loop did not start" }
             guard statistics.driver == .ioUring else {
-                return "epoll: \(statistics.driverReason ?? "io_uring is not there")"
+                return "epoll: \(statistics.driverReason ?? "io_uring is unavailable")"
             }
             let features = [
                 ("multishot receive", statistics.usesMultishotReceive),
-                ("deferred work", statistics.usesDeferredTaskRun),
+                ("deferred task work", statistics.usesDeferredTaskRun),
             ].filter(\.1).map(\.0)
             return "io_uring" + (features.isEmpty ? "" : " with \(features.joined(separator: ", "))")
         } catch {
-            return "nothing: \(error.message)"
+            return "unavailable: \(error.message)"
         }
     }
 }

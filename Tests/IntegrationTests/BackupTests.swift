@@ -71,7 +71,7 @@ struct BackupTests {
             expectEnded(try await Mocra.run(["restore", backup, "--data-dir", restored]), ExitCode.done)
             let verified = try await Mocra.run(["verify", restored])
             expectEnded(verified, ExitCode.done)
-            #expect(verified.standardOutput.contains("whole (format"))
+            #expect(verified.standardOutput.contains("intact (format"))
             let next = try await NodeProcess(
                 folder.write("restored-\(number).toml", Self.file(restored, origin.url())), key: key)
             #expect(try await next.completes(run), "\(next.process.standardError)")
@@ -124,10 +124,10 @@ struct BackupTests {
             "backup", "stream", "--data-dir", state, "--destination", state + "/b",
         ])
         expectEnded(inside, ExitCode.wrongUse)
-        expectOneClearLine(inside, mentions: ["in the directory that is copied"])
+        expectOneClearLine(inside, mentions: ["inside the directory being backed up"])
         let occupied = try await Mocra.run(["restore", archive, "--data-dir", state])
         #expect(occupied.exitCode != 0)
-        expectOneClearLine(occupied, mentions: ["it holds files: restore to a new directory"])
+        expectOneClearLine(occupied, mentions: ["it is not empty", "a new or empty directory"])
     }
 
     @Test(

@@ -33,7 +33,7 @@ struct DeadLetterCommandTests {
         let gone = "0193b2c4-0000-7000-8000-000000000000"
         let queued = try await Mocra.run(["dlq", "requeue", letter.id, gone] + place)
         expectEnded(queued, ExitCode.failed)
-        #expect(queued.standardError.contains("1 queued again, 1 not there"))
+        #expect(queued.standardError.contains("1 requeued, 1 not found"))
         // A crawl with queued pages is not finished, so the same command does not drop them.
         expectEnded(try await Mocra.run(begin), ExitCode.wrongUse)
 
