@@ -63,7 +63,7 @@ struct MockFetcherTests {
         #expect(error.kind == .config && error.code == "MOCK_UNEXPECTED" && !error.isRetryable)
         #expect(
             error.message
-                == "MockFetcher has no answer left for GET \(Self.url): it has"
+                == "MockFetcher has no response left for GET \(Self.url): it has responses for"
                 + " 1 × GET https://api.example.org/, 2 × POST \(Self.url)")
         #expect(told.value == [Self.url])
         #expect(mock.unexpectedRequests.map(\.request.method) == ["GET"])
@@ -73,7 +73,9 @@ struct MockFetcherTests {
         let recorded = try #require(mock.requests.last)
         #expect(recorded.body == [1, 2] && recorded.header("x-one") == "1" && recorded.isExpected)
         let empty = try #require(await failure(MockFetcher(), post))
-        #expect(empty.message == "MockFetcher has no answer left for POST \(Self.url): it has none at all")
+        #expect(
+            empty.message
+                == "MockFetcher has no response left for POST \(Self.url): no responses are registered")
     }
 
     @Test("has an answer for whatever is left")

@@ -100,7 +100,7 @@ struct DeclaredCommandTests {
             try await Mocra.run(["suspensions", "approve", "1", "3", "--state", state]), ExitCode.done)
         let gone = try await Mocra.run(["suspensions", "approve", "1", "--state", state])
         expectEnded(gone, ExitCode.failed)
-        #expect(gone.standardError.contains("not there any more: 1"))
+        #expect(gone.standardError.contains("suspensions not found: 1"))
         expectEnded(try await Mocra.run(["suspensions", "escalate", "2", "--state", state]), ExitCode.done)
         let text = try await Mocra.run(["suspensions", "--state", state])
         #expect(text.standardOutput.hasPrefix("2  Fetch 10?  (escalated)\n   id: 10\n"))

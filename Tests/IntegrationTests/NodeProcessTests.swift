@@ -48,7 +48,7 @@ struct NodeProcessTests {
         #expect(try await node.mocra("top", "--once").standardOutput.contains("PAGES/S"))
         let facts = folder.file("facts.tar.zst")
         expectEnded(try await node.mocra("diagnostics", "export", facts, "--config", file), ExitCode.done)
-        expectOneClearLine(try await node.mocra("diagnostics", "export", facts), mentions: ["there already"])
+        expectOneClearLine(try await node.mocra("diagnostics", "export", facts), mentions: ["already exists"])
         #expect(try await node.mocra("status").standardOutput.contains("state    ready, up\n"))
         let listed = try await TestSupport.run("/bin/sh", ["-c", "zstd -dcq \(facts) | tar -xOf - | cat"])
         for part in ["node.data_dir = ", "mocra_build_info", "\"titles\"", "the node lab is ready"] {
@@ -98,7 +98,7 @@ struct NodeProcessTests {
         expectEnded(direct, ExitCode.wrongUse)
         expectOneClearLine(direct, mentions: ["--api"])
         let requeued = try await node.mocra("dlq", "requeue", "--all")
-        #expect(requeued.standardError.contains("2 queued again"), "\(requeued.standardError)")
+        #expect(requeued.standardError.contains("2 requeued"), "\(requeued.standardError)")
         #expect(
             try await eventually {
                 try await node.mocra("runs", run).standardOutput.contains("discovered 4, done 3, queued 0")

@@ -81,8 +81,8 @@ struct ScheduledCrawlTests {
     @Test(
         "refuses what cannot be meant, before it waits for the night",
         arguments: [
-            (["--every", "0 25 * * *"], ["--every", "column 3", "no hour 25"]),
-            (["--every", "0 3 30 2 *"], ["never comes"]), (["--time-zone", "UTC"], ["--every"]),
+            (["--every", "0 25 * * *"], ["--every", "column 3", "hour 25 is out of range"]),
+            (["--every", "0 3 30 2 *"], ["never matches"]), (["--time-zone", "UTC"], ["--every"]),
             (["--every", "@daily", "--time-zone", "Mars/Base"], ["--time-zone", "Mars/Base"]),
             (["--every", "@daily", "--no-state"], ["--no-state"]),
             (["--every", "@daily", "--from", "-"], ["--from"]),
