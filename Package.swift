@@ -111,12 +111,15 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
 
+        // The dashboard's HTML, CSS and JavaScript, compiled into the binary with #embed.
+        .target(name: "CMocraDashboard", exclude: ["web"], cSettings: cSettings),
+
         // A service that runs modules: runs, schedules, an API, metrics, a dashboard. Apart from the engine,
         // which programs embed without an HTTP server.
         .target(
             name: "MocraNode",
             dependencies: [
-                "MocraEngine", "MocraFastPath",
+                "MocraEngine", "MocraFastPath", "CMocraDashboard",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),

@@ -44,6 +44,8 @@ enum ArrowChecks {
         ImportRule(
             module: "CLibArchive", within: ["Sources", "Tests"],
             only: ["Sources/MocraEngine/Backup"]),
+        ImportRule(
+            module: "CMocraDashboard", within: ["Sources", "Tests"], only: ["Sources/MocraNode/Dashboard"]),
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),
         ImportRule(
             module: "CZlib", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
