@@ -34,16 +34,16 @@ extension NodeError: CustomStringConvertible {
         case .configuration(let reason), .stuck(let reason), .state(let reason): reason
         case .store(let error): error.description
         case .damaged(let path, let reason):
-            "\(path) is damaged: \(reason); move it away, and the node begins without it"
+            "\(path) is damaged: \(reason); move it elsewhere to start the node without it"
         case .address(let address, let reason):
             "the API cannot listen at \(address): \(reason); choose another api.bind or api.port"
         case .keys(let path, let reason): "api.api_key_file \(path): \(reason)"
         case .noModule(let name, let nearest):
-            "no module is called \(name.debugDescription)" + (nearest.map { "; did you mean \($0)?" } ?? "")
+            "unknown module \(name.debugDescription)" + (nearest.map { "; did you mean \($0)?" } ?? "")
         case .noRun(let id): "there is no run \(id)"
         case .tooOften(let account, _):
-            "account \(account.debugDescription) asks for more runs a second than it may (limits.accounts)"
-        case .full: "as many runs wait as may (limits.max_queue_depth)"
+            "account \(account.debugDescription) exceeded its limit of runs per second (limits.accounts)"
+        case .full: "the run queue is full (limits.max_queue_depth)"
         case .stopping: "the node is stopping"
         }
     }

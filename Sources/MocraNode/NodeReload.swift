@@ -60,7 +60,7 @@ public struct NodeReload: Sendable, Equatable {
 extension NodeReload: CustomStringConvertible {
     /// One line.
     public var description: String {
-        let parts = [("from now on", applied), ("after a restart", needsRestart)]
+        let parts = [("applied", applied), ("restart required", needsRestart)]
             .filter { !$1.isEmpty }.map { "\($0): \($1.joined(separator: ", "))" }
         return parts.isEmpty ? "nothing has changed" : parts.joined(separator: "; ")
     }

@@ -78,16 +78,16 @@ public final class NodeService: Service {
             key.name.hasPrefix("api.") && layers.source(of: key.name) != .builtIn
         }
         if asksForAPI, configuration.api.port == nil {
-            throw NodeError.configuration("the API has no port: set api.port, 0 for one that is free")
+            throw NodeError.configuration("the API has no port: set api.port (0 picks a free port)")
         }
         if layers.source(of: "channel_config.backend") != .builtIn, configuration.channel.backend == .memory {
-            throw NodeError.configuration("a node keeps its runs on disk: leave channel_config.backend out")
+            throw NodeError.configuration("a node always persists its runs: remove channel_config.backend")
         }
         let twice = modules.indices.first { index in
             modules[..<index].contains { $0.name == modules[index].name }
         }
         if let twice {
-            throw NodeError.configuration("two modules are called \(modules[twice].name.debugDescription)")
+            throw NodeError.configuration("duplicate module name \(modules[twice].name.debugDescription)")
         }
         guard !modules.isEmpty else {
             throw NodeError.configuration("a node needs a module: declare one in [[modules]], or pass it")
@@ -231,21 +231,21 @@ public final class NodeService: Service {
             case (let office?, let server, let certificate) = state.withLock({
                 ($0.office, $0.server, $0.certificate)
             })
-        else { throw NodeError.state("the node does not run yet") }
+        else { throw NodeError.state("the node has not started yet") }
         try certificate?.read(again: setup.configuration.api)
         var result = NodeReload(from: office.setup, to: &setup)
         if name != self.name { result.needsRestart.append("name") }
         if server?.take(keys, setup.configuration.api) == true { result.applied.append("the API's keys") }
         log.take(setup.configuration.logger)
         await office.take(setup)
-        log.logger.info("the configuration was read again; \(result)")
+        log.logger.info("configuration reloaded; \(result)")
         return result
     }
 
     /// As above, from where `source` reads them; `POST /control/reload` does the same.
     public func reload() async throws -> NodeReload {
         guard let source = state.withLock({ $0.source }) else {
-            throw NodeError.configuration("the program that runs the node does not read its settings again")
+            throw NodeError.configuration("the program that embeds this node does not support reloading")
         }
         let (layers, modules) = try await source()
         return try await reload(layers, modules: modules)

@@ -102,7 +102,7 @@ struct HealthTests {
         let folder = try TemporaryDirectory()
         for (text, words) in [
             ("port = \(other.port)", "choose another api.bind or api.port"),
-            ("port = 0\napi_key_file = \"\(folder.file("none"))\"", "it cannot be read"),
+            ("port = 0\napi_key_file = \"\(folder.file("none"))\"", "cannot be read"),
             ("port = 0\n[[logger.outputs]]\ntype = \"file\"\npath = \"\(folder.path)\"", "logger.outputs"),
         ] {
             let file = try folder.write(

@@ -311,7 +311,7 @@ struct OperationTests {
         let node = try await TestNode(
             TestNode.titles("http://127.0.0.1:1/"), in: TemporaryDirectory(),
             environment: ["MOCRA_CRAWLER__IDLE_STOP_SECS": "1"])
-        #expect(try await eventually { node.log.value.contains { $0.contains("nothing to do for 1 s") } })
+        #expect(try await eventually { node.log.value.contains { $0.contains("idle for 1 s") } })
         try await node.stop()
     }
 

@@ -53,22 +53,23 @@ struct APIBody: Sendable {
     /// Errors: `APIFault` 400 for what is no object of JSON, or has a member that is not among `known`.
     init(_ bytes: [UInt8], known: [String]) throws(APIFault) {
         guard Self.depth(of: bytes) <= Self.depthMax else {
-            throw APIFault(400, "json", "the body has more than \(Self.depthMax) levels inside one another")
+            throw APIFault(400, "json", "the body is nested more than \(Self.depthMax) levels deep")
         }
         let value: APIValue
         do {
             value = bytes.isEmpty ? .object([:]) : try JSONDecoder().decode(APIValue.self, from: Data(bytes))
         } catch {
             throw APIFault(
-                400, "json", "the body is no JSON", hint: "send an object, as {\"module\": \"books\"}")
+                400, "json", "the body is not valid JSON",
+                hint: "send an object such as {\"module\": \"books\"}")
         }
         guard case .object(let members) = value else {
-            throw APIFault(400, "json", "the body is \(value.found), and an object is needed")
+            throw APIFault(400, "json", "the body must be a JSON object, found \(value.found)")
         }
         if let name = members.keys.filter({ !known.contains($0) }).min() {
             let nearest = EditDistance.nearest(to: name, among: known)
             throw APIFault(
-                400, "unknown_field", "no field is called \(name.debugDescription)",
+                400, "unknown_field", "unknown field \(name.debugDescription)",
                 hint: nearest.map { "did you mean \($0)?" } ?? "accepted: \(known.joined(separator: ", "))")
         }
         self.members = members
@@ -111,7 +112,7 @@ struct APIBody: Sendable {
         switch members[name] {
         case nil: return nil
         case .string(let text)? where text.unicodeScalars.count <= Self.textMax: return text
-        case .some(let value): throw fault(name, value, "a text of at most \(Self.textMax) characters")
+        case .some(let value): throw fault(name, value, "a string of at most \(Self.textMax) characters")
         }
     }
 
@@ -141,11 +142,11 @@ struct APIBody: Sendable {
         case .array(let values)?:
             var texts: [String] = []
             for value in values {
-                guard case .string(let text) = value else { throw fault(name, value, "texts") }
+                guard case .string(let text) = value else { throw fault(name, value, "strings") }
                 texts.append(text)
             }
             return texts
-        case .some(let value): throw fault(name, value, "a text, or an array of texts")
+        case .some(let value): throw fault(name, value, "a string or an array of strings")
         }
     }
 
@@ -170,7 +171,7 @@ struct APIBody: Sendable {
                 case .boolean(let flag): map[key] = "\(flag)"
                 case .number(let number): map[key] = Int(exactly: number).map { "\($0)" } ?? "\(number)"
                 case .null, .array, .object:
-                    throw fault("\(name).\(key)", value, "a text, a number, true or false")
+                    throw fault("\(name).\(key)", value, "a string, a number or a boolean")
                 }
             }
             return map

@@ -41,10 +41,10 @@ final class APICertificate: Sendable {
     ) throws(NodeError) -> (TLSConfiguration, NIOSSLContextConfigurationOverride)? {
         guard let certificate = settings.tlsCert, let key = settings.tlsKey else {
             if settings.tlsCert == nil, settings.tlsKey == nil, settings.tlsClientCA == nil { return nil }
-            throw .configuration("api.tls_cert and api.tls_key go together: name both files")
+            throw .configuration("api.tls_cert and api.tls_key must be set together")
         }
         guard settings.tlsClientCA != nil || !settings.requireClientCert else {
-            throw .configuration("api.require_client_cert needs api.tls_client_ca: whose certificates count?")
+            throw .configuration("api.require_client_cert needs api.tls_client_ca to verify clients")
         }
         do {
             var override = NIOSSLContextConfigurationOverride()

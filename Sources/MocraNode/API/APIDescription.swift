@@ -69,7 +69,7 @@ enum APIDescription {
         writer.beginObject()
         writer.key("\(route.answers.0)")
         writer.beginObject()
-        writer.field("description", "As asked.")
+        writer.field("description", "Success.")
         content(route.type, route.answers.1, to: &writer)
         writer.endObject()
         for (status, text) in faults(of: route) {
@@ -94,19 +94,19 @@ enum APIDescription {
         func add(_ status: Int, _ text: String) {
             if !faults.contains(where: { $0.0 == status }) { faults.append((status, text)) }
         }
-        add(400, "The request cannot be read.")
+        add(400, "Invalid request.")
         if route.access != .everybody {
-            add(401, "The key is missing or wrong.")
-            add(403, "The key may not do this, or the node has no keys.")
+            add(401, "The API key is missing or invalid.")
+            add(403, "The API key lacks permission, or the node has no API keys.")
             add(503, "The node is stopping, or cannot read or write its disk.")
         }
         if route.body != nil {
             add(408, "The body did not arrive in time.")
             add(413, "The body is over 1 MiB.")
-            add(415, "The body is no JSON by its Content-Type.")
+            add(415, "Content-Type is not application/json.")
         }
-        add(429, "Too many requests; Retry-After says when to ask again.")
-        add(500, "A fault of the node, which its log names.")
+        add(429, "Too many requests; see Retry-After.")
+        add(500, "Internal error; see the node's log.")
         return faults.sorted { $0.0 < $1.0 }
     }
 

@@ -56,25 +56,26 @@ struct APIKeys: Sendable, Equatable {
             return
         }
         guard let data = FileManager.default.contents(atPath: path) else {
-            throw .keys(path: path, reason: "it cannot be read: check the path and its permissions")
+            throw .keys(path: path, reason: "the file cannot be read: check the path and its permissions")
         }
         for (number, words) in APIKeyFile.lines(String(decoding: data, as: UTF8.self)) {
             guard words.count <= 2,
                 let role = words.count == 2 ? APICaller.Role(rawValue: "\(words[1])") : .write
             else {
                 throw .keys(
-                    path: path, reason: "line \(number): accepted: a key, and read or write behind it")
+                    path: path,
+                    reason: "line \(number): accepted: a key, optionally followed by read or write")
             }
             keys.append(Self.key(String(words[0]), role))
         }
-        guard !keys.isEmpty else { throw .keys(path: path, reason: "it has no key") }
+        guard !keys.isEmpty else { throw .keys(path: path, reason: "the file contains no keys") }
         self.keys = keys
         let attributes = try? FileManager.default.attributesOfItem(
             atPath: URL(fileURLWithPath: path).resolvingSymlinksInPath().path)
         let mode = (attributes?[.posixPermissions] as? NSNumber)?.intValue ?? 0
         warning =
             mode & 0o007 == 0
-            ? nil : "everybody on this machine can read the API's keys in \(path): chmod 600 \(path)"
+            ? nil : "the API key file \(path) is world-readable: run chmod 600 \(path)"
     }
 
     private static func key(_ text: String, _ role: APICaller.Role) -> Key {

@@ -62,7 +62,7 @@ final class APIListener: Sendable {
             break
         }
         guard let listening else {
-            var reason = "it ended"
+            var reason = "the listener closed"
             if case .failure(let error) = await running.result { reason = "\(error)" }
             throw NodeError.address("\(bind):\(port)", reason: reason)
         }

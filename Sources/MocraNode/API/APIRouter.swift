@@ -66,9 +66,9 @@ struct APIRouter: Sendable {
         let allowed = matching.map(\.0.method.rawValue)
         guard !allowed.isEmpty else {
             throw APIFault(
-                404, "no_route", "there is no such route", hint: "GET /openapi.json has all routes")
+                404, "no_route", "route not found", hint: "GET /openapi.json lists the routes")
         }
-        var fault = APIFault(405, "method", "this route takes \(allowed.joined(separator: ", "))")
+        var fault = APIFault(405, "method", "method not allowed; use \(allowed.joined(separator: ", "))")
         fault.allow = allowed
         throw fault
     }

@@ -138,7 +138,7 @@ final class APIServer: Sendable {
         let most = configuration.maxConcurrency
         guard meter.begin(max: most) else {
             throw APIFault(
-                429, "busy", "\(most) requests are under way (api.max_concurrency)",
+                429, "busy", "\(most) requests are already in flight (api.max_concurrency)",
                 retryAfterS: 1)
         }
         defer { meter.end() }
@@ -154,11 +154,12 @@ final class APIServer: Sendable {
         }) {
             let known = route.parameters.map(\.name)
             throw APIFault(
-                400, "unknown_parameter", "no parameter is called \(name.debugDescription)",
-                hint: known.isEmpty ? "there is none" : "accepted: \(known.joined(separator: ", "))")
+                400, "unknown_parameter", "unknown parameter \(name.debugDescription)",
+                hint: known.isEmpty
+                    ? "this route has no parameters" : "accepted: \(known.joined(separator: ", "))")
         }
         if let missing = route.parameters.first(where: { $0.isRequired && call.query[$0.name] == nil }) {
-            throw APIFault(400, "missing_parameter", "\(missing.name): it is missing", hint: missing.text)
+            throw APIFault(400, "missing_parameter", "\(missing.name) is required", hint: missing.text)
         }
         if case .object(let members)? = route.body {
             call.body = try APIBody(try await exchange.upload.read(writer), known: members.map(\.name))
@@ -193,7 +194,7 @@ final class APIServer: Sendable {
             let name = decoded(parts[0])
             guard query[name] == nil else {
                 throw APIFault(
-                    400, "repeated_parameter", "\(name.prefix(60).debugDescription) is there several times")
+                    400, "repeated_parameter", "duplicate parameter \(name.prefix(60).debugDescription)")
             }
             query[name] = parts.count > 1 ? decoded(parts[1]) : ""
         }
@@ -206,13 +207,13 @@ final class APIServer: Sendable {
         case let fault as APIFault: return fault
         case let error as NodeError: return APIFault(error)
         case StoreError.foreign:
-            return APIFault(409, "state", "the run has not begun, so there is nothing in it to change")
+            return APIFault(409, "state", "the run has not started, so it has no state to change")
         case let error as StoreError:
             log.error("\(request.method) \(request.head.path ?? ""): \(error)")
             return APIFault(NodeError.store(error))
         default:
             log.error("\(request.method) \(request.head.path ?? ""): \(error)")
-            return APIFault(500, "internal", "the node met a fault of its own", hint: "its log names it")
+            return APIFault(500, "internal", "internal error", hint: "see the node's log")
         }
     }
 
@@ -303,8 +304,8 @@ extension APIFault {
     init(_ error: NodeError) {
         let text = error.description
         switch error {
-        case .noModule: self.init(404, "no_module", text, hint: "GET /modules has all modules")
-        case .noRun: self.init(404, "no_run", text, hint: "GET /runs has all runs")
+        case .noModule: self.init(404, "no_module", text, hint: "list modules with GET /modules")
+        case .noRun: self.init(404, "no_run", text, hint: "list runs with GET /runs")
         case .state: self.init(409, "state", text)
         case .full: self.init(429, "full", text, retryAfterS: 10)
         case .tooOften(_, let seconds): self.init(429, "rate", text, retryAfterS: seconds)

@@ -45,7 +45,8 @@ struct APIUpload {
         let type = request.headers[.contentType]?.lowercased() ?? ""
         guard type.split(separator: ";").first?.trimmingPrefix(" ") == "application/json" else {
             throw APIFault(
-                415, "content_type", "the body is \(type.isEmpty ? "of no type" : String(type.prefix(100)))",
+                415, "content_type",
+                "unsupported Content-Type: \(type.isEmpty ? "none" : String(type.prefix(100)))",
                 hint: "send Content-Type: application/json")
         }
         if request.headers[.expect]?.lowercased() == "100-continue" {

@@ -44,7 +44,7 @@ final class AuditLog: Sendable {
             do throws(StoreError) {
                 try OwnedFile.append(line, to: path)
             } catch {
-                log.error("the audit log has no line for \(entry.method) \(entry.path): \(error)")
+                log.error("cannot write \(entry.method) \(entry.path) to the audit log: \(error)")
             }
         }
     }

@@ -93,7 +93,7 @@ final class NodeHealth: Sendable {
             components["store"] = Component(status: "down", error: error)
         } else if let free, free < UInt64(reserve) {
             components["store"] = Component(
-                status: "degraded", error: "the disk has less than store.disk_reserve: nothing new is fetched"
+                status: "degraded", error: "free disk space is below store.disk_reserve: fetching is paused"
             )
         } else {
             components["store"] = Component(status: "up")
@@ -104,17 +104,17 @@ final class NodeHealth: Sendable {
         }
         let look = office.pulse.last
         let paused = look.runs.values.count { $0.pause != nil }
-        part("queue", isDegraded: paused > 0, "runs that wait for room on the disk: \(paused)")
+        part("queue", isDegraded: paused > 0, "runs waiting for disk space: \(paused)")
         let sinks = Set(warmup.unreached.keys).union(look.runs.values.flatMap(\.failingSinks)).sorted()
         part(
             "sinks", isDegraded: !sinks.isEmpty,
-            "no items go to \(sinks.joined(separator: ", ")): see the log")
-        part("cache", isDegraded: office.cache.hasFailed, "answers cannot be kept: see the log")
+            "cannot deliver items to \(sinks.joined(separator: ", ")): see the log")
+        part("cache", isDegraded: office.cache.hasFailed, "the response cache is unavailable: see the log")
         let lookups =
             look.totals.failedLookups.map { $1.milliseconds(to: .now()) < Self.lookupsMs ? $0 : 0 } ?? 0
         part(
             "dns", isDegraded: lookups >= Self.lookupsMax,
-            "\(lookups) look-ups failed since a page was answered")
+            "\(lookups) DNS lookups failed since the last response")
         components["raft"] = Component(status: "not_configured")
         let states = Set(components.values.map(\.status))
         let status = states.contains("down") ? "down" : states.contains("degraded") ? "degraded" : "up"
@@ -138,12 +138,12 @@ final class NodeHealth: Sendable {
                 durationMs: Double(LoopInstant.now().nanoseconds - began.nanoseconds) / 1_000_000,
                 error: error)
         }
-        check("warmup") { phase == .warmingUp ? "the node tries its sinks; the log says how that goes" : nil }
+        check("warmup") { phase == .warmingUp ? "the node is checking its sinks: see the log" : nil }
         if phase == .warmingUp { checks["warmup"]?.attempts = warmup.unreached.values.max() ?? 0 }
         check("disk") { Self.writeFault(office.files.path) }
         if let word = office.gates.all(at: .now())["disk"] {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
-            checks["disk"]?.error = word.isReady ? nil : "an operator says so: \(word.reason)"
+            checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
         }
         let isPaused = await office.table.paused.contains(.node)
         check("pause") { isPaused ? "the node is paused: POST /control/resume" : nil }
@@ -195,7 +195,7 @@ final class NodeHealth: Sendable {
             let name = "module:" + module
             var error = office.gates.refusal(of: [module], at: now)
             if error == nil, let until = breakers[module]?.opensAt(after: now) {
-                error = "its last runs failed: it rests until \(until) (limits.breaker_open_ms)"
+                error = "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
             }
             all[name] = ComponentView(
                 status: error == nil ? "ok" : "failed", error: error, gates: [module], override: word(name))

@@ -44,71 +44,72 @@ extension NodeRoutes {
         [
             APIRoute(
                 method: .post, pattern: "/control/pause", access: .write,
-                text: "Lets runs rest, also after a restart: of the node, or of module:NAME.",
-                body: Self.scope, others: [(404, "There is no such module.")], answers: (200, Self.paused),
+                text: "Pause the node or module:NAME. The pause persists across restarts.",
+                body: Self.scope, others: [(404, "Module not found.")], answers: (200, Self.paused),
                 handle: { call in
                     try await office.pause(try scope(call))
                     return try await pausedAnswer()
                 }),
             APIRoute(
-                method: .post, pattern: "/control/resume", access: .write, text: "Ends a pause.",
-                body: Self.scope, others: [(404, "There is no such module.")], answers: (200, Self.paused),
+                method: .post, pattern: "/control/resume", access: .write, text: "Resume a paused scope.",
+                body: Self.scope, others: [(404, "Module not found.")], answers: (200, Self.paused),
                 handle: { call in
                     try await office.resume(try scope(call))
                     return try await pausedAnswer()
                 }),
             APIRoute(
                 method: .get, pattern: "/status/readiness", access: .read,
-                text: "What readiness is made of, and which modules get no new run without it.",
+                text: "List readiness checks and the modules whose new runs depend on each.",
                 answers: (200, Self.components),
                 handle: { _ in try .json(["components": await health.components()]) }),
             APIRoute(
                 method: .put, pattern: "/control/readiness/{component}", access: .write,
-                text: "Overrules a check, or module:NAME, for a while; auto takes that back.",
+                text: "Override the readiness of a check or of module:NAME. `auto` clears the override.",
                 body: .object([
                     .init("state", .choice(["ready", "not_ready", "auto"])),
                     .init("ttl_secs", .integer(1...31_536_000), isRequired: false),
                     .init("reason", .text(APIBody.textMax), isRequired: false),
-                ]), others: [(404, "There is no such check.")], answers: (200, Self.components),
+                ]), others: [(404, "Check not found.")], answers: (200, Self.components),
                 handle: overrule),
             APIRoute(
                 method: .get, pattern: "/control/fallback-gates/{module}", access: .read,
-                text: "For how many inputs of a module's nodes the page before was asked once more, by run.",
-                others: [(404, "There is no such module.")], answers: (200, Self.gates),
+                text: "Count the failed step inputs whose previous page was refetched, by run and step.",
+                others: [(404, "Module not found.")], answers: (200, Self.gates),
                 handle: { try await fallbackGates($0, resets: false) }),
             APIRoute(
                 method: .put, pattern: "/control/fallback-gates/{module}", access: .write,
-                text: "As DELETE, for one run alone.", body: .object([.init("run", .text(APIBody.textMax))]),
-                others: [(404, "There is no such module, or it has no such run.")],
+                text: "Reset one run's fallback gates.",
+                body: .object([.init("run", .text(APIBody.textMax))]),
+                others: [(404, "Module or run not found.")],
                 answers: (200, Self.gates),
                 handle: { call in
                     guard let run = try call.body?.text("run") else {
-                        throw APIFault(400, "field", "run: it is missing", hint: "DELETE resets all runs")
+                        throw APIFault(400, "field", "run is required", hint: "DELETE resets all runs")
                     }
                     return try await fallbackGates(call, resets: true, run: run)
                 }),
             APIRoute(
                 method: .delete, pattern: "/control/fallback-gates/{module}", access: .write,
-                text: "Lets these pages be asked once more again. Answers with what was reset.",
-                others: [(404, "There is no such module.")], answers: (200, Self.gates),
+                text: "Reset fallback gates in all runs to allow another refetch. Returns the reset counts.",
+                others: [(404, "Module not found.")], answers: (200, Self.gates),
                 handle: { try await fallbackGates($0, resets: true) }),
             APIRoute(
                 method: .post, pattern: "/control/reload", access: .write,
-                text: "Reads the configuration again, as SIGHUP does.",
-                others: [(409, "It is wrong, or not a file's; the node goes on as before.")],
+                text: "Reload the configuration, like SIGHUP.",
+                others: [(409, "The configuration is invalid or cannot be reloaded. Nothing changed.")],
                 answers: (
                     200,
                     .object([.init("applied", .array(.string)), .init("needs_restart", .array(.string))])
                 ), handle: reload),
             APIRoute(
-                method: .get, pattern: "/suspensions", access: .read, text: "What waits for a person.",
+                method: .get, pattern: "/suspensions", access: .read, text: "List inputs awaiting approval.",
                 answers: (200, .object([.init("suspensions", .array(Self.suspension))])),
                 handle: { _ in try .json(["suspensions": try await suspensions()]) }),
             APIRoute(
                 method: .post, pattern: "/suspensions/{id}/resume", access: .write,
-                text: "Decides on what waits; its run goes on.",
+                text: "Approve, reject or escalate a suspended input. Approval or rejection resumes its run.",
                 body: .object([.init("decision", .choice(Decision.allCases.map(\.rawValue)))]),
-                others: [(404, "There is no such run."), (409, "It does not wait any more.")],
+                others: [(404, "Run not found."), (409, "The input is no longer suspended.")],
                 answers: (200, Self.done), handle: decide),
         ]
     }
@@ -134,7 +135,7 @@ extension NodeRoutes {
         let known = ["disk"] + office.setup.modules.map { "module:" + $0.name }
         guard known.contains(name) else {
             throw APIFault(
-                404, "no_component", "no check is called \(name.prefix(200).debugDescription)",
+                404, "no_component", "unknown check \(name.prefix(200).debugDescription)",
                 hint: "accepted: \(known.joined(separator: ", "))")
         }
         let state = try call.body?.text("state") ?? ""
@@ -254,7 +255,7 @@ extension NodeRoutes {
         let parts = (call.place["id"] ?? "").split(separator: ".")
         guard parts.count == 2, let number = Int(parts[1]) else {
             throw APIFault(
-                404, "no_suspension", "nothing of this name waits", hint: "GET /suspensions has all")
+                404, "no_suspension", "suspension not found", hint: "list suspensions with GET /suspensions")
         }
         let run = String(parts[0])
         guard let text = try call.body?.text("decision"), let decision = Decision(rawValue: text) else {
@@ -274,7 +275,7 @@ extension NodeRoutes {
                 throw error
             }
         }
-        guard isFound else { throw APIFault(409, "gone", "it does not wait any more") }
+        guard isFound else { throw APIFault(409, "gone", "the input is no longer suspended") }
         return Self.doneAnswer
     }
 }

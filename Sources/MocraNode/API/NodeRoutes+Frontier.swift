@@ -80,47 +80,47 @@ extension NodeRoutes {
     /// A year. Units: seconds.
     private static let blockSMax = 31_536_000
     private static let unknownHost = (
-        404, "No run that goes on has found it, and nobody has ordered a thing."
+        404, "The host is not in an active run and has no override."
     )
 
     var frontierRoutes: [APIRoute] {
         [
             APIRoute(
                 method: .get, pattern: "/frontier", access: .read,
-                text: "The hosts of the runs that go on, and those with an operator's order.",
+                text: "List hosts that are in active runs or have an operator override.",
                 parameters: [
                     .init(
                         "sort", .choice(HostRank.allCases.map(\.rawValue)),
-                        "What comes first: the most URLs (size), the slowest, the longest wait, the"
-                            + " oldest last answer (age), or the longest block."),
+                        "Sort descending by queued URLs (size), latency (slow), time to drain (wait),"
+                            + " time since the last response (age) or remaining block time (blocked)."),
                     Self.pages[0],
                 ], answers: (200, .object([.init("hosts", .array(Self.host))])), handle: hosts),
             APIRoute(
-                method: .get, pattern: "/frontier/{host}", access: .read, text: "One host.",
+                method: .get, pattern: "/frontier/{host}", access: .read, text: "Get a host.",
                 others: [Self.unknownHost], answers: (200, Self.host),
                 handle: { call in try .json(try await oneHost(call)) }),
             APIRoute(
                 method: .patch, pattern: "/frontier/{host}", access: .write,
-                text: "Changes a host's delay in all runs, blocks it for a while, or takes that back.",
+                text: "Override a host's delay in all runs, block it temporarily, or reset its overrides.",
                 body: .object([
                     .init("delay_ms", .integer(0...3_600_000), isRequired: false),
                     .init("block_secs", .integer(0...Self.blockSMax), isRequired: false),
                     .init("reset", .boolean, isRequired: false),
-                ]), others: [(404, "It is no host's name.")], answers: (200, Self.host), handle: change),
+                ]), others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: change),
             APIRoute(
                 method: .delete, pattern: "/frontier/{host}", access: .write,
-                text: "Refuses what waits for a host, and what is found of it, until PATCH with reset.",
-                parameters: [.init("reason", .text(APIBody.textMax), "For whoever asks why.")],
-                others: [(404, "It is no host's name.")], answers: (200, Self.host), handle: drop),
+                text: "Drop a host's queued and newly discovered URLs until a PATCH with `reset`.",
+                parameters: [.init("reason", .text(APIBody.textMax), "The reason to record.")],
+                others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: drop),
             APIRoute(
                 method: .post, pattern: "/frontier/urls", access: .write,
-                text: "Adds URLs to a run that goes on, as if its module had started with them.",
+                text: "Add seed URLs to an active run.",
                 body: .object([
                     .init("run", .text(APIBody.textMax)), .init("urls", .several(.string)),
                     .init("module", .text(APIBody.textMax), isRequired: false),
                     .init("node", .text(APIBody.textMax), isRequired: false),
                     .init("again", .boolean, isRequired: false),
-                ]), others: [(404, "There is no such run."), (409, "It does not go on.")],
+                ]), others: [(404, "Run not found."), (409, "The run is not active.")],
                 answers: (200, Self.added), handle: add),
         ]
     }
@@ -130,7 +130,7 @@ extension NodeRoutes {
         let text = call.place["host"] ?? ""
         guard let url = try? WebURL("http://\(text)/"), !url.host.isEmpty, url.path == "/", url.port == nil
         else {
-            throw APIFault(404, "no_host", "\(text.prefix(200).debugDescription) is no host name")
+            throw APIFault(404, "no_host", "\(text.prefix(200).debugDescription) is not a valid host name")
         }
         return String(url.host)
     }
@@ -178,8 +178,8 @@ extension NodeRoutes {
         query.name = try hostName(call)
         guard let host = await shown(query).first else {
             throw APIFault(
-                404, "no_host", "no run that goes on has found \(query.name ?? "")",
-                hint: "GET /frontier has all hosts")
+                404, "no_host", "no active run has discovered \(query.name ?? "")",
+                hint: "list hosts with GET /frontier")
         }
         return host
     }
@@ -228,10 +228,11 @@ extension NodeRoutes {
     private func add(_ call: APICall) async throws -> APIAnswer {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         guard let run = try body.text("run") else {
-            throw APIFault(400, "field", "run: it is missing", hint: "GET /runs?state=running has those")
+            throw APIFault(
+                400, "field", "run is required", hint: "list active runs with GET /runs?state=running")
         }
         let texts = try body.texts("urls")
-        guard !texts.isEmpty else { throw APIFault(400, "urls", "urls: there is none") }
+        guard !texts.isEmpty else { throw APIFault(400, "urls", "urls: at least one URL is required") }
         let urls = texts.compactMap { try? WebURL($0) }.filter { $0.scheme == "http" || $0.scheme == "https" }
         let others = texts.filter { text in
             (try? WebURL(text)).map { $0.scheme != "http" && $0.scheme != "https" } ?? true
@@ -243,8 +244,8 @@ extension NodeRoutes {
         guard await office.table.runs[run] != nil else { throw NodeError.noRun(run) }
         guard let added = try await office.engine(of: run)?.add(request) else {
             throw APIFault(
-                409, "state", "run \(run) does not go on, or has no such module or node",
-                hint: "GET /runs?state=running has those that do")
+                409, "state", "run \(run) is not active, or has no such module or step",
+                hint: "list active runs with GET /runs?state=running")
         }
         return try .json(
             ShownAddition(

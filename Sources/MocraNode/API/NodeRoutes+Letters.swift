@@ -66,24 +66,24 @@ extension NodeRoutes {
     private static let timeMax = (1 << 53) - 1
 
     private static let filters = [
-        APIRoute.Parameter("module", .string, "Only those of this module."),
-        APIRoute.Parameter("kind", .choice(ErrorKind.allCases.map(\.rawValue)), "Only this kind of error."),
-        APIRoute.Parameter("host", .string, "Only those of this host."),
-        APIRoute.Parameter("run", .string, "Only those of this run."),
-        APIRoute.Parameter("since", .integer(0...timeMax), "Made then or later, in ms since 1970."),
-        APIRoute.Parameter("until", .integer(0...timeMax), "Made before, in ms since 1970."),
+        APIRoute.Parameter("module", .string, "Filter by module."),
+        APIRoute.Parameter("kind", .choice(ErrorKind.allCases.map(\.rawValue)), "Filter by error kind."),
+        APIRoute.Parameter("host", .string, "Filter by host."),
+        APIRoute.Parameter("run", .string, "Filter by run."),
+        APIRoute.Parameter("since", .integer(0...timeMax), "Created at or after this Unix time, in ms."),
+        APIRoute.Parameter("until", .integer(0...timeMax), "Created before this Unix time, in ms."),
     ]
 
     var letterRoutes: [APIRoute] {
         [
             APIRoute(
                 method: .get, pattern: "/dlq/messages", access: .read,
-                text: "Dead letters, the newest first.",
+                text: "List dead letters, newest first.",
                 parameters: Self.filters + Self.pages, answers: (200, Self.page(Self.letter, "messages")),
                 handle: messages),
             APIRoute(
                 method: .get, pattern: "/dlq/messages/{id}", access: .read,
-                text: "A dead letter, whole, with its envelope.", others: [(404, "There is none.")],
+                text: "Get a dead letter, including its envelope.", others: [(404, "Not found.")],
                 handle: { call in
                     guard let id = UUIDv7(call.place["id"] ?? ""), let found = try await letters.find(id)
                     else {
@@ -93,20 +93,20 @@ extension NodeRoutes {
                 }),
             APIRoute(
                 method: .post, pattern: "/dlq/messages/{id}/requeue", access: .write,
-                text: "Queues what failed again, exactly once.",
-                others: [(409, "It was requeued or removed before, or never was.")],
+                text: "Requeue a dead letter exactly once.",
+                others: [(409, "The dead letter is unknown, or was already requeued or deleted.")],
                 answers: (200, Self.done),
                 handle: { call in try await one(call) { try await letters.requeue([$1], of: $0) } }),
             APIRoute(
                 method: .delete, pattern: "/dlq/messages/{id}", access: .write,
-                text: "Removes a dead letter; what failed stays given up.",
-                others: [(409, "It was requeued or removed before, or never was.")],
+                text: "Delete a dead letter without retrying it.",
+                others: [(409, "The dead letter is unknown, or was already requeued or deleted.")],
                 answers: (200, Self.done),
                 handle: { call in try await one(call) { try await letters.remove([$1], of: $0) } }),
             APIRoute(
                 method: .post, pattern: "/dlq/requeue", access: .write,
                 text:
-                    "Queues all that match again, all there are without a filter; with per_second, later.",
+                    "Requeue matching dead letters (default: all); in the background with `per_second`.",
                 body: .object([
                     .init("module", .text(APIBody.textMax), isRequired: false),
                     .init("kind", .choice(ErrorKind.allCases.map(\.rawValue)), isRequired: false),
@@ -118,14 +118,14 @@ extension NodeRoutes {
                     .init("until", .integer(0...Self.timeMax), isRequired: false),
                 ]), answers: (200, Self.change), handle: requeueAll),
             APIRoute(
-                method: .get, pattern: "/dlq/stats", access: .read, text: "How many there are of each kind.",
+                method: .get, pattern: "/dlq/stats", access: .read, text: "Count dead letters by error kind.",
                 answers: (200, .object([.init("kinds", .map(.integer(nil)))])),
                 handle: { _ in try .json(["kinds": await letters.counts()]) }),
         ]
     }
 
     private static let noLetter = APIFault(
-        404, "no_letter", "there is no such dead letter", hint: "GET /dlq/messages has all")
+        404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
 
     private func kind(_ text: String?) throws(APIFault) -> String? {
         guard let text else { return nil }
@@ -168,8 +168,8 @@ extension NodeRoutes {
         _ call: APICall, _ body: (String, UUIDv7) async throws -> DeadLetterChange
     ) async throws -> APIAnswer {
         let gone = APIFault(
-            409, "gone", "the dead letter was requeued or removed before, or never was",
-            hint: "GET /dlq/messages has those that there are")
+            409, "gone", "the dead letter is unknown, or was already requeued or deleted",
+            hint: "list dead letters with GET /dlq/messages")
         guard let id = UUIDv7(call.place["id"] ?? ""), let run = try await letters.find(id)?.run else {
             throw gone
         }
@@ -192,7 +192,7 @@ extension NodeRoutes {
                         _ = try await letters.requeue(part, of: run)
                     }
                 } catch {
-                    log.logger.warning("dead letters of run \(run) are not queued again: \(error)")
+                    log.logger.warning("cannot requeue dead letters of run \(run): \(error)")
                     break
                 }
                 // The pace that was asked for. Nobody cancels this task.

@@ -103,7 +103,7 @@ extension NodeRoutes {
     var observationRoutes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/status", access: .read, text: "The node in a few numbers.",
+                method: .get, pattern: "/status", access: .read, text: "Get the node's status.",
                 answers: (
                     200,
                     .object([
@@ -114,11 +114,12 @@ extension NodeRoutes {
                     ])
                 ), handle: { _ in try .json(await status()) }),
             APIRoute(
-                method: .get, pattern: "/observability/engine", access: .read, text: "What runs, and how.",
+                method: .get, pattern: "/observability/engine", access: .read,
+                text: "Get active runs, queues, error counts and the slowest hosts.",
                 answers: (200, Self.view), handle: { _ in try .json(await view()) }),
             APIRoute(
                 method: .get, pattern: "/observability/system", access: .read,
-                text: "What the process takes.",
+                text: "Get the process's resource usage.",
                 answers: (
                     200,
                     .object([
@@ -131,12 +132,12 @@ extension NodeRoutes {
                 ), handle: { _ in try .json(system()) }),
             APIRoute(
                 method: .get, pattern: "/observability/logs", access: .read,
-                text: "The last lines of the log.",
+                text: "Get the most recent log lines.",
                 parameters: [Self.pages[0]], answers: (200, .object([.init("lines", .array(Self.line))])),
                 handle: { call in try .json(["lines": log.last(try limit(call))]) }),
             APIRoute(
                 method: .get, pattern: "/events", access: .read,
-                text: "The same, live: `engine` once a second, and `log` for each line.",
+                text: "Stream server-sent events: `engine` every second, and `log` for each log line.",
                 type: "text/event-stream", handle: { _ in try events() }),
         ]
     }
@@ -229,7 +230,7 @@ extension NodeRoutes {
         let bus = office.setup.configuration.eventBus
         guard meter.beginStream(max: bus.concurrency) else {
             throw APIFault(
-                429, "busy", "\(bus.concurrency) others read the events (event_bus.concurrency)",
+                429, "busy", "\(bus.concurrency) event streams are already open (event_bus.concurrency)",
                 retryAfterS: 10)
         }
         let (stream, continuation) = AsyncStream.makeStream(

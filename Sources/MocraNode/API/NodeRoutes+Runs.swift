@@ -85,19 +85,19 @@ extension NodeRoutes {
         [
             APIRoute(
                 method: .post, pattern: "/tasks/dispatch", access: .write,
-                text: "Asks for a run of modules; the same idempotency key is the same run.",
+                text: "Queue a run of one or more modules. A repeated idempotency key returns the same run.",
                 body: Self.order,
-                others: [(404, "There is no such module."), (409, "A module is named twice.")],
+                others: [(404, "Module not found."), (409, "A module is listed twice or is disabled.")],
                 answers: (202, .object([.init("run_id", .string)])), handle: dispatch),
             APIRoute(
-                method: .get, pattern: "/runs", access: .read, text: "Runs, the newest first.",
+                method: .get, pattern: "/runs", access: .read, text: "List runs, newest first.",
                 parameters: [
-                    .init("state", .choice(RunRecord.State.allCases.map(\.rawValue)), "Only those."),
-                    .init("module", .string, "Only those of this module."),
+                    .init("state", .choice(RunRecord.State.allCases.map(\.rawValue)), "Filter by state."),
+                    .init("module", .string, "Filter by module."),
                 ] + Self.pages, answers: (200, Self.page(Self.run, "runs")), handle: runs),
             APIRoute(
-                method: .get, pattern: "/runs/{id}", access: .read, text: "A run.",
-                others: [(404, "There is no such run.")], answers: (200, Self.run),
+                method: .get, pattern: "/runs/{id}", access: .read, text: "Get a run.",
+                others: [(404, "Run not found.")], answers: (200, Self.run),
                 handle: { call in
                     let table = await office.table
                     let id = call.place["id"] ?? ""
@@ -105,41 +105,41 @@ extension NodeRoutes {
                     return try .json(shown(record, table, pulse.last))
                 }),
             APIRoute(
-                method: .get, pattern: "/runs/{id}/logs", access: .read, text: "Its fetches, the last ones.",
+                method: .get, pattern: "/runs/{id}/logs", access: .read, text: "List a run's latest fetches.",
                 parameters: [
-                    Self.pages[0], .init("failed", .boolean, "Only those that failed."),
-                    .init("host", .string, "Only those of this host."),
-                ], others: [(404, "There is no such run.")], handle: fetches),
+                    Self.pages[0], .init("failed", .boolean, "Return only failed fetches."),
+                    .init("host", .string, "Filter by host."),
+                ], others: [(404, "Run not found.")], handle: fetches),
             APIRoute(
                 method: .post, pattern: "/runs/{id}/cancel", access: .write,
-                text: "Breaks a run off for good.",
-                others: [(404, "There is no such run."), (409, "It is over.")],
+                text: "Cancel a run. A cancelled run cannot be resumed.",
+                others: [(404, "Run not found."), (409, "The run has already ended.")],
                 answers: (200, Self.done),
                 handle: { call in
                     try await office.cancel(call.place["id"] ?? "")
                     return Self.doneAnswer
                 }),
             APIRoute(
-                method: .get, pattern: "/modules", access: .read, text: "The modules that the node runs.",
+                method: .get, pattern: "/modules", access: .read, text: "List modules.",
                 answers: (200, .object([.init("modules", .array(Self.module))])), handle: modules),
             APIRoute(
-                method: .get, pattern: "/schedules", access: .read, text: "When modules run by themselves.",
+                method: .get, pattern: "/schedules", access: .read, text: "List cron schedules.",
                 answers: (200, .object([.init("schedules", .array(Self.schedule))])),
                 handle: { _ in try .json(["schedules": shownSchedules]) }),
             APIRoute(
                 method: .post, pattern: "/schedules/{id}/fire", access: .write,
-                text: "Runs a schedule's module now.",
-                others: [(404, "There is no such schedule."), (409, "Its last run goes on.")],
+                text: "Trigger a schedule now.",
+                others: [(404, "Schedule not found."), (409, "The previous run is still active.")],
                 answers: (200, Self.done), handle: fire),
             APIRoute(
                 method: .get, pattern: "/why", access: .read,
-                text: "What became of a URL in the last runs, or in the one that is named.",
+                text: "Explain what happened to a URL in recent runs, or in one run.",
                 parameters: [
                     .init(
-                        "url", .string, "An http or https URL, as /why?url=https://example.org/",
-                        isRequired: true), .init("run", .string, "Only in this run."),
+                        "url", .string, "An HTTP or HTTPS URL, for example /why?url=https://example.org/",
+                        isRequired: true), .init("run", .string, "Search only this run."),
                 ],
-                others: [(404, "No run has found it.")], handle: why),
+                others: [(404, "No run has discovered the URL.")], handle: why),
         ]
     }
 
@@ -153,7 +153,7 @@ extension NodeRoutes {
         var order = RunOffice.Order(modules: try body.texts("module"))
         guard !order.modules.isEmpty else {
             throw APIFault(
-                400, "field", "module: it is missing", hint: "name one, as {\"module\": \"books\"}")
+                400, "field", "module is required", hint: "for example {\"module\": \"books\"}")
         }
         order.account = try body.text("account") ?? ""
         order.platform = try body.text("platform") ?? ""
@@ -170,7 +170,7 @@ extension NodeRoutes {
         }
         if let reason = await health.refusal(of: order.modules) {
             throw APIFault(
-                503, "not_ready", reason, hint: "GET /status/readiness has all checks", retryAfterS: 10)
+                503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
         let record = try await office.dispatch(order)
         return try .json(["run_id": record.id], status: 202)
@@ -226,7 +226,7 @@ extension NodeRoutes {
         let text = call.query["url"] ?? ""
         guard let url = try? WebURL(text) else {
             throw APIFault(
-                404, "unknown_url", "no run has found \(text.prefix(200).debugDescription): it is no URL")
+                404, "unknown_url", "\(text.prefix(200).debugDescription) is not a valid URL")
         }
         let ids = await office.table.runs.values.filter {
             $0.starts > 0 && (call.query["run"] ?? $0.id) == $0.id
@@ -336,9 +336,9 @@ extension NodeRoutes {
     private func fire(_ call: APICall) async throws -> APIAnswer {
         let id = call.place["id"] ?? ""
         guard let schedules, schedules.status.contains(where: { $0.name == id }) else {
-            throw APIFault(404, "no_schedule", "there is no schedule \(id.debugDescription)")
+            throw APIFault(404, "no_schedule", "unknown schedule \(id.debugDescription)")
         }
-        guard schedules.fire(id) else { throw APIFault(409, "running", "its last run goes on") }
+        guard schedules.fire(id) else { throw APIFault(409, "running", "the previous run is still active") }
         return Self.doneAnswer
     }
 }

@@ -60,7 +60,7 @@ extension NodeRoutes {
     }
 
     private static let version = APIRoute.Parameter(
-        "If-Match", .pattern("^\"?[0-9]{1,18}\"?$"), "The version that is changed, as ETag gives it.")
+        "If-Match", .pattern("^\"?[0-9]{1,18}\"?$"), "The entry's current version, from its ETag.")
 
     var settingsRoutes: [APIRoute] {
         NodeSettings.Kind.allCases.flatMap(settingsRoutes) + debugRoutes + [cacheRoute]
@@ -69,17 +69,17 @@ extension NodeRoutes {
     private func settingsRoutes(_ kind: NodeSettings.Kind) -> [APIRoute] {
         let (pattern, answer) = ("/config/\(kind.rawValue)", Self.schema(kind, isAnswer: true))
         let changes = [
-            (404, "There is none."), (412, "There is another version by now."),
-            (428, "There is a version: If-Match has to name it."),
+            (404, "Not found."), (412, "If-Match does not match the current version."),
+            (428, "The entry exists, so If-Match is required."),
         ]
         return [
             APIRoute(
-                method: .get, pattern: pattern, access: .read, text: "What is set for \(kind.rawValue).",
+                method: .get, pattern: pattern, access: .read, text: "List settings for \(kind.rawValue).",
                 answers: (200, .object([.init(kind.rawValue, .array(answer))])),
                 handle: { _ in try .json([kind.rawValue: entries(kind)]) }),
             APIRoute(
-                method: .get, pattern: pattern + "/{name}", access: .read, text: "One of them.",
-                others: [(404, "There is none.")], answers: (200, answer),
+                method: .get, pattern: pattern + "/{name}", access: .read, text: "Get an entry.",
+                others: [(404, "Not found.")], answers: (200, answer),
                 handle: { call in
                     guard let found = entries(kind).first(where: { $0.name == call.place["name"] }) else {
                         throw Self.noEntry(kind)
@@ -88,11 +88,11 @@ extension NodeRoutes {
                 }),
             APIRoute(
                 method: .put, pattern: pattern + "/{name}", access: .write,
-                text: "Sets one; it counts for runs that begin, or go on, from now on.",
+                text: "Create or replace an entry. It applies to runs that start or resume afterwards.",
                 headers: [Self.version], body: Self.schema(kind, isAnswer: false), others: changes,
                 answers: (200, answer), handle: { try await put($0, kind) }),
             APIRoute(
-                method: .delete, pattern: pattern + "/{name}", access: .write, text: "Takes one away.",
+                method: .delete, pattern: pattern + "/{name}", access: .write, text: "Delete an entry.",
                 headers: [Self.version], others: changes, answers: (200, Self.done),
                 handle: { call in
                     let name = call.place["name"] ?? ""
@@ -104,7 +104,7 @@ extension NodeRoutes {
     }
 
     private static func noEntry(_ kind: NodeSettings.Kind) -> APIFault {
-        APIFault(404, "no_entry", "there is none of that name", hint: "GET /config/\(kind.rawValue) has all")
+        APIFault(404, "no_entry", "entry not found", hint: "list entries with GET /config/\(kind.rawValue)")
     }
 
     private static func versioned(_ answer: APIAnswer, _ version: Int) -> APIAnswer {
@@ -129,7 +129,7 @@ extension NodeRoutes {
             preconditionFailure("a route without its body")
         }
         guard name.utf8.count <= 255 else {
-            throw APIFault(404, "name", "nothing has such a long name: at most 255 bytes")
+            throw APIFault(404, "name", "the name is longer than 255 bytes")
         }
         if kind == .middlewares, office.middleware[name] == nil { throw Self.noEntry(kind) }
         var entry = NodeSettings.Entry()
@@ -154,13 +154,13 @@ extension NodeRoutes {
                 let known = keys.map(\.name)
                 let nearest = EditDistance.nearest(to: name, among: known)
                 throw APIFault(
-                    400, "settings", "settings: no key is called \(name.prefix(60).debugDescription)",
-                    hint: nearest.map { "did you mean \($0)?" } ?? "GET /openapi.json has all")
+                    400, "settings", "settings: unknown key \(name.prefix(60).debugDescription)",
+                    hint: nearest.map { "did you mean \($0)?" } ?? "GET /openapi.json lists the keys")
             }
             guard NodeSettings.isOfRuns(name) else {
                 throw APIFault(
-                    400, "settings", "settings: \(name) is the node's own: set it in its file",
-                    hint: "keys of politeness, frontier, crawler and download_config can be set for some runs"
+                    400, "settings", "settings: \(name) is node-wide: set it in the configuration file",
+                    hint: "most politeness, frontier, crawler and download_config keys can be overridden"
                 )
             }
             let text = text(of: value, key.form)
@@ -197,7 +197,7 @@ extension NodeRoutes {
     ) async throws -> Int {
         let text = call.headers[.ifMatch]?.filter { $0 != "\"" }
         if let text, Int(text) == nil {
-            throw APIFault(400, "if_match", "If-Match: accepted: a version, as ETag gives it")
+            throw APIFault(400, "if_match", "If-Match: accepted: the version from the entry's ETag")
         }
         do {
             let version = try office.settings.change(
@@ -207,10 +207,10 @@ extension NodeRoutes {
         } catch let error as NodeSettings.Conflict {
             guard text != nil else {
                 throw APIFault(
-                    428, "if_match", "version \(error.version) is there already",
+                    428, "if_match", "the entry already exists with version \(error.version)",
                     hint: "send If-Match: \"\(error.version)\" to change it")
             }
-            throw APIFault(412, "version", "there is version \(error.version) by now: look at it first")
+            throw APIFault(412, "version", "the entry is now at version \(error.version): read it and retry")
         }
     }
 
@@ -221,7 +221,7 @@ extension NodeRoutes {
         var source: String
     }
 
-    private static let subject = "Of runs for an account on a platform; - stands for none."
+    private static let subject = "Use - for no account or no platform."
 
     private struct KeptPage: Encodable {
         var status: Int
@@ -241,12 +241,12 @@ extension NodeRoutes {
 
     private func keptPage(_ call: APICall) async throws -> APIAnswer {
         guard let url = try? WebURL(call.place["key"] ?? "") else {
-            throw APIFault(404, "no_url", "the last part of the path is a URL, with / as %2F")
+            throw APIFault(404, "no_url", "the last path segment must be a URL, with / encoded as %2F")
         }
         guard let answer = await office.cache.answer(of: url) else {
             throw APIFault(
-                404, "no_answer", "no answer is kept for \(url)",
-                hint: "modules with response_cache have theirs kept")
+                404, "no_answer", "no cached response for \(url)",
+                hint: "only modules with response_cache cache their responses")
         }
         return try .json(KeptPage(answer))
     }
@@ -254,8 +254,8 @@ extension NodeRoutes {
     private var cacheRoute: APIRoute {
         APIRoute(
             method: .get, pattern: "/debug/cache/response/{key}", access: .read,
-            text: "What is kept of a page, by its URL, for modules that have answers kept.",
-            others: [(404, "Nothing is kept for it.")],
+            text: "Get a cached response's metadata by URL, for modules with response_cache.",
+            others: [(404, "The URL is not cached.")],
             answers: (
                 200,
                 .object([
@@ -269,7 +269,7 @@ extension NodeRoutes {
         [
             APIRoute(
                 method: .get, pattern: "/debug/config/{account}/{platform}/{module}", access: .read,
-                text: "Every key as it counts for a run, and where its value is from. " + Self.subject,
+                text: "Get a run's effective configuration and the source of each value. " + Self.subject,
                 answers: (
                     200,
                     .object([
@@ -278,17 +278,17 @@ extension NodeRoutes {
                 ), handle: { call in try .json(["settings": values(resolution(call))]) }),
             APIRoute(
                 method: .get, pattern: "/debug/profile/{account}/{platform}/{module}", access: .read,
-                text: "The settings that count for a run, the strongest last. " + Self.subject,
+                text: "List the entries that apply to a run, highest precedence last. " + Self.subject,
                 answers: (200, .object([.init("entries", .array(.string))])),
                 handle: { call in try .json(["entries": resolution(call).entries]) }),
             APIRoute(
                 method: .get, pattern: "/debug/status/loops", access: .read,
-                text: "The fetch loops of each run that goes on.",
+                text: "List the event loops of active runs.",
                 answers: (200, .object([.init("loops", .array(Self.loop))])),
                 handle: { _ in try .json(["loops": await loops()]) }),
             APIRoute(
                 method: .get, pattern: "/debug/status/limits", access: .read,
-                text: "Modules whose runs failed, and whether they rest.",
+                text: "List the circuit breakers of modules with failed runs.",
                 answers: (
                     200,
                     .object([

@@ -37,7 +37,7 @@ struct NodeRoutes: Sendable {
 
     private func descriptionRoute(_ description: [UInt8]) -> APIRoute {
         APIRoute(
-            method: .get, pattern: "/openapi.json", access: .everybody, text: "This description.",
+            method: .get, pattern: "/openapi.json", access: .everybody, text: "Get this OpenAPI document.",
             handle: { _ in APIAnswer(content: .bytes(description)) })
     }
 
@@ -65,26 +65,26 @@ struct NodeRoutes: Sendable {
     private var publicRoutes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/live", access: .everybody, text: "Whether the process lives.",
+                method: .get, pattern: "/live", access: .everybody, text: "Liveness probe.",
                 answers: (200, .object([.init("status", .choice(["alive"]))])), isProbe: true,
                 handle: { _ in APIAnswer(content: .bytes(Array("{\"status\":\"alive\"}".utf8))) }),
             APIRoute(
-                method: .get, pattern: "/health", access: .everybody, text: "How the node's parts are.",
-                others: [(503, "A part is down.")], answers: (200, Self.health), isProbe: true,
+                method: .get, pattern: "/health", access: .everybody, text: "Get component health.",
+                others: [(503, "A component is down.")], answers: (200, Self.health), isProbe: true,
                 handle: { _ in
                     let health = self.health.report()
                     return try .json(health, status: health.status == "down" ? 503 : 200)
                 }),
             APIRoute(
-                method: .get, pattern: "/ready", access: .everybody, text: "Whether the node takes work.",
-                others: [(503, "It does not; the checks say why.")], answers: (200, Self.readiness),
+                method: .get, pattern: "/ready", access: .everybody, text: "Readiness probe.",
+                others: [(503, "The node is not ready; see `checks`.")], answers: (200, Self.readiness),
                 isProbe: true,
                 handle: { _ in
                     let readiness = await self.health.readiness()
                     return try .json(readiness, status: readiness.status == "ready" ? 200 : 503)
                 }),
             APIRoute(
-                method: .get, pattern: "/metrics", access: .everybody, text: "All numbers, for Prometheus.",
+                method: .get, pattern: "/metrics", access: .everybody, text: "Get Prometheus metrics.",
                 others: [(404, "telemetry.metrics_enabled is false.")],
                 type: "text/plain; version=0.0.4; charset=utf-8",
                 handle: { _ in
@@ -138,14 +138,14 @@ struct NodeRoutes: Sendable {
     func cursor(_ call: APICall) throws(APIFault) -> UUIDv7? {
         guard let text = call.query["cursor"] else { return nil }
         guard let cursor = UUIDv7(text) else {
-            throw APIFault(400, "cursor", "cursor: accepted: `next` of the page before")
+            throw APIFault(400, "cursor", "cursor: accepted: the `next` value of the previous page")
         }
         return cursor
     }
 
     static let pages = [
-        APIRoute.Parameter("limit", .integer(1...1_000), "So many at most; 100 without it."),
-        APIRoute.Parameter("cursor", .identifier, "`next` of the page before."),
+        APIRoute.Parameter("limit", .integer(1...1_000), "Maximum number of results (default 100)."),
+        APIRoute.Parameter("cursor", .identifier, "The `next` value of the previous page."),
     ]
 
     static func page(_ element: APISchema, _ name: String) -> APISchema {

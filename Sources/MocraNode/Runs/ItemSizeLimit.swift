@@ -18,7 +18,7 @@ struct ItemSizeLimit: Middleware {
         item.writeJSON(to: &writer)
         guard writer.bytes.count > bytesMax else { return .keep }
         throw Excess(
-            description: "an item has \(writer.bytes.count) bytes, and its account may have \(bytesMax)"
+            description: "an item of \(writer.bytes.count) bytes exceeds the account's limit of \(bytesMax)"
                 + " (limits.accounts, item_bytes_max)")
     }
 }

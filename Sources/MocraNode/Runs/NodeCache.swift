@@ -45,7 +45,7 @@ final class NodeCache: Sendable {
             do throws(EngineError) {
                 state.cache = try ResponseCache(path: path, options: options)
             } catch {
-                log.warning("answers are not kept: \(error)")
+                log.warning("the response cache is unavailable: \(error)")
             }
             state.hasFailed = state.cache == nil
             return state.cache

@@ -51,7 +51,7 @@ package struct NodeFiles: Sendable {
         guard geteuid() == 0, let owner = attributes?[.ownerAccountName] as? String, owner != "root" else {
             return nil
         }
-        return "\(path) belongs to \(owner), and this runs as root: afterwards, chown -R \(owner) \(path)"
+        return "running as root, but \(owner) owns \(path): run chown -R \(owner) \(path) afterwards"
     }
 
     // MARK: Reading
@@ -112,7 +112,7 @@ package struct NodeFiles: Sendable {
         do {
             return try Self.decoder.decode(Value.self, from: Data(bytes))
         } catch {
-            throw .damaged(path: path, reason: "it is not the JSON that a node writes")
+            throw .damaged(path: path, reason: "invalid or unexpected JSON")
         }
     }
 

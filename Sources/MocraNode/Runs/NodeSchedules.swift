@@ -35,7 +35,7 @@ final class NodeSchedules: Sendable {
             case .began, .ended: return
             }
             misses.counts.withLock { $0[name, default: 0] += 1 }
-            log.warning("no run of \(name) at \(time): \(reason)")
+            log.warning("missed the scheduled run of \(name) at \(time): \(reason)")
         }
         for module in timed {
             // A count that appears with its first event is no rise to Prometheus.
@@ -70,7 +70,7 @@ final class NodeSchedules: Sendable {
             try await scheduler.run()
             return nil
         } catch {
-            log.error("runs do not come at their times any more: \(error)")
+            log.error("the scheduler stopped: \(error)")
             switch error {
             case .store(let error): return .store(error)
             case .damaged(let path, let reason): return .damaged(path: path, reason: reason)

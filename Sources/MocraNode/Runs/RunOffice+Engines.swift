@@ -44,7 +44,7 @@ extension RunOffice {
                     allowsPrivate: configuration.download.fetch.addressPolicy == .any
                 ) { reason in
                     pulse.sink(name, of: record.id, isFailing: reason != nil)
-                    log.warning("run \(record.id): \(reason ?? "the items are taken again")")
+                    log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
                 })
         }
     }

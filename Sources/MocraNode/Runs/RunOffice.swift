@@ -134,8 +134,8 @@ actor RunOffice {
     func open() {
         isOpen = true
         let left = table.waitingCount
-        if left > 0 { log.info("runs go on that an earlier process left: \(left)") }
-        for scope in table.paused { log.info("still paused, until mocra resume: \(scope)") }
+        if left > 0 { log.info("resuming unfinished runs: \(left)") }
+        for scope in table.paused { log.info("\(scope) is still paused: use mocra resume") }
         dropOldRuns()
         beginNext()
     }
@@ -148,12 +148,12 @@ actor RunOffice {
             throw .noModule(name, nearest: EditDistance.nearest(to: name, among: setup.modules.map(\.name)))
         }
         guard !order.modules.isEmpty, Set(order.modules).count == order.modules.count else {
-            throw .state("name each module once")
+            throw .state("list at least one module, without duplicates")
         }
         let subject = NodeSettings.Subject(
             account: order.account, platform: order.platform, modules: order.modules)
         if let entry = settings.disables(subject) {
-            throw .state("\(entry) is disabled: GET /config/\(entry) has it")
+            throw .state("\(entry) is disabled: see GET /config/\(entry)")
         }
         let now = WallClockInstant.now()
         var record = RunRecord(
@@ -193,10 +193,10 @@ actor RunOffice {
                 if let dropped {
                     save(dropped)
                     resumeWaiters(of: dropped)
-                    log.warning("run \(dropped) was dropped: as many wait as may")
+                    log.warning("run \(dropped) was dropped: the run queue is full")
                 }
                 log(of: record).info(
-                    "run \(record.id) was asked for: \(order.modules.joined(separator: ", "))")
+                    "run \(record.id) queued: \(order.modules.joined(separator: ", "))")
                 beginNext()
                 return table.runs[record.id] ?? record
             }
@@ -246,7 +246,7 @@ actor RunOffice {
             // One may have come and gone between two looks.
             since = max(since, endedAt)
             if limitMs > 0, since.milliseconds(to: .now()) >= limitMs {
-                log.info("the node has had nothing to do for \(limitMs / 1_000) s (crawler.idle_stop_secs)")
+                log.info("the node has been idle for \(limitMs / 1_000) s (crawler.idle_stop_secs)")
                 return true
             }
             // Cancelled, it does not sleep, and the loop ends.
@@ -327,7 +327,7 @@ actor RunOffice {
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
             pulse.began(record, engine, sinkNames: setup.itemSinkNames)
-            log(of: record).info("run \(record.id) \(record.starts > 1 ? "goes on" : "begins")")
+            log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             var options = RunOptions()
             options.sharedHosts = hosts
             options.dataRoot = files.path
@@ -398,7 +398,7 @@ actor RunOffice {
             guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }
             log.warning("\(line); \(notice)")
         case .failed(let reason): log.error("run \(id) failed: \(reason)")
-        case .waits(let reason): log.error("run \(id) waits, and is tried again: \(reason)")
+        case .waits(let reason): log.error("run \(id) will be retried: \(reason)")
         }
     }
 
@@ -453,7 +453,7 @@ actor RunOffice {
         all[host] = next
         try files.write(all)
         orders.set(host, next)
-        log.info("host \(host) has another order")
+        log.info("override changed for host \(host)")
         // Each time what counts by then, so that the last of two is the last everywhere.
         for engine in engines.values { await engine.order(changed: host, in: orders) }
     }
@@ -475,7 +475,7 @@ actor RunOffice {
     func cancel(_ id: String) throws(NodeError) {
         guard table.runs[id] != nil else { throw .noRun(id) }
         switch table.cancel(id, at: .now()) {
-        case .none: throw .state("run \(id) is over")
+        case .none: throw .state("run \(id) has already ended")
         case .breakOff:
             // Written down first: what was promised holds whatever happens to the process.
             save(id)
@@ -485,7 +485,7 @@ actor RunOffice {
             resumeWaiters(of: id)
             resumeForRoom()
         }
-        log.info("run \(id) is cancelled")
+        log.info("run \(id) cancelled")
     }
 
     /// A run was left out of an answer about all runs, since its store cannot be read.
@@ -506,9 +506,9 @@ actor RunOffice {
     ) async throws -> Value {
         guard var record = table.runs[id] else { throw NodeError.noRun(id) }
         guard !goesOn || record.state != .cancelled else {
-            throw NodeError.state("run \(id) was cancelled, so nothing in it goes on")
+            throw NodeError.state("run \(id) was cancelled and cannot be resumed")
         }
-        guard table.hold(id) else { throw NodeError.state("run \(id) begins or ends right now: ask again") }
+        guard table.hold(id) else { throw NodeError.state("run \(id) is starting or stopping: try again") }
         // What comes of it may be on the disk when something fails, or the process ends: a run that goes on
         // in vain ends at once, one that does not go on would be lost.
         var hasMore = true

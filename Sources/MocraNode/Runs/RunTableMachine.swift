@@ -104,7 +104,7 @@ struct RunTableMachine: Sendable {
         shedCount += 1
         dropped = last
         runs[last.id]?.state = .cancelled
-        runs[last.id]?.reason = "it was dropped for a run of a higher priority (limits.overflow_policy)"
+        runs[last.id]?.reason = "dropped for a higher-priority run (limits.overflow_policy)"
         runs[record.id] = record
         return .accepted(dropped: last.id)
     }
@@ -141,12 +141,12 @@ struct RunTableMachine: Sendable {
     /// Why a run does not begin though nobody has paused it; nil: it may, in its turn.
     func holdUp(of record: RunRecord, at now: WallClockInstant) -> String? {
         if let until = breakers[Self.group(record)]?.letsPassAt(after: now, limits.breaker) {
-            return "the last runs of its module failed: it rests until \(until) (limits.breaker_open_ms)"
+            return "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
         }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax,
             runningByLimit[limit.match, default: 0] >= most
         else { return nil }
-        return "its account has as many runs as it may (limits.accounts, \(limit.match))"
+        return "the account is at its limit of concurrent runs (limits.accounts, \(limit.match))"
     }
 
     private func mayBegin(

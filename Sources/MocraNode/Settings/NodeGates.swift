@@ -41,10 +41,10 @@ final class NodeGates: Sendable {
     func refusal(of modules: [String], at now: WallClockInstant) -> String? {
         let words = all(at: now)
         guard !words.isEmpty else { return nil }
-        if let disk = words["disk"], !disk.isReady { return "nothing begins: \(disk.reason)" }
+        if let disk = words["disk"], !disk.isReady { return "new runs are blocked: \(disk.reason)" }
         for module in modules {
             guard let word = words["module:" + module], !word.isReady else { continue }
-            return "module \(module) gets no run: \(word.reason)"
+            return "new runs of module \(module) are blocked: \(word.reason)"
         }
         return nil
     }

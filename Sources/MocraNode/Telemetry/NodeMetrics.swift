@@ -25,7 +25,7 @@ struct NodeMetrics {
 
     var text: String {
         var writer = MetricsWriter()
-        writer.family("mocra_build_info", .gauge, "The version that runs.")
+        writer.family("mocra_build_info", .gauge, "Versions of mocra and Swift.")
         writer.sample(1, ["version": Engine.version, "swift": Engine.swiftVersion])
         writeFetches(&writer)
         writeLoops(&writer)
@@ -37,7 +37,7 @@ struct NodeMetrics {
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {
             writer.single(
-                "mocra_disk_free_bytes", .gauge, "What the disk of the data directory has left.",
+                "mocra_disk_free_bytes", .gauge, "Free space on the data directory's file system.",
                 Double(freeBytes))
         }
         return writer.text
@@ -45,7 +45,7 @@ struct NodeMetrics {
 
     private func writeFetches(_ writer: inout MetricsWriter) {
         let totals = look.totals
-        writer.family("mocra_fetch_requests_total", .counter, "Pages that were answered.")
+        writer.family("mocra_fetch_requests_total", .counter, "Pages that received an HTTP response.")
         writer.samples(totals.tallies) { tally in
             guard case .answer(let module, let digit, let isHTTP2) = tally else { return nil }
             return [
@@ -53,19 +53,19 @@ struct NodeMetrics {
                 "module": module,
             ]
         }
-        writer.family("mocra_fetch_errors_total", .counter, "Pages that ended with a failure, by its kind.")
+        writer.family("mocra_fetch_errors_total", .counter, "Pages that failed, by error kind.")
         writer.samples(totals.errors) { ["kind": $0.rawValue] }
-        writer.family("mocra_fetch_duration_seconds", .histogram, "What the phases of fetches took.")
+        writer.family("mocra_fetch_duration_seconds", .histogram, "Fetch latency, by phase.")
         let bounds = PhaseTimes.boundsUs.map { Double($0) / 1_000_000 }
         for phase in PhaseTimes.Phase.allCases {
             writer.histogram(
                 bounds: bounds, cumulated: totals.phases.cumulated(phase),
                 sum: Double(totals.phases.sumUs(phase)) / 1_000_000, ["phase": phase.name])
         }
-        writer.family("mocra_fetch_bytes_total", .counter, "Bytes of pages, as received and decoded.")
+        writer.family("mocra_fetch_bytes_total", .counter, "Response bytes, on the wire and decoded.")
         writer.sample(totals.wireBytes, ["direction": "received", "encoding": "wire"])
         writer.sample(totals.bytes, ["direction": "received", "encoding": "decoded"])
-        writer.family("mocra_retry_attempts_total", .counter, "Tries beyond the first of a page.")
+        writer.family("mocra_retry_attempts_total", .counter, "Retries, excluding each page's first attempt.")
         writer.samples(totals.tallies) { tally in
             guard case .retry(let module, let stage, let kind) = tally else { return nil }
             return [
@@ -74,7 +74,7 @@ struct NodeMetrics {
             ]
         }
         writer.family(
-            "mocra_dns_cache_total", .counter, "Names that were looked up, by whether they were known.")
+            "mocra_dns_cache_total", .counter, "DNS cache hits and misses.")
         writer.sample(totals.dnsCacheHits, ["result": "hit"])
         writer.sample(totals.dnsCacheMisses, ["result": "miss"])
     }
@@ -86,13 +86,13 @@ struct NodeMetrics {
         }
         func sum(_ path: KeyPath<LoopStatistics, Int>) -> Int { byLoop(path).values.reduce(0, +) }
         let (opening, idle) = (sum(\.connectionsOpening), sum(\.connectionsIdle))
-        writer.family("mocra_connections", .gauge, "Connections to servers.")
+        writer.family("mocra_connections", .gauge, "Outgoing connections, by state.")
         writer.sample(opening, ["state": "connecting"])
         writer.sample(sum(\.connections) - opening - idle, ["state": "active"])
         writer.sample(idle, ["state": "idle"])
         writer.family("mocra_buffers", .gauge, "Receive buffers of 64 KiB.")
         writer.samples(byLoop(\.buffersTotal)) { ["loop": "\($0)"] }
-        writer.family("mocra_buffers_leased", .gauge, "Those that responses hold.")
+        writer.family("mocra_buffers_leased", .gauge, "Receive buffers held by responses.")
         writer.samples(byLoop(\.buffersLeased)) { ["loop": "\($0)"] }
         func turns(_ path: KeyPath<NodeTotals.Loop, TurnHistogram>, perUnit: Double) {
             for (index, loop) in look.totals.loops.enumerated() {
@@ -102,42 +102,44 @@ struct NodeMetrics {
                     ["loop": "\(index)"])
             }
         }
-        writer.family("mocra_ring_loop_seconds", .histogram, "What a loop worked between two waits.")
+        writer.family("mocra_ring_loop_seconds", .histogram, "Busy time per event loop iteration.")
         turns(\.turnUs, perUnit: 1_000_000)
-        writer.family("mocra_ring_cqe_batch", .histogram, "Completions that one turn of a loop handled.")
+        writer.family("mocra_ring_cqe_batch", .histogram, "Completions handled per event loop iteration.")
         turns(\.turnEvents, perUnit: 1)
     }
 
     private func writeQueues(_ writer: inout MetricsWriter) {
         let totals = look.totals
         let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) { $0 + $1 }
-        writer.family("mocra_queue_depth", .gauge, "Runs, and URLs, that wait for their turn.")
+        writer.family("mocra_queue_depth", .gauge, "Queued runs and URLs.")
         writer.sample(waitingRuns, ["queue": "runs"])
         writer.sample(look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }, ["queue": "frontier"])
-        writer.family("mocra_queue_bytes", .gauge, "Items in memory that wait for the slowest sink.")
+        writer.family("mocra_queue_bytes", .gauge, "Bytes of items buffered in memory for the slowest sink.")
         writer.sample(outbox.values.max() ?? 0, ["queue": "outbox"])
-        writer.family("mocra_queue_messages_total", .counter, "URLs: found, settled, given up, tried again.")
+        writer.family(
+            "mocra_queue_messages_total", .counter,
+            "URLs discovered (publish), finished (ack), failed (nack) and retried (redeliver).")
         let operations = [
             "publish": totals.ledger.discovered, "ack": totals.ledger.done + totals.ledger.filtered,
             "nack": totals.ledger.dead, "redeliver": totals.retries,
         ]
         writer.samples(operations) { ["queue": "frontier", "op": $0] }
-        writer.family("mocra_backpressure_total", .counter, "What met a full queue, by what became of it.")
+        writer.family("mocra_backpressure_total", .counter, "Writes to a full queue, by action taken.")
         writer.samples(enforced) { ["queue": "runs", "action": $0 == "queue" ? "wait" : $0] }
         writer.sample(totals.sinkWaits.values.reduce(0, +), ["queue": "outbox", "action": "wait"])
-        writer.family("mocra_queue_paused", .gauge, "Runs that begin nothing, since the disk is nearly full.")
+        writer.family("mocra_queue_paused", .gauge, "Runs paused because disk space is low.")
         writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
-        writer.family("mocra_items_total", .counter, "Items that sinks have taken.")
+        writer.family("mocra_items_total", .counter, "Items delivered to sinks.")
         for (module, counts) in totals.items.sorted(by: { $0.key < $1.key }) {
             writer.samples(counts) { ["module": module, "sink": $0] }
         }
-        writer.family("mocra_sink_outbox", .gauge, "Bytes of items that wait for a sink.")
+        writer.family("mocra_sink_outbox", .gauge, "Bytes of items awaiting delivery, by sink.")
         writer.samples(outbox) { ["sink": $0] }
-        writer.family("mocra_sink_pool_waits_total", .counter, "Pages that waited since a sink was behind.")
+        writer.family("mocra_sink_pool_waits_total", .counter, "Pages delayed by sink backpressure.")
         writer.samples(totals.sinkWaits) { ["sink": $0] }
-        writer.family("mocra_dlq_messages", .gauge, "Dead letters of all runs that are kept, by module.")
+        writer.family("mocra_dlq_messages", .gauge, "Dead letters in all retained runs, by module.")
         writer.samples(deadLetters) { ["queue": $0] }
-        writer.family("mocra_dlq_total", .counter, "URLs and inputs that were given up as dead letters.")
+        writer.family("mocra_dlq_total", .counter, "URLs and step inputs that were dead-lettered.")
         writer.samples(totals.tallies) { tally in
             guard case .deadLetter(let module, let kind) = tally else { return nil }
             return ["queue": module, "kind": kind.rawValue]
@@ -146,26 +148,26 @@ struct NodeMetrics {
 
     private func writeFrontier(_ writer: inout MetricsWriter) {
         let progress = look.runs.values.map(\.progress)
-        writer.family("mocra_robots_total", .counter, "URLs by what robots.txt said of them.")
+        writer.family("mocra_robots_total", .counter, "URLs, by robots.txt decision.")
         writer.sample(look.totals.tallies[.robotsPassed(isObeyed: true)] ?? 0, ["decision": "allowed"])
         writer.sample(look.totals.skips[.robots] ?? 0, ["decision": "disallowed"])
         writer.sample(look.totals.tallies[.robotsPassed(isObeyed: false)] ?? 0, ["decision": "ignored"])
-        writer.family("mocra_frontier_urls", .gauge, "URLs of the runs that go on.")
+        writer.family("mocra_frontier_urls", .gauge, "URLs in active runs, by state.")
         writer.sample(progress.reduce(0) { $0 + max(0, $1.ledger.queued - $1.blocked) }, ["state": "queued"])
         writer.sample(progress.reduce(0) { $0 + $1.blocked }, ["state": "blocked"])
         writer.sample(progress.reduce(0) { $0 + $1.ledger.leased }, ["state": "active"])
-        writer.family("mocra_frontier_seen_total", .counter, "URLs that pages led to.")
+        writer.family("mocra_frontier_seen_total", .counter, "Discovered URLs, new or duplicate.")
         writer.sample(look.totals.ledger.discovered, ["result": "new"])
         writer.sample(look.totals.ledger.duplicates, ["result": "duplicate"])
-        writer.family("mocra_skipped_total", .counter, "URLs that were refused, by the reason.")
+        writer.family("mocra_skipped_total", .counter, "Skipped URLs, by reason.")
         writer.samples(look.totals.skips) { ["reason": $0.rawValue] }
         writer.single(
-            "mocra_ledger_imbalance", .gauge, "Runs whose URLs do not add up: a fault of mocra.",
+            "mocra_ledger_imbalance", .gauge, "Runs whose URL counts do not balance (a bug in mocra).",
             Double(progress.count { !$0.ledger.isBalanced }))
     }
 
     private func writeRuns(_ writer: inout MetricsWriter) {
-        writer.family("mocra_runs", .gauge, "Runs that the node knows, by their state.")
+        writer.family("mocra_runs", .gauge, "Retained runs, by state.")
         for state in RunRecord.State.allCases {
             writer.sample(states[state] ?? 0, ["state": state.rawValue])
         }
@@ -176,80 +178,80 @@ struct NodeMetrics {
         }
         writer.family(
             "mocra_limits_enforced_total", .counter,
-            "Runs beyond limits.max_queue_depth: they waited (queue), were refused, or dropped others (shed)."
+            "Runs over limits.max_queue_depth that waited (queue), were rejected, or evicted a run (shed)."
         )
         writer.samples(enforced) { ["policy": $0] }
         writer.single(
-            "mocra_accounts_active", .gauge, "Accounts with runs that go on.", Double(accounts))
+            "mocra_accounts_active", .gauge, "Accounts with active runs.", Double(accounts))
         writeBreakers(&writer)
-        writer.family("mocra_cron_misfires_total", .counter, "Times that passed without a run.")
+        writer.family("mocra_cron_misfires_total", .counter, "Scheduled runs that were missed.")
         writer.samples(missed) { ["module": $0] }
     }
 
     private func writeBreakers(_ writer: inout MetricsWriter) {
         let now = WallClockInstant.now()
         let breakers = breakers.sorted { $0.key < $1.key }
-        writer.family("mocra_breaker_state", .gauge, "1 for the state of modules whose runs have failed.")
+        writer.family("mocra_breaker_state", .gauge, "1 for the current state of a module's circuit breaker.")
         for (group, breaker) in breakers {
             for state in RunBreakerMachine.State.allCases {
                 writer.sample(
                     breaker.state(at: now) == state ? 1 : 0, ["limit_id": group, "state": state.rawValue])
             }
         }
-        writer.family("mocra_breaker_probes", .gauge, "Runs that try whether their module works again.")
+        writer.family("mocra_breaker_probes", .gauge, "Probe runs of a half-open circuit breaker.")
         for (group, breaker) in breakers { writer.sample(breaker.probes.count, ["group": group]) }
     }
 
     private func writeStore(_ writer: inout MetricsWriter) {
-        writer.family("mocra_parse_duration_seconds", .histogram, "What nodes took to read pages.")
+        writer.family("mocra_parse_duration_seconds", .histogram, "Page parse time, by module and step.")
         for (place, times) in look.totals.parses.sorted(by: {
             ($0.key.module, $0.key.node) < ($1.key.module, $1.key.node)
         }) {
             writer.histogram(times, ["module": place.module, "node": place.node])
         }
-        writer.family("mocra_module_errors_total", .counter, "Failures of modules' own code.")
+        writer.family("mocra_module_errors_total", .counter, "Errors raised by module code.")
         writer.samples(look.totals.tallies) { tally in
             guard case .moduleError(let place, let kind) = tally else { return nil }
             return ["module": place.module, "node": place.node, "kind": kind.rawValue]
         }
-        writer.family("mocra_store_write_seconds", .histogram, "What the stores of runs took to write.")
+        writer.family("mocra_store_write_seconds", .histogram, "Store write latency.")
         writer.histogram(look.totals.storeWrites, ["op": "commit"])
-        writer.family("mocra_store_bytes_written_total", .counter, "Bytes of their batches.")
+        writer.family("mocra_store_bytes_written_total", .counter, "Bytes written to stores in batches.")
         writer.sample(look.totals.storeBytes, ["op": "commit"])
         writer.single(
-            "mocra_body_copies_total", .counter, "Bodies that were copied beyond kernel, TLS and decoder.",
+            "mocra_body_copies_total", .counter, "Body copies, excluding kernel, TLS and decompression.",
             Double(look.totals.bodyCopies))
     }
 
     private func writeAPI(_ writer: inout MetricsWriter) {
-        writer.family("mocra_api_requests_total", .counter, "Requests of the API.")
+        writer.family("mocra_api_requests_total", .counter, "API requests, by route and status.")
         let requests = api.requests.sorted { ($0.key.route, $0.key.status) < ($1.key.route, $1.key.status) }
         for (key, times) in requests {
             writer.sample(times.cumulated.last ?? 0, ["route": key.route, "status": "\(key.status)"])
         }
-        writer.family("mocra_api_duration_seconds", .histogram, "What the API's answers took.")
+        writer.family("mocra_api_duration_seconds", .histogram, "API response latency.")
         for (key, times) in requests {
             writer.histogram(times, ["route": key.route, "status": "\(key.status)"])
         }
-        writer.single("mocra_api_in_flight", .gauge, "Requests under way.", Double(api.inFlight))
-        writer.single("mocra_api_connections", .gauge, "Connections of callers.", Double(api.connections))
-        writer.family("mocra_api_auth_total", .counter, "Keys that callers gave.")
+        writer.single("mocra_api_in_flight", .gauge, "API requests in flight.", Double(api.inFlight))
+        writer.single("mocra_api_connections", .gauge, "Open API connections.", Double(api.connections))
+        writer.family("mocra_api_auth_total", .counter, "API authentication attempts, by method and result.")
         writer.samples(api.authentications) { ["method": $0.method, "result": $0.result] }
     }
 
     private static func writeProcess(_ writer: inout MetricsWriter, _ startedAt: Double) {
         let process = ProcessFigures.now()
         writer.single(
-            "mocra_process_cpu_seconds_total", .counter, "Processor time of the process.", process.cpuSeconds)
+            "mocra_process_cpu_seconds_total", .counter, "CPU time used by the process.", process.cpuSeconds)
         writer.single(
-            "mocra_process_start_time_seconds", .gauge, "When it began, in seconds since 1970.", startedAt)
+            "mocra_process_start_time_seconds", .gauge, "Process start time, in Unix seconds.", startedAt)
         if let bytes = process.residentBytes {
             writer.single(
-                "mocra_process_resident_memory_bytes", .gauge, "Memory that it has.", Double(bytes))
+                "mocra_process_resident_memory_bytes", .gauge, "Resident memory size.", Double(bytes))
         }
         if let count = process.openFds {
             writer.single(
-                "mocra_process_open_fds", .gauge, "Files and sockets that it has open.", Double(count))
+                "mocra_process_open_fds", .gauge, "Open file descriptors.", Double(count))
         }
     }
 }

@@ -36,12 +36,12 @@ final class NodePulse: Sendable {
                 guard let (name, sink) = sinks.max(by: { $0.1.waitingBytes < $1.1.waitingBytes }),
                     sink.waitingBytes > 0
                 else { return nil }
-                return "the sink \(name) has yet to take \(sink.waitingBytes) bytes of items"
+                return "sink \(name) has \(sink.waitingBytes) bytes of items left to write"
             }
             guard progress.inFlight == 0, let nextMs = progress.nextMs, nextMs >= Self.longMs else {
                 return nil
             }
-            return "no host may be asked for \(HumanText.duration(ms: nextMs)): GET /frontier says why"
+            return "all hosts are delayed for \(HumanText.duration(ms: nextMs)): see GET /frontier"
         }
 
         /// A longer wait is not a host's usual delay. Units: milliseconds.
@@ -138,7 +138,7 @@ final class NodePulse: Sendable {
             defer { state.hasToldDriver = true }
             return !state.hasToldDriver
         }
-        if isNew { log.warning("fetches take epoll, which costs more than io_uring: \(reason)") }
+        if isNew { log.warning("using epoll, which needs more CPU than io_uring: \(reason)") }
     }
 
     func look() async {
