@@ -123,7 +123,7 @@ struct NodeProcessTests {
         _ = try folder.write("keys", "new-key\n")
         _ = try folder.write("mocra.toml", file("rate_limit = 7\nbind = \"127.0.0.2\""))
         process.kill(SIGHUP)
-        let words = "from now on: api.rate_limit, the API's keys; after a restart: api.bind"
+        let words = "applied: api.rate_limit, the API's keys; restart required: api.bind"
         #expect(try await eventually { process.standardError.contains(words) }, "\(process.standardError)")
         expectEnded(try await changed.mocra("status"), ExitCode.done)
 
