@@ -38,7 +38,7 @@ struct DashboardTests {
         let script = TestData.packageRoot + "/Tests/IntegrationTests/support/dashboard.py"
         let result = try await TestSupport.run(
             "/usr/bin/python3", [script, node.api, "lab-key"] + (Self.pictures.map { [$0] } ?? []),
-            withinMs: 120_000)
+            withinMs: 180_000)
         try #require(result.ending == .exited(0), "\(result.standardOutput)\(result.standardError)")
         #expect(
             try await eventually {

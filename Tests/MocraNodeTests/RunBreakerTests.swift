@@ -41,6 +41,7 @@ struct RunBreakerTests {
         #expect(table.next(at: Self.at(11_700))?.id == "5")
         table.ended("5", .outcome(.completed), nil, isStopping: false, at: Self.at(11_800))
         #expect(table.breakers["titles"]?.state(at: Self.at(11_800)) == .closed)
+        #expect(table.failedCount == 4)
     }
 
     @Test("a run that has lived long enough shows that its module works, before its end")

@@ -117,7 +117,7 @@ struct APIRoute: Sendable {
     var others: [(Int, String)] = []
     /// Of status 200, or 202.
     var answers: (Int, APISchema?) = (200, nil)
-    /// Asked by what watches the node, without limits; its 503 is no error, and has the form of its 200.
+    /// Exempt from limits, for probes and static assets. A probe's 503 has the same schema as its 200.
     var isProbe = false
     /// What it answers with, where that is not JSON.
     var type = "application/json"

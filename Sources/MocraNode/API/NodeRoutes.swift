@@ -24,8 +24,7 @@ struct NodeRoutes: Sendable {
     func all() -> [APIRoute] {
         let routes =
             publicRoutes + runRoutes + letterRoutes + controlRoutes + frontierRoutes + settingsRoutes
-            + absentRoutes
-            + observationRoutes
+            + absentRoutes + observationRoutes + DashboardPage.routes
         let description = APIDescription.json(routes + [descriptionRoute([])])
         return routes + [descriptionRoute(description)]
     }
@@ -88,16 +87,17 @@ struct NodeRoutes: Sendable {
                 others: [(404, "telemetry.metrics_enabled is false.")],
                 type: "text/plain; version=0.0.4; charset=utf-8",
                 handle: { _ in
-                    guard office.setup.configuration.telemetry.metricsEnabled else {
-                        throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
-                    }
+                    try requireMetrics()
                     return .text(await self.metrics().text, type: "text/plain; version=0.0.4; charset=utf-8")
                 }),
-            APIRoute(
-                method: .get, pattern: "/", access: .everybody, text: "The dashboard.",
-                type: "text/html; charset=utf-8",
-                handle: { _ in .text(DashboardPage.html, type: "text/html; charset=utf-8") }),
+            historyRoute,
         ]
+    }
+
+    func requireMetrics() throws(APIFault) {
+        guard office.setup.configuration.telemetry.metricsEnabled else {
+            throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
+        }
     }
 
     func metrics() async -> NodeMetrics {
@@ -105,7 +105,7 @@ struct NodeRoutes: Sendable {
         var states: [RunRecord.State: Int] = [:]
         for record in table.runs.values { states[record.state, default: 0] += 1 }
         return NodeMetrics(
-            look: pulse.last, states: states, paused: table.paused,
+            look: pulse.last, states: states, failedRuns: table.failedCount, paused: table.paused,
             deadLetters: deadLetters(table, pulse.last),
             enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
             accounts: Set(table.runs.values.filter { $0.state == .running }.map(\.account)).count,

@@ -42,6 +42,8 @@ struct RunTableMachine: Sendable {
     private(set) var paused: Set<PauseScope>
     /// Runs that were dropped for others.
     private(set) var shedCount = 0
+    /// Runs that failed since the process started.
+    private(set) var failedCount = 0
     /// By limit group: the modules of a run, with + between.
     private(set) var breakers: [String: RunBreakerMachine] = [:]
     /// The last one of them, as it was.
@@ -222,6 +224,7 @@ struct RunTableMachine: Sendable {
             }
         case .failed(let reason):
             record.state = isCancelled ? .cancelled : .failed
+            if !isCancelled { failedCount += 1 }
             record.reason = reason
         case .waits(let reason):
             record.reason = reason

@@ -8,6 +8,8 @@ import MocraFastPath
 struct NodeMetrics {
     var look: NodePulse.Look
     var states: [RunRecord.State: Int]
+    /// Since the process started; `states` also counts runs of earlier processes.
+    var failedRuns: Int
     var paused: Set<PauseScope>
     /// By the modules of their runs.
     var deadLetters: [String: Int]
@@ -171,6 +173,7 @@ struct NodeMetrics {
         for state in RunRecord.State.allCases {
             writer.sample(states[state] ?? 0, ["state": state.rawValue])
         }
+        writer.single("mocra_runs_failed_total", .counter, "Runs that failed.", Double(failedRuns))
         writer.family("mocra_paused", .gauge, "1 for each scope that is paused.")
         writer.sample(paused.contains(.node) ? 1 : 0, ["scope": "node"])
         for scope in paused.subtracting([.node]).map(\.description).sorted() {

@@ -65,6 +65,7 @@ final class NodePulse: Sendable {
         /// Somebody was told that fetches do not go by io_uring.
         var hasToldDriver = false
         var looks = 0
+        var histories = MetricsHistory.Range.allCases.map { MetricsHistory($0) }
     }
 
     /// Of so many runs what they had come to is remembered.
@@ -72,6 +73,7 @@ final class NodePulse: Sendable {
 
     private let state = Mutex(State())
     private let log: Logger
+    private let startedAt = LoopInstant.now()
 
     init(_ log: Logger) { self.log = log }
 
@@ -118,9 +120,22 @@ final class NodePulse: Sendable {
     func beat() async {
         while !Task.isCancelled {
             await look()
+            recordHistory()
             // Cancelled, it does not sleep, and the loop ends.
             try? await Task.sleep(for: .seconds(1))
         }
+    }
+
+    private func recordHistory() {
+        let reading = MetricsHistory.Reading(last, uptimeMs: startedAt.milliseconds(to: .now()))
+        state.withLock { state in
+            for index in state.histories.indices { state.histories[index].record(reading) }
+        }
+    }
+
+    func history(_ range: MetricsHistory.Range) -> [MetricsHistory.Sample] {
+        let startMs = Int(WallClockInstant.now().milliseconds) - startedAt.milliseconds(to: .now())
+        return state.withLock { $0.histories }.first { $0.range == range }?.samples(startMs: startMs) ?? []
     }
 
     private static let looksPerCount = 10

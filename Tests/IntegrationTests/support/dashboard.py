@@ -21,6 +21,29 @@ import websockets
 BASE, KEY = sys.argv[1], sys.argv[2]
 FOLDER = sys.argv[3] if len(sys.argv) > 3 else None
 SECONDS_MAX = 30
+# Screenshots need a longer history than the checks do.
+SAMPLES_MIN = 30 if FOLDER else 3
+CHARTS = {
+    "throughput": ("per second", ["pages_per_second", "items_per_second"]),
+    "error": ("per second", ["errors_per_second", "retries_per_second"]),
+    "latency": ("ms", ["latency_p50_ms", "latency_p95_ms"]),
+    "queue": ("URLs", ["queued_urls"]),
+}
+TABLES = {
+    "letters": "Requeue",
+    "ledger": "balanced",
+    "queues": "1,024",
+    "events": "started",
+}
+READ_CHART = """name => {
+  const all = selector => [...document.querySelectorAll(`#${name}-chart ${selector}`)];
+  return {
+    unit: all('.unit')[0].textContent,
+    times: all('.x-tick').map(tick => tick.textContent),
+    ticks: all('.y-tick').map(tick => [tick.textContent, Number(tick.getAttribute('y'))]),
+    lines: all('.series').map(line => line.getAttribute('d')),
+  };
+}"""
 
 
 class Page:
@@ -79,7 +102,9 @@ class Page:
         await self.ask("Emulation.setDeviceMetricsOverride", **form)
         features = [{"name": "prefers-color-scheme", "value": theme}]
         await self.ask("Emulation.setEmulatedMedia", features=features)
-        is_narrow = await self.value("document.documentElement.scrollWidth <= innerWidth")
+        # The charts redraw in the frame after a resize.
+        await self.value("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))")
+        is_narrow = await self.value(f"document.documentElement.scrollWidth <= {width}")
         assert is_narrow, f"{name}: it is too wide"
         fits = "[...document.querySelectorAll('section')].every(one => one.scrollWidth <= one.clientWidth)"
         assert await self.value(fits), f"{name}: a table is cut off"
@@ -97,66 +122,120 @@ def pages_by_metrics():
     return sum(map(int, counts))
 
 
-async def look(page):
+def history():
+    with urllib.request.urlopen(BASE + "/metrics/history") as response:
+        return json.load(response)["samples"]
+
+
+def text_of(element):
+    return f"(document.getElementById('{element}')?.innerText ?? '')"
+
+
+async def open_dashboard(page):
+    """Opens the page once the node has history, and returns that history."""
     target = await page.ask("Target.createTarget", url="about:blank")
     attached = await page.ask("Target.attachToTarget", targetId=target["targetId"], flatten=True)
     page.session = attached["sessionId"]
     for domain in ("Page", "Network", "Runtime", "Log", "Accessibility"):
         await page.ask(domain + ".enable")
+    async with asyncio.timeout(SECONDS_MAX + 2 * SAMPLES_MIN):
+        # The last sample is still changing.
+        while len(samples := history()[:-1]) < SAMPLES_MIN or not any(one["queued_urls"] for one in samples):
+            await asyncio.sleep(0.5)
     await page.ask("Page.navigate", url=BASE + "/")
-    state = "document.getElementById('state')?.textContent"
-    await page.until("it says that the node is ready", f"{state} === 'ready'")
-    # It goes up meanwhile: what the page shows is between what there was before and what there is after.
-    least = pages_by_metrics()
-    shown = (
-        "Number([...document.querySelectorAll('#figures div')]"
-        ".find(one => one.querySelector('dt')?.textContent === 'Pages')"
-        "?.querySelector('dd').textContent.replace(/\\D/g, ''))"
-    )
-    await page.until("it shows the pages that the metrics have", f"{shown} >= {least}")
-    assert await page.value(shown) <= pages_by_metrics(), "it shows more pages than there are"
-    assert await page.value("document.getElementById('inside').hidden"), "it shows everything without a key"
+    return samples
 
-    # As a person without a mouse: the key, and Return.
+
+async def check_charts(page, samples):
+    """Reads each line against its own y axis and compares it with the history from before the page load."""
+    await page.until("the charts are drawn", "document.querySelector('.series')?.getAttribute('d')")
+    for name, (unit, fields) in CHARTS.items():
+        chart = await page.value(f"({READ_CHART})('{name}')")
+        assert chart["unit"] == unit, chart
+        assert len(chart["times"]) >= 2, chart
+        assert all(re.fullmatch(r"\d\d:\d\d(:\d\d)?", time) for time in chart["times"]), chart
+        (zero, bottom), *_, (label, top) = chart["ticks"]
+        assert zero == "0", chart
+        peak = float(label.replace("K", "e3").replace("M", "e6"))
+        for field, path in zip(fields, chart["lines"], strict=True):
+            drawn = [(bottom - float(y)) / (bottom - top) * peak for y in re.findall(r",([\d.]+)", path)]
+            expected = [sample[field] for sample in samples if field in sample]
+            assert len(drawn) >= len(expected) > 0, f"{field}: history is missing on page load"
+            for index, value in enumerate(expected):
+                assert abs(drawn[index] - value) < peak / 100, f"{field}: {drawn} instead of {expected}"
+    assert any(sample["errors_per_second"] for sample in samples), "the failed page is not in the history"
+
+
+async def check_chart_controls(page):
+    await page.value("""document.querySelector('#queue-chart svg')
+        .dispatchEvent(new PointerEvent('pointermove', {clientX: 0}))""")
+    first = f"Queued URLs: {history()[0]['queued_urls']:,}"
+    legend = "document.querySelector('#queue-chart li').textContent"
+    await page.until("the legend follows the pointer", f"{legend} === '{first}'")
+    await page.value("document.getElementById('range').value = '24h'")
+    is_one_point = "!document.querySelector('.series').getAttribute('d').includes('L')"
+    await page.until("the 24-hour range has longer steps", is_one_point)
+
+
+async def check_totals(page):
+    await page.until("the node is ready", f"{text_of('state')} === 'ready'")
+    # The count keeps rising, so the page must be between an earlier and a later reading.
+    least = pages_by_metrics()
+    shown = f"Number({text_of('pages')}.replaceAll(',', ''))"
+    await page.until("the page count matches the metrics", f"{shown} >= {least}")
+    assert await page.value(shown) <= pages_by_metrics(), "the page count is too high"
+
+
+async def enter_key(page, key):
+    """Uses only the keyboard."""
+    assert await page.value("document.getElementById('inside').hidden"), "runs are visible without a key"
     await page.value("document.getElementById('key').focus()")
-    await page.ask("Input.insertText", text=KEY)
+    await page.ask("Input.insertText", text=key)
     enter = {"key": "Enter", "code": "Enter", "text": "\r", "windowsVirtualKeyCode": 13}
     for kind in ("keyDown", "keyUp"):
         await page.ask("Input.dispatchKeyEvent", type=kind, **enter)
-    await page.until("with its key it shows the rest", "!document.getElementById('inside').hidden")
-    buttons = "[...document.querySelectorAll('#letters button')]"
-    requeue = f"{buttons}.find(one => one.textContent === 'Requeue')"
-    await page.until("it has the dead letter", f"!!{requeue}")
-    for table, words in [("ledger", "balanced"), ("queues", "1,024"), ("events", "begins")]:
-        text = f"document.getElementById('{table}').textContent"
-        await page.until(f"it shows the {table}", f"{text}.includes('{words}')")
 
+
+async def check_appearance(page):
     tree = await page.ask("Accessibility.getFullAXTree")
+    roles = ("button", "textbox", "link", "combobox", "image")
     for node in tree["nodes"]:
-        if node.get("role", {}).get("value") in ("button", "textbox", "link") and not node.get("ignored"):
-            assert node.get("name", {}).get("value"), f"a screen reader has no name for {node}"
-    # Until the chart has something to show.
-    await page.until("it draws a line", "document.querySelector('polyline').points.numberOfItems > 4")
-    grounds = {
-        await page.picture("dashboard", 1200, 1000, "light"),
-        await page.picture("dashboard-dark", 1200, 1000, "dark"),
+        if node.get("role", {}).get("value") in roles and not node.get("ignored"):
+            assert node.get("name", {}).get("value"), f"no accessible name: {node}"
+    backgrounds = {
+        await page.picture("dashboard", 1200, 1040, "light"),
+        await page.picture("dashboard-dark", 1200, 1040, "dark"),
     }
-    assert len(grounds) == 2, "it looks the same by day and by night"
+    assert len(backgrounds) == 2, "the light and dark themes are the same"
     await page.picture("dashboard-phone", 390, 844, "dark")
-    print("it is readable by day, by night and on a phone", flush=True)
+    print("the layout fits a desktop and a phone", flush=True)
 
+
+async def look(page):
+    await check_charts(page, await open_dashboard(page))
+    await check_totals(page)
+    await enter_key(page, "mistyped")
+    await page.until("an invalid key is reported", f"{text_of('message')}.includes('key')")
+    await enter_key(page, KEY)
+    for table, words in TABLES.items():
+        await page.until(f"the {table} table is filled", f"{text_of(table)}.includes('{words}')")
+    await check_appearance(page)
+    await check_chart_controls(page)
+
+    requeue = "[...document.querySelectorAll('#letters button')].find(one => one.textContent === 'Requeue')"
     await page.value(f"{requeue}.click()")
     await page.until("the dead letter is requeued", f"!{requeue}")
     others = [url for url in page.requests if not url.startswith((BASE, "data:", "about:"))]
-    assert not others, f"it asks others: {others}"
-    assert not page.faults, f"it met faults: {page.faults}"
-    print("it asks nobody else, and met no fault", flush=True)
+    assert not others, f"requests to other origins: {others}"
+    assert not page.faults, f"console errors: {page.faults}"
 
 
 async def main():
     with tempfile.TemporaryDirectory() as profile:
         arguments = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]
         arguments += ["--no-first-run", "--remote-debugging-port=0", f"--user-data-dir={profile}"]
+        arguments += ["--hide-scrollbars", "--disable-background-networking", "--no-proxy-server"]
+        arguments += ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
         browser = subprocess.Popen(["chromium", *arguments], stderr=subprocess.PIPE, text=True)
         try:
             mark = "DevTools listening on "

@@ -1,0 +1,210 @@
+// The panels that need an API key: runs, warnings, hosts, dead letters and the log.
+
+import { get, isKeyRejected, post } from './api.js';
+import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
+import { formatDateTime, formatDuration, formatNumber } from './format.js';
+
+/**
+ * The response fields that the panels use. GET /openapi.json has the full schemas.
+ * @typedef {import('./dom.js').Row} Row
+ * @typedef {Record<string, number>} Counts
+ * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
+ *   queued: number, ledger: Counts, waits_for?: string, trouble?: string, forecast?: string}} ActiveRun
+ * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
+ *   queues: {name: string, unit: string, depth: number, watermark?: number}[],
+ *   slowest_hosts: {host: string, fetches: number, mean_ms: number, max_ms: number}[]}} Engine
+ * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
+ *   remedy: string}} Warning
+ * @typedef {{id: string, modules: string[], state: string, paused?: string, reason?: string,
+ *   waits_for?: string, dead_letters: number,
+ *   figures: {pages: number, items: number, notices: string[], warnings?: Warning[]}}} Run
+ * @typedef {{host: string, queued: number, has_more: boolean, delay_ms: number, next_ms: number,
+ *   blocked_ms: number, resting: boolean, order?: {dropped_for?: string, blocked_until?: string}}} Host
+ * @typedef {{id: string, url?: string, node: string, kind: string, text: string,
+ *   last_failed: string}} DeadLetter
+ * @typedef {{number: number, time: string, level: string, message: string, module?: string}} LogLine
+ */
+
+const ROWS_MAX = 10;
+const LOG_CHARACTERS_MAX = 100000;
+/** @type {Record<string, string>} */
+const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', failed: 'bad' };
+/** @type {Record<string, string>} */
+const LEVEL_COLORS = { warning: 'warn', error: 'bad' };
+
+let lastLogNumber = 0;
+/** @type {LogLine[]} */
+let events = [];
+
+/**
+ * Makes a click handler that reports a failure and refreshes the lists after a success.
+ * @type {(perform: () => unknown) => () => Promise<void>}
+ */
+export const action = perform => async () => {
+  try {
+    await perform();
+    setBanner('message');
+    await refreshLists();
+  } catch (error) {
+    setBanner('message', error);
+  }
+};
+
+/** @type {(text: string, perform: () => unknown) => import('./dom.js').Cell} */
+const button = (text, perform) => ({ ...numeric(text), onClick: action(perform) });
+
+/** @type {(engine: Engine) => void} */
+export function renderEngine(engine) {
+  const isPaused = engine.paused.includes('node');
+  setText(byId('name'), `/ ${engine.name}`);
+  setText(byId('pause'), isPaused ? 'Resume node' : 'Pause node');
+  byId('pause').onclick = action(() => post(`/control/${isPaused ? 'resume' : 'pause'}`, { scope: 'node' }));
+  renderTable('runs', engine.runs.map(run => [run.id, [
+    run.modules, run.pages, run.pages_per_second, run.items, run.queued,
+    wide(run.waits_for || run.trouble || run.forecast || 'running'),
+    button('Cancel', () =>
+      confirm('Cancel this run? It cannot be resumed.') && post(`/runs/${run.id}/cancel`)),
+  ]]));
+  renderTable('ledger', engine.runs.map(({ id, modules, ledger }) => {
+    const parts = [ledger.done, ledger.queued, ledger.leased, ledger.filtered, ledger.dead];
+    const rest = parts.reduce((left, part) => left - part, ledger.discovered);
+    const balance = rest ? { text: `off by ${rest}`, style: 'bad' } : { text: 'balanced', style: 'good' };
+    return [id, [modules, ledger.discovered, ...parts, balance]];
+  }));
+  renderTable('queues', engine.queues.map(({ name, unit, depth, watermark }) => {
+    const used = numeric(watermark ? `${Math.round(depth * 100 / watermark)}%` : '–');
+    if (watermark && depth >= watermark) used.style += ' bad';
+    const capacity = watermark === undefined ? numeric('disk space') : watermark;
+    return [name, [name, numeric(`${formatNumber(depth)} ${unit}`), capacity, used]];
+  }));
+  renderTable('hosts', engine.slowest_hosts.map(({ host, fetches, mean_ms, max_ms }) =>
+    [host, [wide(host), fetches, numeric(formatDuration(mean_ms)), numeric(formatDuration(max_ms))]]));
+  const kinds = Object.entries({ failed: engine.errors, skipped: engine.skipped })
+    .flatMap(([outcome, counts]) => Object.entries(counts).map(([kind, count]) => ({ outcome, kind, count })))
+    .filter(({ count }) => count > 0)
+    .sort((left, right) => right.count - left.count);
+  renderTable('kinds', kinds.map(({ outcome, kind, count }) => [outcome + kind, [kind, outcome, count]]));
+}
+
+/** @type {(line: LogLine) => void} */
+export function appendLog(line) {
+  // The event stream overlaps with the lines loaded on connecting.
+  if (line.number <= lastLogNumber) return;
+  lastLogNumber = line.number;
+  if (line.module || line.level in LEVEL_COLORS) events = [line, ...events].slice(0, ROWS_MAX);
+  renderTable('events', events.map(({ number, time, module, message, level }) => [String(number), [
+    formatDateTime(time), module || 'node', { text: message, style: `wide ${LEVEL_COLORS[level] || ''}` },
+  ]]));
+  const log = byId('log');
+  const isAtEnd = log.scrollTop + log.clientHeight > log.scrollHeight - 20;
+  setText(log, `${log.textContent}${line.time} ${line.level} ${line.message}\n`.slice(-LOG_CHARACTERS_MAX));
+  if (isAtEnd) log.scrollTop = log.scrollHeight;
+}
+
+/**
+ * Replaces the log, because a restarted node numbers its lines from 1 again.
+ * @type {() => Promise<void>}
+ */
+export async function reloadLog() {
+  /** @type {{lines: LogLine[]}} */
+  const { lines } = await get('/observability/logs?limit=200');
+  lastLogNumber = 0;
+  events = [];
+  setText(byId('log'), '');
+  lines.forEach(appendLog);
+}
+
+/** @type {() => Promise<void>} */
+async function refreshDeadLetters() {
+  /** @type {{messages: DeadLetter[]}} */
+  const { messages } = await get('/dlq/messages?limit=50');
+  renderTable('letters', messages.map(({ id, url, node, kind, text, last_failed }) => {
+    const showDetails = action(async () => {
+      setText(byId('letter'), JSON.stringify(await get(`/dlq/messages/${id}`), null, 2));
+      byId('letter').hidden = false;
+      byId('letter').focus();
+    });
+    return [id, [
+      { text: url || `input of step ${node}`, style: 'wide link', onClick: showDetails },
+      wide(`${kind}: ${text}`), formatDateTime(last_failed),
+      button('Requeue', () => post(`/dlq/messages/${id}/requeue`)),
+    ]];
+  }));
+}
+
+/**
+ * A run ID starts with a timestamp, so its end tells runs apart best.
+ * @type {(run: Run) => string}
+ */
+const runLabel = run => `${run.modules.join('+')} …${run.id.slice(-6)}`;
+
+/** @type {(run: Run) => Row[]} */
+function warningRows(run) {
+  return (run.figures.warnings || []).map(({ code, subject, count, example, cause, remedy }) => {
+    const text = (subject && `${subject}: `) + cause + (example && `\nExample: ${example}`);
+    return [`${run.id} ${code} ${subject}`, [runLabel(run), wide(text), count, wide(remedy)]];
+  });
+}
+
+/** @type {(run: Run) => Row} */
+function recentRunRow(run) {
+  const { pages, items, notices, warnings = [] } = run.figures;
+  const state = run.state === 'completed' && warnings.length
+    ? { text: 'completed with warnings', style: 'warn' }
+    : { text: run.paused ? 'paused' : run.state, style: STATE_COLORS[run.state] };
+  const note = wide(run.reason || run.waits_for || notices[0] || '');
+  return [run.id, [runLabel(run), state, pages, items, run.dead_letters, note]];
+}
+
+/** @type {() => Promise<void>} */
+async function refreshRuns() {
+  /** @type {{runs: Run[]}} */
+  const { runs: active } = await get('/runs?state=running');
+  /** @type {{runs: Run[]}} */
+  const { runs } = await get(`/runs?limit=${active.length + ROWS_MAX}`);
+  const recent = runs.filter(run => !active.some(({ id }) => id === run.id)).slice(0, ROWS_MAX);
+  const warnings = [...active, ...recent].flatMap(warningRows);
+  renderTable('ended', recent.map(recentRunRow));
+  renderTable('warnings', warnings);
+  byId('incomplete').hidden = !warnings.length;
+}
+
+/**
+ * Why a host is not being fetched; empty if nothing blocks it.
+ * @type {(host: Host) => string}
+ */
+function blockReason({ order = {}, resting, blocked_ms }) {
+  if (order.dropped_for) return `dropped: ${order.dropped_for}`;
+  if (order.blocked_until) return `blocked until ${formatDateTime(order.blocked_until)}`;
+  if (resting) return 'backing off';
+  return blocked_ms ? 'throttled by the host' : '';
+}
+
+/** @type {() => Promise<void>} */
+async function refreshFrontier() {
+  /** @type {{hosts: Host[]}} */
+  const byBlock = await get(`/frontier?limit=${ROWS_MAX}&sort=blocked`);
+  /** @type {{hosts: Host[]}} */
+  const bySize = await get(`/frontier?limit=${ROWS_MAX}`);
+  const blocked = byBlock.hosts.filter(blockReason);
+  const largest = bySize.hosts.filter(({ host }) => !blocked.some(other => other.host === host));
+  renderTable('waiting', [...blocked, ...largest].map(host => [host.host, [
+    wide(host.host), numeric(formatNumber(host.queued) + (host.has_more ? '+' : '')),
+    numeric(formatDuration(host.delay_ms)), numeric(host.next_ms ? formatDuration(host.next_ms) : 'now'),
+    blockReason(host) || 'ready',
+  ]]));
+}
+
+/**
+ * Refreshes the tables that the event stream does not cover. Throws only if the API key is rejected.
+ * @type {() => Promise<void>}
+ */
+export async function refreshLists() {
+  try {
+    await Promise.all([refreshRuns(), refreshDeadLetters(), refreshFrontier()]);
+    setBanner('stale-lists');
+  } catch (error) {
+    if (isKeyRejected(error)) throw error;
+    setBanner('stale-lists', error, 'Runs, hosts or dead letters are not updating: ');
+  }
+}
