@@ -1,4 +1,4 @@
-# A node as a container: docs/guides/operations.md. From the folder of the checkout:
+# Container image for a node. See docs/guides/operations.md. Build from the repository root:
 #   docker build -f deploy/Dockerfile -t mocra .
 FROM swift:6.3-bookworm AS build
 WORKDIR /source
@@ -6,20 +6,20 @@ COPY . .
 RUN scripts/bootstrap && apt-get install -y --no-install-recommends dpkg-dev && scripts/package
 
 FROM debian:12-slim
-# The user comes first, so that its number is known to who gives it files. A key in an image would be that of
-# everybody who has the image.
+# Create the user first so that its UID is fixed for mounted files. Delete the generated API key,
+# which everyone with the image would otherwise share.
 RUN --mount=type=bind,from=build,source=/source/.build/package,target=/package \
     useradd --system --uid 10001 --home-dir /var/lib/mocra --shell /usr/sbin/nologin mocra \
     && apt-get update \
     && apt-get install -y --no-install-recommends /package/mocra_*.deb \
     && rm -rf /etc/mocra/keys /var/lib/apt/lists/*
-# Inside a container loopback is nobody else's; which ports others reach is said where it is started.
+# A container's loopback is unreachable from outside. Restrict access when you publish the port.
 ENV MOCRA_API__BIND=0.0.0.0
 USER mocra
 WORKDIR /var/lib/mocra
 VOLUME /var/lib/mocra
 EXPOSE 8080
-# A proxy that the container is given for its crawls is not asked for the node itself.
+# The health check bypasses any proxy configured for crawling.
 HEALTHCHECK CMD no_proxy=127.0.0.1 mocra fetch --allow-private http://127.0.0.1:8080/live
 ENTRYPOINT ["mocra"]
 CMD ["run", "/etc/mocra/mocra.toml"]

@@ -1,5 +1,5 @@
-# A node with Prometheus and Grafana, on ports of this machine alone: docs/guides/operations.md.
-# Needs Docker Compose 2.23.1 or later, for the configuration files in here.
+# A node with Prometheus and Grafana, published on loopback only. See docs/guides/operations.md.
+# Needs Docker Compose 2.23.1 or later for the inline configs.
 services:
   node:
     build: { context: .., dockerfile: deploy/Dockerfile }

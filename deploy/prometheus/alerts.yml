@@ -1,30 +1,33 @@
-# Alerts for mocra nodes. The runbook of each is the section of its name in docs/guides/operations.md,
-# which the package has in /usr/share/doc/mocra.
+# Alerts for mocra nodes. Each has a runbook section in docs/guides/operations.md,
+# which the package installs under /usr/share/doc/mocra.
+#
+# increase() and delta() miss whatever happened before the first scrape of a series.
+# The `unless … offset 1h` clauses cover that case.
 groups:
   - name: mocra
     rules:
       - alert: MocraDown
-        expr: up{job="mocra"} == 0
+        expr: up{job="mocra"} == 0 or absent(up{job="mocra"})
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: '{{ or $labels.instance "Every mocra node" }} is unreachable'
           runbook: docs/guides/operations.md#mocradown
 
       - alert: MocraRestarts
         expr: changes(mocra_process_start_time_seconds[30m]) >= 3
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has started {{ $value }} times in half an hour"
+          summary: "{{ $labels.instance }} restarted {{ $value }} times in 30 minutes"
           runbook: docs/guides/operations.md#mocrarestarts
 
-      # Fetching pauses below store.disk_reserve, which is 1 GiB unless the configuration says otherwise.
+      # Fetching pauses below store.disk_reserve (default 1 GiB).
       - alert: MocraDiskLow
         expr: mocra_disk_free_bytes < 3 * 2 ^ 30
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
+          summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           runbook: docs/guides/operations.md#mocradisklow
 
       - alert: MocraStalled
@@ -34,46 +37,58 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has runs that go on, and no page is answered"
+          summary: "{{ $labels.instance }} has active runs but receives no responses"
           runbook: docs/guides/operations.md#mocrastalled
 
+      # The first clause is 1 (100%) if every fetch since start-up has failed. The ratio cannot detect that,
+      # because mocra_fetch_requests_total has no series until a response arrives.
       - alert: MocraFetchErrors
         expr: |
-          sum by (instance) (rate(mocra_fetch_errors_total[15m]))
+          (group by (instance) (mocra_fetch_errors_total > 0)
+            unless on (instance) mocra_fetch_requests_total{status_class=~"2xx|3xx"} > 0)
+          or sum by (instance) (rate(mocra_fetch_errors_total[15m]))
             / (sum by (instance) (rate(mocra_fetch_requests_total[15m]))
               + sum by (instance) (rate(mocra_fetch_errors_total[15m]))) > 0.2
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the pages of {{ $labels.instance }} fail"
+          summary: "{{ $value | humanizePercentage }} of pages are failing on {{ $labels.instance }}"
           runbook: docs/guides/operations.md#mocrafetcherrors
 
       - alert: MocraRunFailed
-        expr: delta(mocra_runs{state="failed"}[1h]) > 0
+        expr: |
+          delta(mocra_runs{state="failed"}[1h]) > 0
+          or (mocra_runs{state="failed"} and ignoring (state) (
+            increase(mocra_runs_failed_total[1h]) > 0
+            or (mocra_runs_failed_total > 0 unless mocra_runs_failed_total offset 1h)))
         labels: { severity: warning }
         annotations:
-          summary: "A run of {{ $labels.instance }} has failed"
+          summary: "A run failed on {{ $labels.instance }}"
           runbook: docs/guides/operations.md#mocrarunfailed
 
-      # A node that was just started may have a miss in its first look, which increase() alone does not see.
       - alert: MocraRunMissed
         expr: |
           increase(mocra_cron_misfires_total[1h]) > 0
           or (mocra_cron_misfires_total > 0 unless mocra_cron_misfires_total offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.module }} on {{ $labels.instance }} did not run at its time"
+          summary: "{{ $labels.module }} on {{ $labels.instance }} missed a scheduled run"
           runbook: docs/guides/operations.md#mocrarunmissed
 
       - alert: MocraRunsDropped
-        expr: increase(mocra_limits_enforced_total{policy="shed"}[1h]) > 0
+        expr: |
+          increase(mocra_limits_enforced_total{policy="shed"}[1h]) > 0
+          or (mocra_limits_enforced_total{policy="shed"} > 0 unless mocra_limits_enforced_total offset 1h)
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has dropped runs, since too many wait"
+          summary: "{{ $labels.instance }} dropped runs because its run queue is full"
           runbook: docs/guides/operations.md#mocrarunsdropped
 
       - alert: MocraDeadLetters
-        expr: sum without (queue) (delta(mocra_dlq_messages[1h])) > 10
+        expr: |
+          sum without (queue) (delta(mocra_dlq_messages[1h])) > 10
+          or (sum without (queue, kind) (mocra_dlq_total unless mocra_dlq_total offset 1h) > 10
+            and sum without (queue) (mocra_dlq_messages unless mocra_dlq_messages offset 1h) > 10)
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }} more dead letters than an hour ago"
@@ -92,7 +107,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Somebody tries keys at the API of {{ $labels.instance }}"
+          summary: "{{ $labels.instance }} is receiving requests with invalid API keys"
           runbook: docs/guides/operations.md#mocrawrongkeys
 
       - alert: MocraLedgerImbalance
@@ -100,5 +115,5 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has lost count of URLs: a fault of mocra"
+          summary: "URL counts do not balance on {{ $labels.instance }}: this is a bug in mocra"
           runbook: docs/guides/operations.md#mocraledgerimbalance

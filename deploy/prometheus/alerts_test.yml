@@ -1,10 +1,9 @@
-# promtool test rules: those that more than one number decides, and what must not set them off.
+# Tests for `promtool test rules`: when the compound alerts fire, and when they must not.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
-  # A node's first look has a miss of one module; another one has missed runs long ago, and a third one, on a
-  # node that is new, none.
+  # titles: a miss before the first scrape. prices: only old misses. new: a new node with no misses.
   - interval: 1m
     input_series:
       - series: mocra_cron_misfires_total{instance="a", module="titles"}
@@ -22,13 +21,13 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a, module: titles }
             exp_annotations:
-              summary: titles on a did not run at its time
+              summary: titles on a missed a scheduled run
               runbook: docs/guides/operations.md#mocrarunmissed
       - eval_time: 170m
         alertname: MocraRunMissed
         exp_alerts: []
 
-  # a: 40 answered and 20 failed pages a minute; b: 40 and 1, and a run that goes on; c: a run without pages.
+  # a: 40 responses and 20 errors per minute. b: 40 and 1, with an active run. c: a run with no responses.
   - interval: 1m
     input_series:
       - series: mocra_fetch_requests_total{instance="a", module="titles", status_class="2xx"}
@@ -49,12 +48,139 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
-              summary: 33.33% of the pages of a fail
+              summary: 33.33% of pages are failing on a
               runbook: docs/guides/operations.md#mocrafetcherrors
       - eval_time: 1h
         alertname: MocraStalled
         exp_alerts:
           - exp_labels: { severity: warning, instance: c, state: running }
             exp_annotations:
-              summary: c has runs that go on, and no page is answered
+              summary: c has active runs but receives no responses
               runbook: docs/guides/operations.md#mocrastalled
+
+  # Every fetch has failed since start-up. a: steadily, with no response series. b: before the first scrape.
+  # c: with server errors. d recovers after 20 minutes.
+  - interval: 1m
+    input_series:
+      - series: mocra_fetch_errors_total{instance="a", kind="dns"}
+        values: 0+20x60
+      - series: mocra_fetch_errors_total{instance="b", kind="connect"}
+        values: 3x60
+      - series: mocra_fetch_errors_total{instance="c", kind="http_5xx"}
+        values: 3x60
+      - series: mocra_fetch_requests_total{instance="c", module="titles", status_class="5xx"}
+        values: 3x60
+      - series: mocra_fetch_errors_total{instance="d", kind="connect"}
+        values: 3x60
+      - series: mocra_fetch_requests_total{instance="d", module="titles", status_class="2xx"}
+        values: _x20 1+40x40
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: MocraFetchErrors
+        exp_alerts: []
+      - eval_time: 30m
+        alertname: MocraFetchErrors
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: 100% of pages are failing on a
+              runbook: docs/guides/operations.md#mocrafetcherrors
+          - exp_labels: { severity: warning, instance: b }
+            exp_annotations:
+              summary: 100% of pages are failing on b
+              runbook: docs/guides/operations.md#mocrafetcherrors
+          - exp_labels: { severity: warning, instance: c }
+            exp_annotations:
+              summary: 100% of pages are failing on c
+              runbook: docs/guides/operations.md#mocrafetcherrors
+
+  # The target is down, then disappears from service discovery.
+  - interval: 1m
+    input_series:
+      - series: up{job="mocra", instance="a"}
+        values: 1x9 0x9 stale
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: MocraDown
+        exp_alerts: []
+      - eval_time: 15m
+        alertname: MocraDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: mocra, instance: a }
+            exp_annotations:
+              summary: a is unreachable
+              runbook: docs/guides/operations.md#mocradown
+      - eval_time: 30m
+        alertname: MocraDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: mocra }
+            exp_annotations:
+              summary: Every mocra node is unreachable
+              runbook: docs/guides/operations.md#mocradown
+
+  # a: failures before the first scrape. b: a new pod with old failures on its disk. c: later failures.
+  - interval: 1m
+    input_series:
+      - series: mocra_runs{instance="a", state="failed"}
+        values: 1x90
+      - series: mocra_runs{instance="b", state="failed"}
+        values: 4x90
+      - series: mocra_runs{instance="c", state="failed"}
+        values: 0x4 1x85
+      - series: mocra_runs_failed_total{instance="a"}
+        values: 1x90
+      - series: mocra_runs_failed_total{instance="b"}
+        values: 0x90
+      - series: mocra_runs_failed_total{instance="c"}
+        values: 0x4 1x85
+      - series: mocra_limits_enforced_total{instance="a", policy="shed"}
+        values: 2x90
+      - series: mocra_limits_enforced_total{instance="b", policy="shed"}
+        values: 0x90
+      - series: mocra_limits_enforced_total{instance="c", policy="shed"}
+        values: 0x4 1x85
+      - series: mocra_dlq_messages{instance="a", queue="titles"}
+        values: 50x90
+      - series: mocra_dlq_messages{instance="b", queue="titles"}
+        values: 50x90
+      - series: mocra_dlq_total{instance="a", queue="titles", kind="parse"}
+        values: 50x90
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: MocraRunFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, state: failed }
+            exp_annotations:
+              summary: A run failed on a
+              runbook: docs/guides/operations.md#mocrarunfailed
+          - exp_labels: { severity: warning, instance: c, state: failed }
+            exp_annotations:
+              summary: A run failed on c
+              runbook: docs/guides/operations.md#mocrarunfailed
+      - eval_time: 10m
+        alertname: MocraRunsDropped
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, policy: shed }
+            exp_annotations:
+              summary: a dropped runs because its run queue is full
+              runbook: docs/guides/operations.md#mocrarunsdropped
+          - exp_labels: { severity: warning, instance: c, policy: shed }
+            exp_annotations:
+              summary: c dropped runs because its run queue is full
+              runbook: docs/guides/operations.md#mocrarunsdropped
+      - eval_time: 10m
+        alertname: MocraDeadLetters
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: a has 50 more dead letters than an hour ago
+              runbook: docs/guides/operations.md#mocradeadletters
+      - eval_time: 80m
+        alertname: MocraRunFailed
+        exp_alerts: []
+      - eval_time: 80m
+        alertname: MocraRunsDropped
+        exp_alerts: []
+      - eval_time: 80m
+        alertname: MocraDeadLetters
+        exp_alerts: []

@@ -1,4 +1,4 @@
-# Prometheus for one mocra node; rules and dashboard want the job to be called so.
+# Scrapes one mocra node. The alerts and the Grafana dashboard expect the job name "mocra".
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

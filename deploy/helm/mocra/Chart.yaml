@@ -1,7 +1,7 @@
-# A node on Kubernetes: docs/guides/operations.md.
+# Runs a node on Kubernetes. See docs/guides/operations.md.
 apiVersion: v2
 name: mocra
-description: A node of the crawl engine mocra
+description: A mocra crawl engine node
 type: application
 version: 0.1.0
 appVersion: 0.1.0

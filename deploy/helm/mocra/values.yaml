@@ -1,14 +1,14 @@
 image:
-  repository: mocra             # where you have put what deploy/Dockerfile builds
-  tag: ""                       # the chart's appVersion, unless set
+  repository: mocra             # the image built from deploy/Dockerfile
+  tag: ""                       # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []            # such as [{ name: registry }]
 
-# mocra.toml. Directory, port and keys are the chart's to say; a change starts the node anew.
+# mocra.toml. The chart overrides the data directory, port and key file. A change restarts the node.
 config: |
   name = "mocra"
 
-  # A node needs a module. Without `cron` this one runs when the API is asked for it.
+  # A node needs at least one module. Without `cron`, it runs only when dispatched through the API.
   [[modules]]
   name = "titles"
   start = ["https://docs.example.org/"]
@@ -17,27 +17,28 @@ config: |
   fields = { title = { css = "h1", required = true } }
   follow = ["css:a"]
 
-keys: ""                        # the API's, one a line; one is made at the first install, unless set
-existingSecret: ""              # or a Secret of yours, which has them as `keys`
-moduleSecrets: ""               # a Secret of yours, whose entries modules have as {{secret.NAME}}
-env: []                         # more variables, such as [{ name: https_proxy, value: "http://proxy:3128" }]
+keys: ""                        # API keys, one per line; if empty, the first install generates one
+existingSecret: ""              # or an existing Secret with the API keys under `keys`
+moduleSecrets: ""               # an existing Secret whose entries modules read as {{secret.NAME}}
+env: []                         # extra variables, e.g. [{ name: https_proxy, value: "http://proxy:3128" }]
 
 storage:
   size: 10Gi                    # for runs and items; an upgrade cannot change it
-  className: ""                 # the cluster's default, unless set
+  className: ""                 # defaults to the cluster's default storage class
 
 resources:
   requests: { cpu: 250m, memory: 256Mi }
-  limits: { memory: 1Gi }       # the sizing in docs/guides/operations.md helps to choose
+  limits: { memory: 1Gi }       # see the sizing advice in docs/guides/operations.md
 
-# RuntimeDefault refuses io_uring, and mocra takes epoll. For io_uring: { type: Localhost, localhostProfile:
-# mocra.json }, with deploy/seccomp.json as /var/lib/kubelet/seccomp/mocra.json on the machines.
+# RuntimeDefault blocks io_uring, so mocra falls back to epoll. To allow io_uring, copy deploy/seccomp.json
+# to /var/lib/kubelet/seccomp/mocra.json on each Kubernetes node and set
+# { type: Localhost, localhostProfile: mocra.json }.
 seccompProfile:
   type: RuntimeDefault
 
-podSpec: {}                     # more of the pod, such as nodeSelector, affinity, tolerations
+podSpec: {}                     # extra pod spec fields, such as nodeSelector, affinity, tolerations
 
-# For the Prometheus operator: what it scrapes, and the alerts of deploy/prometheus.
+# For the Prometheus Operator: a ServiceMonitor, and a PrometheusRule with the alerts in deploy/prometheus.
 prometheus:
   enabled: false
-  labels: {}                    # by which your Prometheus finds both, such as { release: prometheus }
+  labels: {}                    # labels that your Prometheus selects, such as { release: prometheus }

@@ -1,11 +1,11 @@
-{{/* What all objects are called. 52 characters: a label of the pods has eleven more, and 63 at most. */}}
+{{/* The name of every object. At most 52 characters: a pod label adds 11 and is limited to 63. */}}
 {{- define "mocra.name" -}}
 {{- $name := printf "%s-%s" .Release.Name .Chart.Name }}
 {{- if contains .Chart.Name .Release.Name }}{{ $name = .Release.Name }}{{ end }}
 {{- trunc 52 $name | trimSuffix "-" }}
 {{- end }}
 
-{{/* What tells this node's pod from others. It never changes. */}}
+{{/* Selector labels for the node's pod. They must never change. */}}
 {{- define "mocra.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ .Release.Name }}

@@ -5,7 +5,7 @@ metadata:
   {{- include "mocra.metadata" . | nindent 2 }}
     {{- with .Values.prometheus.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  # The job is then called mocra, as alerts and dashboard want it.
+  # Names the job "mocra", as the alerts and the Grafana dashboard expect.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels: {{- include "mocra.selector" . | nindent 6 }}

@@ -5,6 +5,6 @@ apiVersion: v1
 kind: Secret
 metadata: {{- include "mocra.metadata" . | nindent 2 }}
 data:
-  # A key that was made at the install stays.
+  # Upgrades preserve the key generated at install time.
   keys: {{ .Values.keys | b64enc | default (dig "data" "keys" $new $old) }}
 {{- end }}

@@ -3,7 +3,7 @@ kind: Service
 metadata: {{- include "mocra.metadata" . | nindent 2 }}
 spec:
   clusterIP: None
-  # A paused node is not ready, and its API is what ends the pause.
+  # A paused node is not ready, but its API must stay reachable to resume it.
   publishNotReadyAddresses: true
   selector: {{- include "mocra.selector" . | nindent 4 }}
   ports: [{ name: http, port: 8080, targetPort: http }]

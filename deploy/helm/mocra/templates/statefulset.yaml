@@ -1,11 +1,11 @@
-# One node. It keeps its runs on its own disk, so a second replica would be another node, which runs all of
-# the modules once more. Who wants that installs the chart twice.
+# One replica. A node stores runs on its own disk, so a second replica would run every module again.
+# For two independent nodes, install the chart twice.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "mocra.metadata" . | nindent 2 }}
 spec:
   replicas: 1
-  # OrderedReady waits for a pod before it updates it, and one that is paused or cannot start is never ready.
+  # OrderedReady updates only ready pods, and a paused or failing node never becomes ready.
   podManagementPolicy: Parallel
   serviceName: {{ include "mocra.name" . }}
   selector:
@@ -17,7 +17,7 @@ spec:
         checksum/config: {{ sha256sum .Values.config }}
         checksum/keys: {{ sha256sum .Values.keys }}
     spec:
-      # SIGTERM lets fetches finish for 25 s.
+      # On SIGTERM the node drains for up to 25 s.
       terminationGracePeriodSeconds: 40
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -40,7 +40,7 @@ spec:
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
-            # These win over mocra.toml, since the rest of this file counts on them.
+            # These override mocra.toml, because the rest of this template depends on them.
             - { name: MOCRA_NODE__DATA_DIR, value: /var/lib/mocra }
             - { name: MOCRA_API__PORT, value: "8080" }
             - { name: MOCRA_API__API_KEY_FILE, value: /etc/mocra/keys }
