@@ -8,20 +8,20 @@ internal import MocraFastPath
 struct CookieOptions: ParsableArguments {
     @Flag(
         help: """
-            Send cookies back to the servers that set them, as a browser does; the crawl's state keeps them.
+            Store cookies and send them back, as a browser does. They persist with the crawl's state.
             """)
     var cookies = false
     @Option(
         name: .long, parsing: .unconditionalSingleValue,
         help: ArgumentHelp(
-            "Begin with this cookie for the start URLs' hosts, as 'name=value'. Repeatable; turns --cookies"
-                + " on.",
+            "Initial cookie for the seed URLs' hosts, as 'name=value'. Repeatable."
+                + " Implies --cookies.",
             valueName: "cookie"))
     var cookie: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Begin with the cookies of a cookies.txt, as browsers' extensions and curl save them. Repeatable;"
-                + " turns --cookies on.",
+            "Load a cookies.txt or JSON export from curl, wget or a browser extension. Repeatable."
+                + " Implies --cookies.",
             valueName: "file"))
     var cookieFile: [String] = []
 
@@ -33,9 +33,9 @@ struct CookieOptions: ParsableArguments {
             let found = try Self.read(path)
             let now = WallClockInstant.now()
             let over = found.count { $0.expiresAt.map { $0 <= now } ?? false }
-            if over > 0, !isQuiet {
+            if over > 0, !isQuiet || over == found.count {
                 Terminal.printError(
-                    "mocra: \(path): \(over) of \(found.count) cookies have expired; left out")
+                    "mocra: \(path): \(over) of \(found.count) cookies have expired and were skipped")
             }
             // The file may be gone when the crawl goes on.
             plan.saved.append(CookieFile.text(of: found))
@@ -43,25 +43,29 @@ struct CookieOptions: ParsableArguments {
         return plan
     }
 
-    private static let fileBytesMax = 16 << 20
+    private static let problemsShownMax = 10
 
+    /// Warns even with --quiet, because the crawl would otherwise run logged out unnoticed.
     private static func read(_ path: String) throws -> [Cookie] {
-        let data: Data
-        do {
-            let file = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
-            data = try file.read(upToCount: fileBytesMax + 1) ?? Data()
+        let file: CookieImport
+        do throws(TextFileError) {
+            file = CookieImport(try TextFile(path: path))
         } catch {
-            throw Ending(
-                Ending.wrongUse, "--cookie-file \(path): it cannot be read: \(error.localizedDescription)")
+            throw Ending(Ending.wrongUse, "--cookie-file \(error)")
         }
-        guard data.count <= fileBytesMax else {
-            throw Ending(Ending.wrongUse, "--cookie-file \(path): larger than 16 MiB")
+        if file.cookies.isEmpty {
+            if let first = file.problems.first {
+                throw Ending(Ending.wrongUse, "--cookie-file \(path), \(first)")
+            }
+            Terminal.printError("mocra: \(path) contains no cookies; export it again while logged in")
         }
-        do throws(CookieFileError) {
-            return try CookieFile.cookies(in: String(decoding: data, as: UTF8.self))
-        } catch {
-            throw Ending(Ending.wrongUse, "--cookie-file \(path), \(error)")
+        for problem in file.problems.prefix(problemsShownMax) {
+            Terminal.printError("mocra: \(path), \(problem); skipped")
         }
+        if file.problems.count > problemsShownMax {
+            Terminal.printError("mocra: \(path): skipped \(file.problems.count) invalid cookies in total")
+        }
+        return file.cookies
     }
 }
 
@@ -90,7 +94,7 @@ struct CookiePlan: Codable, Equatable {
                 let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
                 guard parts.count == 2 else {
                     // The text may be a secret.
-                    throw Ending(Ending.wrongUse, "--cookie: one has no =: give it as 'name=value'")
+                    throw Ending(Ending.wrongUse, "--cookie: missing =; use 'name=value'")
                 }
                 let (name, value) = (Self.trimmed(parts[0]), Self.trimmed(parts[1]))
                 for (host, isSecure) in isSecure.sorted(by: { $0.key < $1.key }) {
@@ -101,7 +105,7 @@ struct CookiePlan: Codable, Equatable {
         do throws(CookieFileError) {
             for text in saved { cookies += try CookieFile.cookies(in: text) }
         } catch {
-            throw Ending(Ending.disk, "the cookies that the crawl keeps are damaged: \(error)")
+            throw Ending(Ending.disk, "the crawl's stored cookies are corrupt: \(error)")
         }
         return cookies
     }

@@ -6,23 +6,23 @@ internal import MocraEngine
 
 struct DiagnosticsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "diagnostics", abstract: "Collects what is needed to find a fault.",
+        commandName: "diagnostics", abstract: "Collect information for troubleshooting.",
         subcommands: [Export.self])
 
     struct Export: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "export", abstract: "Writes a node's state, numbers, log and settings to one file.",
+            commandName: "export", abstract: "Export a node's state, metrics, log and settings.",
             discussion: """
-                Keys and passwords are not in it; names of hosts and URLs are. Where the node does not \
-                answer, the file says why.
+                The bundle contains host names and URLs, but no keys or passwords. If the node does not \
+                respond, the bundle records the error.
 
                 Example: mocra diagnostics export diagnostics.tar.zst --config mocra.toml
                 """)
 
-        @Argument(help: ArgumentHelp("The file, as NAME.tar.zst.", valueName: "file"))
+        @Argument(help: ArgumentHelp("Output file, named NAME.tar.zst.", valueName: "file"))
         var file: String
         @OptionGroup var node: NodeAddress
-        @Option(help: ArgumentHelp("The node's configuration, whose values are added.", valueName: "file"))
+        @Option(help: ArgumentHelp("Configuration file whose settings to include.", valueName: "file"))
         var config: String?
 
         private static let routes = [
@@ -48,14 +48,14 @@ struct DiagnosticsCommand: AsyncParsableCommand {
             } catch let ending as Ending {
                 // Not the faults themselves: they quote the file, which may have secrets.
                 fault = ending
-                files.append(("configuration.txt.error", Array("mocra config check finds faults\n".utf8)))
+                files.append(("configuration.txt.error", Array("invalid: run mocra config check\n".utf8)))
             }
             for (name, path) in Self.routes {
                 do {
                     let (status, bytes) = try await node.answer(path)
                     let isRefused = status == 401 || status == 403
                     if isRefused {
-                        fault = Ending(Ending.failed, "most of it needs a key of the node: see --key-file")
+                        fault = Ending(Ending.failed, "most diagnostics need an API key: use --key-file")
                     }
                     files.append((isRefused ? name + ".error" : name, bytes))
                 } catch let ending as Ending {

@@ -9,15 +9,15 @@ internal import MocraNode
 struct NodeAddress: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "The node's API, as http://127.0.0.1:8080 (default: what MOCRA_API says).", valueName: "url"))
+            "Node API URL, such as http://127.0.0.1:8080 (default: $MOCRA_API).", valueName: "url"))
     var api: String?
     @Option(
         help: ArgumentHelp(
-            "A file whose first key is used (default: what MOCRA_API_KEY_FILE says).", valueName: "file"))
+            "API key file; its first key is used (default: $MOCRA_API_KEY_FILE).", valueName: "file"))
     var keyFile: String?
     @Option(
         help: ArgumentHelp(
-            "A PEM file with the authority of its certificate (default: what MOCRA_API_CA_FILE says).",
+            "PEM file with the CA of the node's certificate (default: $MOCRA_API_CA_FILE).",
             valueName: "file"))
     var caFile: String?
 
@@ -31,14 +31,15 @@ struct NodeAddress: ParsableArguments {
         let (status, bytes) = try await answer(path, method: method, body: body)
         let answer = NodeAnswer(bytes: bytes)
         guard answer.isObject else {
-            throw Ending(Ending.failed, "that is no answer of a mocra node (status \(status)): see --api")
+            throw Ending(
+                Ending.failed, "the response is not from a mocra node (status \(status)): check --api")
         }
         guard status >= 400 else { return answer }
         let fault = answer["error"]
         let hint = fault["hint"].text
         throw Ending(
             status == 400 || status == 404 ? Ending.wrongUse : Ending.failed,
-            "\(fault["message"].text ?? "the node answered with status \(status)")"
+            "\(fault["message"].text ?? "the node returned status \(status)")"
                 + (hint.map { $0.isEmpty ? "" : ": \($0)" } ?? ""))
     }
 
@@ -48,13 +49,13 @@ struct NodeAddress: ParsableArguments {
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
         guard let base = api ?? environment["MOCRA_API"] else {
-            throw Ending(Ending.wrongUse, "which node? Give its API with --api URL, or in MOCRA_API")
+            throw Ending(Ending.wrongUse, "no node specified: use --api URL or set MOCRA_API")
         }
         let url: WebURL
         do throws(MocraFastPath.URLError) {
             url = try WebURL(base.hasSuffix("/") ? base.dropLast() + path : base + path)
         } catch {
-            throw Ending(Ending.wrongUse, "--api \(base.debugDescription): \(error)")
+            throw Ending(Ending.wrongUse, "--api \(Redaction.describe(error, in: base))")
         }
         var request = FetchRequest(url, method: method, headers: try key(environment))
         if let body {
@@ -76,10 +77,15 @@ struct NodeAddress: ParsableArguments {
 
     private func key(_ environment: [String: String]) throws -> [HeaderField] {
         guard let path = keyFile ?? environment["MOCRA_API_KEY_FILE"] else { return [] }
-        // Also of a pipe, as shells make one of a command.
-        guard let data = try? FileHandle(forReadingAtPath: path)?.readToEnd(),
-            let key = APIKeyFile.lines(String(decoding: data, as: UTF8.self)).first?.words.first
-        else { throw Ending(Ending.wrongUse, "--key-file \(path): it has no key that can be read") }
+        let file: TextFile
+        do throws(TextFileError) {
+            file = try TextFile(path: path)
+        } catch {
+            throw Ending(Ending.wrongUse, "--key-file \(error)")
+        }
+        guard let key = APIKeyFile.lines(file.text).first?.words.first else {
+            throw Ending(Ending.wrongUse, "--key-file \(path): the file contains no key")
+        }
         return [HeaderField("Authorization", "Bearer \(key)")]
     }
 
@@ -102,7 +108,7 @@ struct NodeAddress: ParsableArguments {
         do throws(FetchError) {
             return try result.get()
         } catch {
-            throw Ending(Ending.failed, "\(base): \(error.message)")
+            throw Ending(Ending.failed, "\(Redaction.text(base)): \(error.message)")
         }
     }
 }
@@ -110,7 +116,7 @@ struct NodeAddress: ParsableArguments {
 /// The same, for commands whose answer programs may read.
 struct NodeOptions: ParsableArguments {
     @OptionGroup var address: NodeAddress
-    @Flag(help: "Print the API's answer as it is.")
+    @Flag(help: "Print the API's JSON response.")
     var json = false
 
     func ask(_ path: String, method: String = "GET", body: [String: any Sendable]? = nil) async throws

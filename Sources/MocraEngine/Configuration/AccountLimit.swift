@@ -41,7 +41,9 @@ extension AccountLimit {
         }
         pagesMax = table.count("max_pages", 1...1_000_000_000_000)
         itemBytesMax = table.bytes("item_bytes_max", 1...(1 << 30), "1 byte to 1 GiB, such as \"64KiB\"")
-        if match.isEmpty { table.fault("match", "it is missing: name an account, or several as \"free-*\"") }
+        if match.isEmpty {
+            table.fault("match", "missing; use an account name or a pattern such as \"free-*\"")
+        }
         table.finish()
         if faults.faults.count > before { return nil }
     }

@@ -1,7 +1,6 @@
 // TOML and YAML files as values with places. The only file that knows toml++ and Yams.
 
 internal import CTOML
-import Foundation
 internal import Yams
 
 /// A file of either language.
@@ -10,26 +9,19 @@ struct ConfigurationFile: Sendable {
     let name: String
     let root: FileValue
 
-    /// A larger one is no configuration.
-    private static let bytesMax = 16 << 20
-
     /// Reads a file: YAML by its suffix (`.yaml`, `.yml`), else TOML.
     ///
     /// Errors: `FileFaults` for a file that cannot be read, and for the first fault of its syntax.
     init(path: String) throws(FileFaults) {
-        let data: Data
-        do {
-            let handle = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
-            defer { try? handle.close() }
-            data = try handle.read(upToCount: Self.bytesMax + 1) ?? Data()
+        let file: TextFile
+        do throws(TextFileError) {
+            file = try TextFile(path: path)
+            try file.requireUnicode(file.entries)
         } catch {
-            throw Self.fault(path, "it cannot be read: \(Self.reason(error))")
+            throw Self.fault(path, error.reason)
         }
-        guard data.count <= Self.bytesMax else {
-            throw Self.fault(path, "it has more than \(Self.bytesMax >> 20) MiB: is it a configuration?")
-        }
-        let isYAML = path.hasSuffix(".yaml") || path.hasSuffix(".yml")
-        try self.init(name: path, isYAML ? .yaml : .toml, [UInt8](data))
+        let isYAML = [".yaml", ".yml"].contains { path.lowercased().hasSuffix($0) }
+        try self.init(name: path, isYAML ? .yaml : .toml, Array(file.text.utf8))
     }
 
     enum Language: Sendable { case toml, yaml }
@@ -38,7 +30,7 @@ struct ConfigurationFile: Sendable {
     init(name: String, _ language: Language, _ bytes: [UInt8]) throws(FileFaults) {
         self.name = name
         guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw Self.fault(name, "it is not UTF-8")
+            throw Self.fault(name, "the file is not UTF-8")
         }
         root =
             switch language {
@@ -53,32 +45,31 @@ struct ConfigurationFile: Sendable {
         FileFaults(faults: [FileFault(file: file, place: place, key: "", message: message)])
     }
 
-    private static func reason(_ error: any Error) -> String {
-        let underlying = (error as NSError).userInfo[NSUnderlyingErrorKey] as? NSError
-        guard
-            let code = underlying?.code
-                ?? ((error as NSError).domain == NSPOSIXErrorDomain
-                    ? (error as NSError).code : nil)
-        else { return "\(error.localizedDescription)" }
-        return unsafe String(cString: strerror(Int32(code)))
-    }
-
     // MARK: TOML
 
     private static func toml(_ bytes: [UInt8], _ name: String) throws(FileFaults) -> FileValue {
         // The parser bounds brackets within brackets, but not keys such as a.b.c.
-        guard !hasLongKey(bytes) else { throw fault(name, "it has more than \(depthMax) levels") }
+        guard !hasLongKey(bytes) else { throw fault(name, "nested more than \(depthMax) levels deep") }
         let read = unsafe bytes.withUnsafeBytes { bytes in
             unsafe mocra_toml_read(bytes.baseAddress?.assumingMemoryBound(to: CChar.self), bytes.count)
         }
-        guard let document = unsafe read else { throw fault(name, "it takes more memory than there is") }
+        guard let document = unsafe read else { throw fault(name, "out of memory while parsing") }
         defer { unsafe mocra_toml_free(document) }
         guard let nodes = unsafe document.pointee.nodes else {
             let place = unsafe FilePlace(
                 line: Int(document.pointee.line), column: Int(document.pointee.column))
-            throw unsafe fault(name, String(cString: document.pointee.error), place)
+            let message = unsafe String(cString: document.pointee.error)
+            throw fault(name, redacted(message, at: place, in: bytes), place)
         }
         return unsafe value(UnsafeBufferPointer(start: nodes, count: document.pointee.count), 0)
+    }
+
+    /// toml++ quotes the token that it could not parse, which may be an unquoted secret.
+    private static func redacted(_ message: String, at place: FilePlace, in bytes: [UInt8]) -> String {
+        guard let line = TextFile.lines(of: bytes).first(where: { $0.number == place.line }),
+            Redaction.namesSecret(line.text.prefix(place.column)), !message.contains("redefine")
+        else { return message }
+        return message.prefix { $0 != ":" } + ": check that the value is a correctly quoted string"
     }
 
     private static func value(_ nodes: UnsafeBufferPointer<mocra_toml_node>, _ place: Int) -> FileValue {
@@ -119,7 +110,7 @@ struct ConfigurationFile: Sendable {
 
     private static func yaml(_ text: String, _ name: String) throws(FileFaults) -> FileValue {
         // Yams goes down as deep as the file does.
-        guard !isDeep(text) else { throw fault(name, "it has more than \(depthMax) levels") }
+        guard !isDeep(text) else { throw fault(name, "nested more than \(depthMax) levels deep") }
         let node: Yams.Node?
         do {
             node = try Yams.compose(yaml: text)
@@ -128,6 +119,12 @@ struct ConfigurationFile: Sendable {
             case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
                 .composer(_, let problem, let mark, _):
                 throw fault(name, problem, FilePlace(line: mark.line, column: mark.column))
+            // The descriptions of these errors quote lines of the file, which may hold secrets.
+            case .duplicatedKeysInMapping(let keys, let context):
+                throw fault(
+                    name, "duplicate key \(keys.joined(separator: ", "))",
+                    FilePlace(line: context.mark.line, column: context.mark.column))
+            case .reader(let problem, _, _, _): throw fault(name, problem)
             default: throw fault(name, "\(error)")
             }
         } catch {
@@ -137,7 +134,7 @@ struct ConfigurationFile: Sendable {
         var valuesLeft = valuesMax
         let root = value(node, &valuesLeft)
         guard valuesLeft > 0 else {
-            throw fault(name, "its aliases stand for more than \(valuesMax) values")
+            throw fault(name, "aliases expand to more than \(valuesMax) values")
         }
         return root
     }
@@ -186,7 +183,9 @@ struct ConfigurationFile: Sendable {
 
     private static func value(_ node: Yams.Node, _ valuesLeft: inout Int) -> FileValue {
         let place = node.mark.map { FilePlace(line: $0.line, column: $0.column) }
-        return FileValue(kind: kind(node, &valuesLeft), place: place ?? FilePlace(line: 1, column: 1))
+        var value = FileValue(kind: kind(node, &valuesLeft), place: place ?? FilePlace(line: 1, column: 1))
+        if value.typed != nil { value.spelling = node.scalar?.string }
+        return value
     }
 
     private static func kind(_ node: Yams.Node, _ valuesLeft: inout Int) -> FileValue.Kind {
@@ -208,6 +207,8 @@ struct ConfigurationFile: Sendable {
         // Quoted, a number is a text.
         guard scalar.style == .plain || scalar.style == .any else { return .text(scalar.string) }
         if node.null != nil { return .null }
+        // Yams reads 1:2:3 in base 60 and overflows on long ones.
+        if scalar.string.contains(":"), scalar.string.utf8.count > 16 { return .text(scalar.string) }
         if let boolean = node.bool { return .boolean(boolean) }
         if let integer = node.int { return .integer(integer) }
         if let number = node.float { return .number(number) }

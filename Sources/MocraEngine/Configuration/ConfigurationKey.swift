@@ -89,12 +89,12 @@ public struct ConfigurationKey: Sendable {
             "true or false"
         case .text(_, let lengthMax), .optionalText(_, let lengthMax):
             "at most \(lengthMax) bytes of printable text"
-        case .texts(_, let lengthMax, .any): "texts of at most \(lengthMax) bytes, without blanks"
+        case .texts(_, let lengthMax, .any): "strings of at most \(lengthMax) bytes, without spaces"
         case .texts(_, let lengthMax, .patterns):
-            "regular expressions of at most \(lengthMax) bytes, without blanks"
+            "regular expressions of at most \(lengthMax) bytes, without spaces"
         case .texts(_, _, .dnsServers): "at most 8 of ADDRESS, ADDRESS:PORT or [IPv6]:PORT"
         case .texts(_, _, .names(let names)):
-            "some of " + names.map(\.debugDescription).joined(separator: ", ")
+            "any of " + names.map(\.debugDescription).joined(separator: ", ")
         case .ratio: "0 to 1"
         case .choice(let names, _, _):
             names.map(\.debugDescription).joined(separator: " or ")
@@ -103,7 +103,7 @@ public struct ConfigurationKey: Sendable {
 
     private static func describe(_ range: ClosedRange<Int>, _ unit: NumberUnit) -> String {
         let unitText = unit.name.map { " " + $0 } ?? ""
-        let example = unit == .bytes ? ", also as \"64MiB\"" : ""
+        let example = unit == .bytes ? ", or a size such as \"64MiB\"" : ""
         return "\(range.lowerBound / unit.storedPerOne) to \(range.upperBound / unit.storedPerOne)\(unitText)"
             + example
     }

@@ -13,106 +13,106 @@ extension EngineConfiguration {
     private static let nodeKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "node.io_threads", .number(\.node.ioThreads, 0...256, .count),
-            "Ring loops, each a thread with its own connections; 0 for one a core."),
+            "Number of I/O loops, each a thread with its own connections. 0 means one per core."),
         ConfigurationKey(
             "node.parser_threads", .number(\.node.parserThreads, 0...256, .count),
-            "Threads that parse pages too large for a loop; 0 for one a core."),
+            "Number of threads that parse pages too large for an I/O loop. 0 means one per core."),
         ConfigurationKey(
             "node.data_dir", .text(\.node.dataDirectory, lengthMax: 4_096),
-            "Where a node that keeps its state keeps it."),
+            "Directory for persistent state."),
     ]
 
     private static let downloadKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "download_config.timeout", .number(\.download.fetch.timeoutMs, 1_000...3_600_000, .seconds),
-            "From the start of a fetch to the last byte of its answer."),
+            "Total timeout for a fetch, up to the last byte of the response."),
         ConfigurationKey(
             "download_config.connect_timeout_ms",
             .number(\.download.fetch.connectTimeoutMs, timeoutRange, .milliseconds),
-            "To resolve, connect and shake hands."),
+            "Timeout for DNS resolution, connecting and the TLS handshake."),
         ConfigurationKey(
             "download_config.first_byte_timeout_ms",
             .number(\.download.fetch.firstByteTimeoutMs, timeoutRange, .milliseconds),
-            "From the request to the first byte of the answer."),
+            "Timeout from sending the request to the first byte of the response."),
         ConfigurationKey(
             "download_config.idle_timeout_ms",
             .number(\.download.fetch.idleTimeoutMs, timeoutRange, .milliseconds),
-            "Between two pieces of an answer."),
+            "Timeout between two reads of a response."),
         ConfigurationKey(
             "download_config.pool_size", .number(\.download.fetch.poolSize, 1...100_000, .count),
-            "Connections of a loop."),
+            "Maximum connections per I/O loop."),
         ConfigurationKey(
             "download_config.pool_per_host", .number(\.download.fetch.poolPerHost, 1...100_000, .count),
-            "Connections of a loop to one host."),
+            "Maximum connections to one host per I/O loop."),
         ConfigurationKey(
             "download_config.pool_idle_ms",
             .number(\.download.fetch.poolIdleMs, 0...3_600_000, .milliseconds),
-            "How long an unused connection is kept open."),
+            "How long an idle connection stays open."),
         ConfigurationKey(
             "download_config.max_response_size",
             .number(\.download.fetch.maxResponseSizeBytes, 1_024...(1 << 30), .bytes),
-            "A longer body, decoded, is cut here and marked as cut."),
+            "Maximum decompressed body size. A larger body is truncated and marked as such."),
         ConfigurationKey(
             "download_config.max_header_size",
             .number(\.download.fetch.maxHeaderSizeBytes, 1_024...(16 << 20), .bytes),
-            "Longer header fields end the fetch with an error."),
+            "Maximum size of the response headers. Larger headers fail the fetch."),
         ConfigurationKey(
             "download_config.max_decompression_ratio",
             .number(\.download.fetch.maxDecompressionRatio, 1...100_000, .count),
-            "A body that expands more than so many times is taken for a bomb."),
+            "A body that expands by more than this factor is rejected as a decompression bomb."),
         ConfigurationKey(
             "download_config.max_redirects", .number(\.download.maxRedirects, 0...100, .count),
-            "Redirects in a row before a URL ends with redirect_loop."),
+            "Maximum consecutive redirects before a URL fails with redirect_loop."),
         ConfigurationKey(
             "download_config.min_rate_bytes_per_s",
             .optionalNumber(\.download.fetch.minRateBytesPerS, 1...(1 << 40), .bytes),
-            "A slower answer, averaged over the body after a second of grace, is given up."),
+            "Minimum average download rate, after a 1 s grace period. A slower response is aborted."),
         ConfigurationKey(
             "download_config.http2", .boolean(\.download.fetch.http2),
-            "Whether HTTP/2 is offered to https servers."),
+            "Offer HTTP/2 to HTTPS servers."),
         ConfigurationKey(
             "download_config.dns_servers", .texts(\.download.fetch.dnsServers, lengthMax: 64, .dnsServers),
-            "Name servers, asked in this order; unset for the system's."),
+            "DNS servers to query, in order. Defaults to the system's servers."),
         ConfigurationKey(
             "download_config.dns_cache_max",
             .number(\.download.fetch.dnsCacheMax, 0...10_000_000, .count),
-            "Names a loop whose addresses are kept for their lifetime."),
+            "Maximum names in each I/O loop's DNS cache. Entries expire with their TTL."),
         ConfigurationKey(
             "download_config.bind_address", .optionalText(\.download.fetch.bindAddress, lengthMax: 64),
-            "The local address that connections come from."),
+            "Local address for outgoing connections."),
         ConfigurationKey(
             "download_config.accept_encoding", .text(\.download.fetch.acceptEncoding, lengthMax: 256),
-            "The Accept-Encoding field; - sends none."),
+            "Accept-Encoding header. Set it to - to omit the header."),
         ConfigurationKey(
             "download_config.user_agent", .text(\.download.fetch.userAgent, lengthMax: 512),
-            "The User-Agent field; unset for mocra/VERSION (+contact)."),
+            "User-Agent header. Defaults to mocra/VERSION (+contact)."),
         ConfigurationKey(
             "download_config.contact", .optionalText(\.download.contact, lengthMax: 256),
-            "A URL or mail address of whoever runs the crawl, for the default user agent."),
+            "URL or email address of the crawl's operator, included in the default user agent."),
         ConfigurationKey(
             "download_config.rate_limit", .optionalNumber(\.download.rateLimit, 1...1_000_000, .count),
-            "Fetches a second of a module that does not say."),
+            "Default rate limit per module, in requests/s."),
         ConfigurationKey(
             "download_config.enable_rate_limit", .boolean(\.download.enableRateLimit),
-            "Whether the rates of modules count; the delays of hosts always do."),
+            "Enforce module rate limits. Per-host delays always apply."),
         ConfigurationKey(
             "download_config.enable_session", .boolean(\.download.enableSession),
-            "Whether cookies are sent back to the servers that set them, where a module does not say."),
+            "Store cookies and send them back to the servers that set them. A module can override this."),
         ConfigurationKey(
             "download_config.verify_tls", .boolean(\.download.fetch.verifyTLS),
-            "Whether certificates are verified."),
+            "Verify server certificates."),
         ConfigurationKey(
             "download_config.ca_file", .optionalText(\.download.fetch.caFile, lengthMax: 4_096),
-            "A PEM file with the authorities to trust instead of the system's."),
+            "PEM file of CA certificates to trust instead of the system's."),
         ConfigurationKey(
             "download_config.crl_file", .optionalText(\.download.fetch.crlFile, lengthMax: 4_096),
-            "A PEM file with revocation lists; authorities without a list in it are not checked."),
+            "PEM file of certificate revocation lists. CAs without a list in it are not checked."),
         ConfigurationKey(
             "download_config.client_cert", .optionalText(\.download.fetch.clientCert, lengthMax: 4_096),
-            "A PEM file with the certificate for servers that ask for one; with client_key."),
+            "PEM file with the client certificate for mutual TLS. Requires client_key."),
         ConfigurationKey(
             "download_config.client_key", .optionalText(\.download.fetch.clientKey, lengthMax: 4_096),
-            "A PEM file with its key, without a password."),
+            "PEM file with the unencrypted private key for client_cert."),
         ConfigurationKey(
             "download_config.tls_min_version",
             .choice(["1.2", "1.3"]) { configuration in
@@ -120,7 +120,7 @@ extension EngineConfiguration {
             } write: { configuration, name in
                 configuration.download.fetch.tlsMinVersion = name == "1.3" ? .v13 : .v12
             },
-            "The oldest version of TLS that is spoken."),
+            "Minimum TLS version."),
         ConfigurationKey(
             "download_config.address_policy",
             .choice(["public", "any"]) { configuration in
@@ -128,7 +128,7 @@ extension EngineConfiguration {
             } write: { configuration, name in
                 configuration.download.fetch.addressPolicy = name == "public" ? .publicOnly : .any
             },
-            "\"public\" refuses loopback, private, link-local and other special addresses."),
+            "\"public\" blocks loopback, private, link-local and other special-purpose addresses."),
     ]
 
     private static let politenessKeys: [ConfigurationKey] = [
@@ -139,65 +139,68 @@ extension EngineConfiguration {
             } write: {
                 $0.politeness.robots = $1 == RobotsMode.ignore.rawValue ? .ignore : .obey
             },
-            "Whether robots.txt counts."),
+            "Whether to obey robots.txt."),
         ConfigurationKey(
             "politeness.robots_ttl", .number(\.politeness.robotsTtlMs, 1_000...(7 * 86_400_000), .seconds),
-            "How long a robots.txt is believed."),
+            "How long a robots.txt file is cached."),
         ConfigurationKey(
             "politeness.delay_ms", .number(\.politeness.delayMs, 0...3_600_000, .milliseconds),
-            "Between two requests to a host."),
+            "Delay between requests to the same host."),
         ConfigurationKey(
             "politeness.per_host_concurrency", .number(\.politeness.perHostConcurrency, 1...1_024, .count),
-            "Fetches of a host at a time."),
+            "Maximum concurrent requests per host."),
         ConfigurationKey(
             "politeness.per_address_concurrency",
             .number(\.politeness.perAddressConcurrency, 1...100_000, .count),
-            "Fetches at an Internet address at a time, over all hosts there; at least those of one host."),
+            "Maximum concurrent requests per IP address, across all its hosts. Never less than"
+                + " per_host_concurrency."),
         ConfigurationKey(
             "politeness.per_address_delay_ms",
             .number(\.politeness.perAddressDelayMs, 0...3_600_000, .milliseconds),
-            "Between the begins of two fetches at an Internet address, over all hosts there."),
+            "Delay between the starts of requests to the same IP address, across all its hosts."),
         ConfigurationKey(
             "politeness.crawl_delay_max_ms",
             .number(\.politeness.crawlDelayMaxMs, 0...3_600_000, .milliseconds),
-            "A longer Crawl-delay of a robots.txt counts as this one; no adapted delay is longer."),
+            "Upper limit for the robots.txt Crawl-delay and for the adaptive delay."),
         ConfigurationKey(
             "politeness.adaptive", .boolean(\.politeness.adaptive),
-            "Whether a host that slows down or asks for less gets a longer delay until it recovers."),
+            "Increase the delay for a host that slows down or returns 429 or 503, until it recovers."),
     ]
 
     private static let frontierKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "frontier.max_depth", .optionalNumber(\.frontier.maxDepth, 0...1_000_000, .count),
-            "Steps from a start."),
+            "Maximum link depth from a seed URL."),
         ConfigurationKey(
             "frontier.max_pages", .optionalNumber(\.frontier.maxPages, 1...1_000_000_000_000, .count),
-            "URLs fetched in a run."),
+            "Maximum URLs to fetch per run."),
         ConfigurationKey(
             "frontier.max_pages_per_host",
             .optionalNumber(\.frontier.maxPagesPerHost, 1...1_000_000_000_000, .count),
-            "URLs fetched of one host in a run."),
+            "Maximum URLs to fetch per host in a run."),
         ConfigurationKey(
             "frontier.max_pages_per_domain",
             .optionalNumber(\.frontier.maxPagesPerDomain, 1...1_000_000_000_000, .count),
-            "URLs fetched of one registrable domain in a run, whatever hosts it has."),
+            "Maximum URLs to fetch per registrable domain in a run, across all its hosts."),
         ConfigurationKey(
             "frontier.max_bytes", .optionalNumber(\.frontier.maxBytes, 1...(1 << 60), .bytes),
-            "Received with pages in a run, as sent; what runs then is still finished, the rest is left."),
+            "Maximum page bytes to download per run, before decompression. In-flight requests"
+                + " finish, and other URLs stay queued."),
         ConfigurationKey(
             "frontier.max_time_per_host",
             .optionalNumber(\.frontier.maxTimeMsPerHost, 1_000...(3_650 * 86_400_000), .seconds),
-            "How long after its first fetch a host is crawled; the time between two starts does not count."),
+            "Maximum time to crawl a host, from its first fetch. Time while the crawl is stopped"
+                + " does not count."),
         ConfigurationKey(
             "frontier.max_bytes_per_host",
             .optionalNumber(\.frontier.maxBytesPerHost, 1...(1 << 50), .bytes),
-            "Received from one host in a run, as sent; what runs then is still finished."),
+            "Maximum bytes to download per host in a run, before decompression. In-flight requests finish."),
         ConfigurationKey(
             "frontier.max_url_length", .number(\.frontier.maxURLLength, 16...65_536, .bytes),
-            "A longer URL is refused."),
+            "Maximum URL length. Longer URLs are skipped."),
         ConfigurationKey(
             "frontier.memory_budget_mb", .number(\.frontier.memoryBudgetMb, 1...1_048_576, .count),
-            "What queued URLs take in memory, about; in a kept run the others wait on the disk."),
+            "Approximate memory for queued URLs, in MiB. A persistent run stores the rest on disk."),
         ConfigurationKey(
             "frontier.strategy",
             .choice(FrontierStrategy.allCases.map(\.rawValue)) {
@@ -205,50 +208,53 @@ extension EngineConfiguration {
             } write: {
                 $0.frontier.strategy = $1 == FrontierStrategy.best.rawValue ? .best : .breadth
             },
-            "After priority, the smallest depth first (\"breadth\") or as discovered (\"best\")."),
+            "Order of URLs with equal priority: lowest depth first (\"breadth\") or discovery order"
+                + " (\"best\")."),
         ConfigurationKey(
             "frontier.canonicalize",
             .texts(\.frontier.canonicalize, lengthMax: 32, .names(FrontierConfiguration.rules.map(\.key))),
-            "What makes two links one URL. Redirects are followed as they are, by the default rules."),
+            "URL normalisation rules used to deduplicate links. Redirect targets always use the"
+                + " default rules."),
         ConfigurationKey(
             "frontier.include", .texts(\.frontier.include, lengthMax: 4_096, .patterns),
-            "URLs that are found count only where one of these matches; starts always do."),
+            "Follow only discovered URLs that match one of these patterns. Seed URLs are exempt."),
         ConfigurationKey(
             "frontier.exclude", .texts(\.frontier.exclude, lengthMax: 4_096, .patterns),
-            "URLs that are found do not count where one of these matches."),
+            "Skip discovered URLs that match any of these patterns."),
         ConfigurationKey(
             "frontier.trap_guard", .boolean(\.frontier.trapGuard),
-            "Refuse URLs that a site makes without end, whose pages say the same but for numbers."
+            "Defer URL patterns that keep generating near-identical pages. Resume with false to fetch them."
         ),
     ]
 
     private static let otherKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "crawler.request_max_retries", .number(\.crawler.requestMaxRetries, 0...100, .count),
-            "Bounds the retries that the table of error kinds allows."),
+            "Upper limit on the retries that the error policy allows per request."),
         ConfigurationKey(
             "crawler.task_max_errors", .number(\.crawler.taskMaxErrors, 0...1_000_000, .count),
-            "So many failures in a row that no site is to blame for end the run; 0 for never."),
+            "End the run after this many consecutive failures that no site caused. 0 disables the limit."),
         ConfigurationKey(
             "crawler.module_max_errors", .number(\.crawler.moduleMaxErrors, 0...1_000_000, .count),
-            "So many failures in a row of a module's own code end the run, or put the module aside"
-                + " where there are others; 0 for never."
+            "End the run after this many consecutive errors in a module's code, or disable that"
+                + " module if the run has others. 0 disables the limit."
         ),
         ConfigurationKey(
             "crawler.module_locker_ttl", .number(\.crawler.moduleTurnMs, 1_000...86_400_000, .seconds),
-            "How long a module may have a page or an input before it counts as hung, and is given it again."),
+            "How long a module may process a page or input before it is considered hung and the"
+                + " work is retried."),
         ConfigurationKey(
             "crawler.idle_stop_secs", .number(\.crawler.idleStopMs, 0...(365 * 86_400_000), .seconds),
-            "A node that has had nothing to do for so long ends; 0 for never."),
+            "Stop the node after it has been idle for this long. 0 means never."),
         ConfigurationKey(
             "crawler.node_id", .optionalText(\.crawler.nodeID, lengthMax: 255),
-            "What a node calls itself; unset for the name of its machine."),
+            "Identifier of the node. Defaults to the host name."),
         ConfigurationKey(
             "crawler.task_concurrency", .number(\.crawler.taskConcurrency, 1...1_000, .count),
-            "Runs of a node at a time."),
+            "Maximum concurrent runs on a node."),
         ConfigurationKey(
             "channel_config.capacity", .number(\.channel.capacity, 1...1_000_000, .count),
-            "Messages a queue holds before whoever fills it has to wait."),
+            "Messages that a queue holds before producers must wait."),
         ConfigurationKey(
             "channel_config.backend",
             .choice(ChannelBackend.allCases.map(\.rawValue)) {
@@ -256,7 +262,7 @@ extension EngineConfiguration {
             } write: {
                 $0.channel.backend = $1 == ChannelBackend.rocksdb.rawValue ? .rocksdb : .memory
             },
-            "Where what waits is kept: \"memory\", which a crash loses, or \"rocksdb\" in node.data_dir."),
+            "Queue storage: \"memory\" is lost in a crash, and \"rocksdb\" persists in node.data_dir."),
         ConfigurationKey(
             "store.sync_mode",
             .choice(SyncMode.allCases.map(\.rawValue)) {
@@ -264,27 +270,31 @@ extension EngineConfiguration {
             } write: {
                 $0.store.syncMode = $1 == SyncMode.async.rawValue ? .async : .fsync
             },
-            "Whether a commit waits for the disk (\"fsync\") or for the system alone (\"async\")."),
+            "Whether a commit waits for the disk (\"fsync\") or only for the operating system (\"async\")."),
         ConfigurationKey(
             "store.block_cache_mb", .number(\.store.blockCacheMb, 1...1_048_576, .count),
-            "MiB for blocks read from the disk."),
+            "Size of the RocksDB block cache, in MiB."),
         ConfigurationKey(
             "store.wal_bytes_max", .number(\.store.walBytesMax, (1 << 20)...(1 << 40), .bytes),
-            "From which the store's log is cut."),
+            "Size at which the write-ahead log is flushed and truncated."),
         ConfigurationKey(
             "store.disk_reserve", .number(\.store.diskReserveBytes, 0...(1 << 50), .bytes),
-            "Intake pauses while the disk has less room."),
+            "Fetching pauses while free disk space is below this value."),
         ConfigurationKey(
             "store.retention.crawl_log",
             .optionalNumber(\.store.crawlLogKeptMs, 1_000...(36_500 * 86_400_000), .seconds),
-            "How long the crawl log has a fetch, for mocra why and mocra log; - for ever."),
+            "Retention period of the crawl log, which mocra why and mocra log read. - means forever."),
         ConfigurationKey(
             "store.retention.dead_letters",
             .optionalNumber(\.store.deadLettersKeptMs, 1_000...(36_500 * 86_400_000), .seconds),
-            "How long a dead letter is kept; - until somebody deals with it."),
+            "Retention period of dead letters. - retains them until they are requeued or deleted."),
         ConfigurationKey(
             "store.retention.runs",
             .number(\.store.runsKeptMs, 1_000...(36_500 * 86_400_000), .seconds),
-            "How long a node keeps a run that has ended, with its dead letters."),
+            "How long a node retains a finished run and its dead letters."),
+        ConfigurationKey(
+            "csv.escape_formulas", .boolean(\.csv.escapeFormulas),
+            "Prefix an apostrophe to text that a spreadsheet would run as a formula. A resumed run"
+                + " keeps its original setting."),
     ]
 }

@@ -101,7 +101,7 @@ public struct ConfigurationLayers: Sendable {
 
     private mutating func read(_ value: FileValue, _ path: String, _ list: FaultList) {
         guard case .table(let entries) = value.kind else {
-            return list.add(path, at: value.place, "found \(value.found), accepted: a table")
+            return list.add(path, at: value.place, "found \(value.foundForTable), accepted: a table")
         }
         for entry in entries {
             let key = path.isEmpty ? entry.key : "\(path).\(entry.key)"
@@ -129,7 +129,7 @@ public struct ConfigurationLayers: Sendable {
     }
 
     private mutating func readName(_ value: FileValue, _ list: FaultList) {
-        guard case .text(let text) = value.kind, Self.isName(text) else {
+        guard let text = value.string, Self.isName(text) else {
             return list.add("name", at: value.place, "found \(value.found), accepted: \(Self.nameAccepted)")
         }
         name = text
@@ -149,7 +149,9 @@ public struct ConfigurationLayers: Sendable {
     private func tables(of part: ConfigurationPart, _ list: FaultList) -> [(value: FileValue, path: String)] {
         guard let value = parts[part]?.value else { return [] }
         guard case .array(let values) = value.kind else {
-            list.add(part.rawValue, at: value.place, "found \(value.found), accepted: [[\(part.rawValue)]]")
+            list.add(
+                part.rawValue, at: value.place, "found \(value.foundForTable), accepted: [[\(part.rawValue)]]"
+            )
             return []
         }
         return values.enumerated().map { ($1, "\(part.rawValue)[\($0)]") }
@@ -261,7 +263,7 @@ public struct ConfigurationLayers: Sendable {
             if let count = known.value.set(path[...], to: text) {
                 throw ConfigurationError(
                     key: key, fault: .notAccepted, found: path.joined(separator: "."),
-                    accepted: "a place in the list, from 0; the next new one is \(count)")
+                    accepted: "a zero-based list index; the next free index is \(count)")
             }
             parts[part] = known
         } else {
@@ -276,7 +278,7 @@ extension ConfigurationKey {
     private static func joined(_ values: [FileValue]) -> String? {
         var texts: [String] = []
         for value in values {
-            guard case .text(let text) = value.kind, !text.isEmpty, !text.contains(" ") else { return nil }
+            guard let text = value.string, !text.isEmpty, !text.contains(" ") else { return nil }
             texts.append(text)
         }
         return texts.isEmpty ? "-" : texts.joined(separator: " ")
@@ -284,14 +286,13 @@ extension ConfigurationKey {
 
     /// A value of a file as `write` takes it; nil for one of another type.
     func text(of value: FileValue) -> String? {
-        switch (kind, value.kind) {
+        switch (kind, value.decimalKind) {
         case (.number, .integer(let number)), (.optionalNumber, .integer(let number)): "\(number)"
         // A bare number in quotes is a mistake more often than not; one with a unit is not.
         case (.number, .text(let text)), (.optionalNumber, .text(let text)): Int(text) == nil ? text : nil
         case (.boolean, .boolean(let flag)): "\(flag)"
-        case (.text, .text(let text)), (.optionalText, .text(let text)), (.choice, .text(let text)): text
-        case (.texts, .text(let text)): text
         case (.texts, .array(let values)): Self.joined(values)
+        case (.text, _), (.optionalText, _), (.choice, _), (.texts, _): value.string
         case (.ratio, .integer(let number)): "\(number)"
         case (.ratio, .number(let number)): "\(number)"
         default: nil

@@ -9,12 +9,12 @@ public struct ConfigurationMigration: Sendable {
 
     /// Keys that both have, with another meaning.
     private static let others = [
-        "crawler.module_locker_ttl": "here it is how long a module may have a page, which is a minute",
-        "download_config.rate_limit": "give it to a module: options = { rate_limit = 5 }",
-        "download_config.enable_cache": "mocra crawl --cache DIR keeps answers",
+        "crawler.module_locker_ttl": "this key now limits a module's time per page (default: 60 s)",
+        "download_config.rate_limit": "set it per module: options = { rate_limit = 5 }",
+        "download_config.enable_cache": "use mocra crawl --cache DIR to cache responses",
         "download_config.cache_ttl": "mocra crawl --cache DIR --cache-ttl 1d",
-        "channel_config.minid_time": "identifiers need no clock here",
-        "policy": "kinds of errors have other names: see policy.overrides in docs/configuration.md",
+        "channel_config.minid_time": "identifiers no longer need this setting",
+        "policy": "error kinds have different names: see policy.overrides in docs/configuration.md",
     ]
 
     /// Reads a file.
@@ -59,7 +59,8 @@ public struct ConfigurationMigration: Sendable {
                 var probe = EngineConfiguration()
                 guard let text = declaration.text(of: entry.value), (try? probe.set(key, text)) != nil else {
                     dropped.append(
-                        "\(place): found \(entry.value.found), accepted: \(declaration.accepted)")
+                        "\(place): found \(declaration.found(entry.value.found)),"
+                            + " accepted: \(declaration.accepted)")
                     continue
                 }
                 // What has its default anyway is no news.
@@ -73,7 +74,7 @@ public struct ConfigurationMigration: Sendable {
                     kept["name"] = "\"\(String(allowed.prefix(63)))\""
                 }
             case .modules, .part:
-                dropped.append("\(place): write it anew, since its keys differ")
+                dropped.append("\(place): rewrite this section, because its keys have changed")
             case .unknown(let reason): dropped.append("\(place): \(reason)")
             }
         }
@@ -86,7 +87,7 @@ extension FileValue {
         if case .array(let values) = kind {
             return "[" + values.map(\.written).joined(separator: ", ") + "]"
         }
-        guard case .text(let text) = kind else { return typed ?? "\"\"" }
+        guard case .text(let text) = kind else { return typed == nil ? "\"\"" : found }
         var writer = JSONWriter()
         text.writeJSON(to: &writer)
         return String(decoding: writer.bytes, as: UTF8.self)

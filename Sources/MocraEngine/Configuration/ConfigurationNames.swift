@@ -28,12 +28,12 @@ enum ConfigurationNames {
     /// Keys of the reference whose work something else does here.
     private static let replaced = [
         "crawler.parser_concurrency": "set node.parser_threads",
-        "crawler.dedup_ttl_secs": "a URL is fetched once a run; a module's cron fetches it again",
-        "download_config.cache_ttl": "give the seconds to a module, as options.response_cache",
-        "download_config.wss_timeout": "give the time to WebSocketDownloader",
+        "crawler.dedup_ttl_secs": "URLs are deduplicated per run; use a module's cron to recrawl",
+        "download_config.cache_ttl": "set a module's options.response_cache, in seconds",
+        "download_config.wss_timeout": "pass the timeout to WebSocketDownloader",
         "download_config.downloader_expire": "set download_config.pool_idle_ms",
-        "store.retention.done": "what is done goes with its run; set store.retention.runs",
-        "store.retention.responses": "kept answers go after 30 days",
+        "store.retention.done": "completed work is deleted with its run; set store.retention.runs",
+        "store.retention.responses": "cached responses expire after 30 days",
     ]
 
     private static let values = Dictionary(
@@ -59,8 +59,8 @@ enum ConfigurationNames {
         if let key = values[path] { return .value(key) }
         if sections.contains(path) { return .section }
         if let hint = hint(path) { return .unknown(hint) }
-        if let way = later.contains(path) ? "leave it out" : replaced[path] {
-            return .unknown("it is not available in this version: \(way)")
+        if let way = later.contains(path) ? "remove it" : replaced[path] {
+            return .unknown("not available in this version: \(way)")
         }
         let known =
             Array(values.keys) + sections + ConfigurationPart.allCases.map(\.rawValue) + ["name", "modules"]

@@ -13,11 +13,11 @@ enum ConfigurationPart: String, Sendable, CaseIterable {
     /// One sentence.
     var doc: String {
         switch self {
-        case .overrides: "What is done otherwise than the table of error kinds says."
-        case .accounts: "What the runs of some accounts may take: docs/guides/api.md."
-        case .logOutputs: "Where a node's log goes: docs/guides/monitoring.md."
-        case .proxy: "What a node's fetches go through."
-        case .sinks: "Where a node's runs send their items: docs/guides/node.md."
+        case .overrides: "Overrides of the default retry policy for each error kind."
+        case .accounts: "Per-account limits on runs. See docs/guides/api.md."
+        case .logOutputs: "Log destinations. See docs/guides/monitoring.md."
+        case .proxy: "Proxies for a node's requests."
+        case .sinks: "Destinations for the items of a node's runs. See docs/guides/node.md."
         }
     }
 
@@ -40,6 +40,7 @@ extension FileValue {
             let number = text.contains(".") ? Double(text).map(Kind.number) : Int(text).map(Kind.integer)
             self = .unset
             kind = number ?? Bool(text).map(Kind.boolean) ?? .text(text)
+            spelling = text
             return nil
         }
         if let index = Int(step) {

@@ -28,7 +28,7 @@ extension EngineConfiguration {
         writer.key("modules")
         writer.beginObject()
         writer.field("type", "array")
-        writer.field("description", "Crawlers that are declared here: docs/guides/declared-modules.md.")
+        writer.field("description", "Declarative crawler modules. See docs/guides/declared-modules.md.")
         writer.endObject()
         writer.endObject()
         writer.endObject()
@@ -44,7 +44,10 @@ extension EngineConfiguration {
             let own = parts.dropLast().joined(separator: ".")
             if own != section {
                 section = own
-                lines += ["", "## `[\(own)]`", "", "| key | default | accepted | |", "|---|---|---|---|"]
+                lines += [
+                    "", "## `[\(own)]`", "", "| Key | Default | Accepted values | Description |",
+                    "|---|---|---|---|",
+                ]
             }
             let unit = key.unit.map { " \($0)" } ?? ""
             let text = key.defaultText == "-" ? "–" : "`\(key.defaultText)`\(unit)"

@@ -23,6 +23,7 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var eventBus = EventBusConfiguration()
     public var logger = LoggerConfiguration()
     public var telemetry = TelemetryConfiguration()
+    public var csv = CSVConfiguration()
 
     /// The built-in defaults.
     public init() {}
@@ -174,6 +175,14 @@ public struct CrawlerConfiguration: Sendable, Equatable {
     public var idleStopMs = 0
     /// Nil: the name of the machine.
     public var nodeID: String?
+
+    public init() {}
+}
+
+/// Section `csv`.
+public struct CSVConfiguration: Sendable, Equatable {
+    /// Whether text that a spreadsheet would run as a formula gets a leading apostrophe.
+    public var escapeFormulas = true
 
     public init() {}
 }

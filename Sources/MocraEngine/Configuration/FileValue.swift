@@ -64,19 +64,49 @@ struct FileValue: Sendable {
 
     var kind: Kind
     var place: FilePlace
+    /// The source text of a scalar whose type was inferred: in YAML, a variable or a flag.
+    var spelling: String?
+
+    /// The value where a string is expected, so that YAML's `no` and `01234` stay as typed.
+    var string: String? {
+        if case .text(let text) = kind { text } else { spelling }
+    }
+
+    /// The value where a number or Boolean is expected. A leading zero does not mean octal (YAML 1.2).
+    var decimalKind: Kind {
+        if case .integer = kind, let number = spelling.flatMap({ Int($0) }) { .integer(number) } else { kind }
+    }
+
+    /// The value where any type is allowed. Only JSON's spellings count as numbers and Booleans.
+    var untypedKind: Kind {
+        guard let spelling else { return kind }
+        let digits = spelling.drop { $0 == "-" }.prefix(while: \.isNumber)
+        switch kind {
+        case .boolean where Bool(spelling.lowercased()) != nil: return kind
+        case .integer(let number) where String(number) == spelling: return kind
+        case .number where Double(spelling) != nil && !spelling.allSatisfy(\.isNumber):
+            return digits == "0" || digits.first ?? "0" != "0" ? kind : .text(spelling)
+        default: return .text(spelling)
+        }
+    }
 
     /// What it is, for an error.
     var found: String {
         switch kind {
         case .table: "a table"
         case .array: "an array"
-        case .text(let text): text.count > 60 ? text.prefix(60).debugDescription + "…" : text.debugDescription
+        case .text(let text): Redaction.text(text).prefix(60).debugDescription + (text.count > 60 ? "…" : "")
         case .integer(let value): "\(value)"
         case .number(let value): "\(value)"
         case .boolean(let value): "\(value)"
         case .time(let text): text
         case .null: "nothing"
         }
+    }
+
+    /// As `found`, but hides a string: one written in place of a table is often a key, DSN or webhook URL.
+    var foundForTable: String {
+        if case .text = kind { "a string" } else { found }
     }
 
     /// All that it says, without places.
@@ -95,9 +125,7 @@ struct FileValue: Sendable {
     var typed: String? {
         switch kind {
         case .text(let text), .time(let text): text
-        case .integer(let value): "\(value)"
-        case .number(let value): "\(value)"
-        case .boolean(let value): "\(value)"
+        case .integer, .number, .boolean: spelling ?? found
         case .table, .array, .null: nil
         }
     }
@@ -131,7 +159,7 @@ struct TableReader {
     /// Nil, and a fault, for what is no table.
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard case .table(let entries) = value.kind else {
-            faults.add(path, at: value.place, "found \(value.found), accepted: a table")
+            faults.add(path, at: value.place, "found \(value.foundForTable), accepted: a table")
             return nil
         }
         self.path = path
@@ -166,13 +194,15 @@ struct TableReader {
         _ key: String, _ accepted: String, _ read: (FileValue.Kind) -> Value?
     ) -> Value? {
         guard let value = value(key) else { return nil }
-        if let result = read(value.kind) { return result }
+        if let result = read(value.decimalKind) ?? value.spelling.flatMap({ read(.text($0)) }) {
+            return result
+        }
         fault(key, value, "found \(value.found), accepted: \(accepted)")
         return nil
     }
 
     mutating func text(_ key: String) -> String? {
-        read(key, "a text") { kind in
+        read(key, "a string") { kind in
             if case .text(let text) = kind { text } else { nil }
         }
     }
@@ -202,7 +232,7 @@ struct TableReader {
         let given = entries.first { $0.key == "type" }?.value
         guard given == nil || given?.typed == "kafka" else { return choice("type") }
         known.append("type")
-        let reason = given == nil ? "it is missing" : "\"kafka\" is not available in this version"
+        let reason = given == nil ? "missing" : "\"kafka\" is not available in this version"
         fault("type", "\(reason), accepted: \(accepted)")
         return nil
     }

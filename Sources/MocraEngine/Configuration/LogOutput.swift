@@ -26,7 +26,7 @@ extension LogOutput {
         case .console: self = .console
         case .file:
             let path = table.text("path") ?? ""
-            if path.isEmpty { table.fault("path", "name the file") }
+            if path.isEmpty { table.fault("path", "a file path is required") }
             self = .file(
                 path: path, rotation: table.choice("rotation") ?? .daily,
                 keep: table.count("keep", 1...100_000) ?? 14)

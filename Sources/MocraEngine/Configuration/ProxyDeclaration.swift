@@ -69,14 +69,14 @@ public struct ProxyDeclaration: Sendable, Equatable {
             if let url = entry.text("url").flatMap({ try? WebURL($0) }) {
                 providers.append(url)
             } else {
-                entry.fault("url", "it is missing, or no URL")
+                entry.fault("url", "missing or not a valid URL")
             }
             entry.finish()
         }
         readOptions(&table)
         table.finish()
         if isEnabled, ways.isEmpty, providers.isEmpty, faults.faults.count == before {
-            table.fault("", "it names no proxy: give direct, tunnel or ip_provider")
+            table.fault("", "no proxy is configured: set direct, tunnel or ip_provider")
         }
         if faults.faults.count > before { return nil }
     }
@@ -93,7 +93,7 @@ public struct ProxyDeclaration: Sendable, Equatable {
                 }
             return rate.flatMap { $0 > 0 && $0 <= 100_000 ? $0 : nil }
         }
-        guard let url else { return entry.fault(key, "it is missing") }
+        guard let url else { return entry.fault(key, "missing") }
         do throws(FetchError) {
             ways.append(
                 Way(
@@ -149,12 +149,14 @@ public struct ProxyDeclaration: Sendable, Equatable {
 
     private static func withPassword(_ way: Way) throws(FetchError) -> FetchProxy {
         guard let path = way.passwordFile else { return way.proxy }
-        guard let data = FileManager.default.contents(atPath: path),
-            let line = String(decoding: data, as: UTF8.self).split(separator: "\n").first,
-            let password = String(line).addingPercentEncoding(withAllowedCharacters: .alphanumerics)
-        else {
+        let password: String
+        do throws(TextFileError) {
+            let line = try TextFile(path: path).secret().prefix { $0 != "\n" }
+            guard !line.isEmpty else { throw TextFileError(path: path, reason: "the file has no password") }
+            password = percentEncoded(line)
+        } catch {
             throw FetchError(
-                kind: .config, code: "PROXY_PASSWORD", message: "\(path) has no password that can be read",
+                kind: .config, code: "PROXY_PASSWORD", message: "proxy password_file \(error)",
                 isRetryable: false)
         }
         let user = (way.proxy.username ?? "").addingPercentEncoding(withAllowedCharacters: .alphanumerics)
@@ -176,17 +178,36 @@ public struct ProxyDeclaration: Sendable, Equatable {
             await fetcher.shutdown()
             throw error
         }
-        let (status, text) = (response.status, String(decoding: response.bodyCopy(), as: UTF8.self))
+        let (status, body) = (response.status, response.bodyCopy())
         discard(response)
         await fetcher.shutdown()
         guard status == 200 else {
             throw FetchError(
-                kind: .proxy, code: "PROXY_PROVIDER", message: "it answered with status \(status)",
+                kind: .proxy, code: "PROXY_PROVIDER", message: "the provider returned status \(status)",
                 isRetryable: true)
         }
-        return text.split(whereSeparator: \.isWhitespace).compactMap {
-            try? FetchProxy(String($0), isTrusted: isTrusted)
+        return proxies(in: try TextFile(body, name: provider.origin), isTrusted: isTrusted)
+    }
+
+    /// Parses proxy URLs and the `host:port:user:password` form that proxy vendors export.
+    static func proxies(in file: TextFile, isTrusted: Bool) -> [FetchProxy] {
+        let words = file.entries.flatMap {
+            $0.text.split(whereSeparator: \.isWhitespace).prefix { $0.first != "#" }
         }
+        return words.compactMap { word in
+            var url = String(word)
+            let parts = word.split(separator: ":", maxSplits: 3)
+            if parts.count == 4, UInt16(parts[1]) != nil, word.first != "[" {
+                url = "\(percentEncoded(parts[2])):\(percentEncoded(parts[3]))@\(parts[0]):\(parts[1])"
+            }
+            // The words of a heading or an error message would parse as host names.
+            guard word.dropLast().contains(where: { $0 == ":" || $0 == "." }) else { return nil }
+            return try? FetchProxy(url, isTrusted: isTrusted)
+        }
+    }
+
+    private static func percentEncoded(_ text: Substring) -> String {
+        text.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
     }
 
     /// Gives the buffers back, which the fetcher's end waits for.
@@ -200,7 +221,7 @@ private final class ProviderLists: Sendable {
     /// `now`: nil where the service did not say.
     func list(of provider: WebURL, now: [FetchProxy]?) -> [FetchProxy] {
         lists.withLock { lists in
-            if let now { lists[provider] = now }
+            if let now, !now.isEmpty { lists[provider] = now }
             return lists[provider] ?? []
         }
     }

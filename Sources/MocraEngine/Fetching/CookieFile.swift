@@ -1,6 +1,8 @@
 // Cookies as browsers' extensions, curl and wget save them: cookies.txt, which Netscape's browser had first.
 // Must not know a file or a clock.
 
+import MocraFastPath
+
 /// What is wrong with a cookies.txt.
 public struct CookieFileError: Error, Sendable, Equatable, CustomStringConvertible {
     /// From 1 on.
@@ -23,43 +25,76 @@ public enum CookieFile {
     /// - Errors: the first line that has no cookie, or one that no server could set.
     public static func cookies(in text: String) throws(CookieFileError) -> [Cookie] {
         var cookies: [Cookie] = []
-        var number = 0
-        for bytes in text.utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
-            number += 1
-            var line = Substring(bytes)
-            if line.utf8.last == UInt8(ascii: "\r") { line = Substring(line.utf8.dropLast()) }
-            let isHTTPOnly = line.hasPrefix(httpOnly)
-            if isHTTPOnly { line = line.dropFirst(httpOnly.count) }
-            if line.hasPrefix("#") || line.utf8.allSatisfy({ ASCII.isWhitespace($0) }) { continue }
-            guard var cookie = cookie(line) else {
-                throw CookieFileError(
-                    line: number,
-                    reason: "it has not the seven fields of a cookies.txt, with a tab between two")
-            }
-            if let fault = cookie.fault {
-                throw CookieFileError(line: number, reason: "no server could set this cookie: \(fault)")
-            }
-            cookie.isHTTPOnly = isHTTPOnly
-            cookies.append(cookie)
+        for line in TextFile.lines(of: Array(text.utf8)) {
+            if let cookie = try cookie(on: line) { cookies.append(cookie) }
         }
         return cookies
     }
 
-    private static func cookie(_ line: Substring) -> Cookie? {
+    /// Nil for a blank line or a comment.
+    static func cookie(on line: TextFile.Line) throws(CookieFileError) -> Cookie? {
+        let text = line.text.drop(while: \.isWhitespace)
+        let isHTTPOnly = text.hasPrefix(httpOnly)
+        guard isHTTPOnly || !line.isBlankOrComment else { return nil }
+        guard !line.hasGuessedEncoding else {
+            throw CookieFileError(line: line.number, reason: "the cookie is not valid UTF-8")
+        }
+        guard let fields = fields(text.dropFirst(isHTTPOnly ? httpOnly.count : 0)) else {
+            throw CookieFileError(
+                line: line.number, reason: "expected the seven fields of a cookies.txt, separated by tabs")
+        }
+        var cookie = normalized(
+            Cookie(
+                String(fields[5]), String(fields[6]), domain: String(fields[0]),
+                includesSubdomains: fields[1].uppercased() == "TRUE", path: String(fields[2]),
+                isSecure: fields[3].uppercased() == "TRUE", expiresAt: expiry(fields[4])))
+        if let fault = cookie.fault {
+            throw CookieFileError(line: line.number, reason: "invalid cookie: \(fault)")
+        }
+        cookie.isHTTPOnly = isHTTPOnly
+        return cookie
+    }
+
+    private static func fields(_ line: Substring) -> [Substring]? {
         // The value may have tabs of its own.
         var fields = line.split(separator: "\t", maxSplits: 6, omittingEmptySubsequences: false)
+        if fields.count == 1 {
+            // Editors and terminals turn tabs into spaces. An empty field would shift the others.
+            fields = line.split(separator: " ", maxSplits: 6)
+            guard fields.count > 5, Double(fields[4]) != nil else { return nil }
+        }
         if fields.count == 6 { fields.append("") }
+        let isPadding = { (character: Character) in character == " " || character == "\t" }
         guard fields.count == 7 else { return nil }
-        let hasDot = fields[0].hasPrefix(".")
-        // Some write -1 for a session, and some a fraction.
-        let seconds = Int64(fields[4].prefix { $0 != "." }) ?? 0
-        return Cookie(
-            String(fields[5]), String(fields[6]), domain: fields[0].dropFirst(hasDot ? 1 : 0).lowercased(),
-            includesSubdomains: hasDot || fields[1].uppercased() == "TRUE",
-            path: fields[2].hasPrefix("/") ? String(fields[2]) : "/",
-            isSecure: fields[3].uppercased() == "TRUE",
-            expiresAt: seconds > 0
-                ? WallClockInstant(milliseconds: min(seconds, .max / 1_000) * 1_000) : nil)
+        return fields.map { field in
+            var field = field.drop(while: isPadding)
+            while field.last.map(isPadding) == true { field.removeLast() }
+            return field
+        }
+    }
+
+    /// Parses seconds since 1970, perhaps with a fraction. Session cookies have 0, -1 or nothing.
+    static func expiry(_ text: Substring) -> WallClockInstant? {
+        guard let seconds = Int64(text.prefix { $0 != "." }), seconds > 0 else { return nil }
+        return WallClockInstant(milliseconds: min(seconds, .max / 1_000) * 1_000)
+    }
+
+    /// Converts an exported domain and path to the form that the jar uses.
+    static func normalized(_ cookie: Cookie) -> Cookie {
+        var cookie = cookie
+        if !cookie.path.hasPrefix("/") { cookie.path = "/" }
+        if cookie.domain.hasPrefix(".") {
+            cookie.domain.removeFirst()
+            cookie.includesSubdomains = true
+        }
+        // wget appends the port, and curl writes IPv6 addresses without brackets.
+        let url = (try? WebURL("http://\(cookie.domain)/")) ?? (try? WebURL("http://[\(cookie.domain)]/"))
+        guard let url, url.requestTarget == "/", !url.hasCredentials else { return cookie }
+        cookie.domain = String(url.host)
+        if url.host == "localhost" || url.host.first == "[" || InternetAddress(cookie.domain) != nil {
+            cookie.includesSubdomains = false
+        }
+        return cookie
     }
 
     /// A file with these cookies.

@@ -69,19 +69,19 @@ final class APIAdmission: Sendable {
         switch verdict {
         case .noneKnown:
             throw APIFault(
-                403, "no_keys", "the node has no keys, so nobody may do this",
+                403, "no_keys", "this route needs an API key, but the node has none configured",
                 hint: "set api.api_key_file, or MOCRA_API__API_KEY")
         case .wrong where credentials.key == nil:
             throw APIFault(
-                401, "key_missing", "this needs a key",
-                hint: "send Authorization: Bearer KEY, with a key of api.api_key_file")
-        case .wrong: throw APIFault(401, "key_wrong", "the key is not one of this node's")
+                401, "key_missing", "an API key is required",
+                hint: "send Authorization: Bearer KEY, with a key from api.api_key_file")
+        case .wrong: throw APIFault(401, "key_wrong", "the API key is not valid for this node")
         case .caller(let caller):
             guard access != .everybody else { return caller }
             let isAllowed = access == .read || caller.role == .write
             meter.authenticated(method: credentials.method, isAllowed ? "accepted" : "forbidden")
             guard isAllowed else {
-                throw APIFault(403, "key_role", "the key may read, and this changes something")
+                throw APIFault(403, "key_role", "the API key is read-only, and this route needs write access")
             }
             return caller
         }
@@ -99,7 +99,7 @@ final class APIAdmission: Sendable {
     /// No rate is below one a second, so the next token is never further away than that.
     var overRate: APIFault {
         let rate = state.withLock { $0.perSecond }
-        return APIFault(429, "rate", "more than \(rate) requests a second (api.rate_limit)", retryAfterS: 1)
+        return APIFault(429, "rate", "more than \(rate) requests/s (api.rate_limit)", retryAfterS: 1)
     }
 
     private func identify(_ credentials: Credentials, _ access: APIRoute.Access) -> (APIKeys.Verdict, Bucket)

@@ -1,0 +1,66 @@
+// Splits lines into cells, with RFC 4180 quoting and any delimiter.
+
+/// The non-empty, non-comment rows of a table. Without a delimiter, each row has one cell.
+struct DelimitedRows: Sequence, IteratorProtocol {
+    struct Row {
+        /// The row's first line.
+        let line: TextFile.Line
+        /// Unquoted and trimmed.
+        var cells: [String] = []
+    }
+
+    private static let quote = UInt8(ascii: "\"")
+
+    var lines: ArraySlice<TextFile.Line>
+    let delimiter: UInt8?
+
+    mutating func next() -> Row? {
+        while let line = lines.popFirst() {
+            if line.isBlankOrComment, !startsWithRank(line.text) { continue }
+            var row = Row(line: line)
+            var rest = (delimiter == nil ? line.withoutComment : line.text[...]).utf8
+            repeat {
+                let cell = quotedCell(&rest) ?? plainCell(&rest)
+                row.cells.append(String(cell[...].trimmed))
+            } while rest.popFirst() != nil
+            if row.cells.contains(where: { !$0.isEmpty }) { return row }
+        }
+        return nil
+    }
+
+    /// `#1,example.org` is data, not a comment.
+    private func startsWithRank(_ text: String) -> Bool {
+        let digits = text.utf8.dropFirst().prefix(while: ASCII.isDigit)
+        return delimiter != nil && !digits.isEmpty && text.utf8[digits.endIndex...].first == delimiter
+    }
+
+    private func plainCell(_ rest: inout Substring.UTF8View) -> String {
+        let cell = rest.prefix { $0 != delimiter }
+        rest = rest[cell.endIndex...]
+        return String(decoding: cell, as: UTF8.self)
+    }
+
+    /// Consumes nothing unless the quote is properly closed, so that a stray quote cannot swallow later rows.
+    private mutating func quotedCell(_ rest: inout Substring.UTF8View) -> String? {
+        var (input, following) = (rest.drop { $0 == 0x20 }, lines)
+        guard input.popFirst() == Self.quote else { return nil }
+        var cell: [UInt8] = []
+        while true {
+            guard let byte = input.popFirst() else {
+                guard let line = following.popFirst() else { return nil }
+                cell.append(0x0A)
+                input = line.text[...].utf8
+                continue
+            }
+            if byte == Self.quote {
+                guard input.first == Self.quote else { break }
+                input.removeFirst()
+            }
+            cell.append(byte)
+        }
+        input = input.drop { $0 == 0x20 }
+        guard input.isEmpty || input.first == delimiter else { return nil }
+        (rest, lines) = (input, following)
+        return String(decoding: cell, as: UTF8.self)
+    }
+}

@@ -1,0 +1,111 @@
+// Infers a seed list's delimiter, header and URL column from its first rows.
+
+/// Where the URLs are in a seed list.
+struct SeedLayout {
+    /// Nil for one URL per line.
+    let delimiter: UInt8?
+    private(set) var column = 0
+    /// Line number of the header row; 0 without one.
+    private(set) var headerLine = 0
+    private(set) var header: [String] = []
+    /// Describes a guess that the user should check.
+    private(set) var warning: String?
+
+    /// Sampled rows that contain a URL.
+    private let data: [DelimitedRows.Row]
+
+    private static let sampleRows = 200
+    /// Usual names of a URL column.
+    private static let names = [
+        "url", "uri", "loc", "link", "href", "seed", "address", "website", "homepage", "page", "origin",
+        "domain", "site", "hostname", "host",
+    ]
+
+    static func detect(in file: TextFile) -> SeedLayout {
+        let isNamedTable = [".csv", ".tsv"].contains { file.path.lowercased().hasSuffix($0) }
+        let candidates = "\t;,|".utf8.map { SeedLayout(file, delimiter: $0) }
+        var plain = SeedLayout(file, delimiter: nil)
+        let tables = candidates.filter {
+            $0.isEvidentTable || file.lines[0].text.utf8.elementsEqual("sep=".utf8 + [$0.delimiter ?? 0])
+        }
+        if let best = tables.max(by: { $0.score < $1.score }) { return best }
+        // Commas and semicolons are legal in URLs, so only the file name can decide what remains.
+        guard plain.header.isEmpty, let best = candidates.max(by: { $0.score < $1.score }),
+            best.splitRows * 2 > best.data.count
+        else { return plain }
+        if isNamedTable { return best }
+        if best.splitRows == best.data.count {
+            plain.warning =
+                "each line was read as one URL, including its commas or other separators; if the file is a"
+                + " table, name it .csv or add a header row such as url,name"
+        }
+        return plain
+    }
+
+    private init(_ file: TextFile, delimiter: UInt8?) {
+        self.delimiter = delimiter
+        let rows = Array(DelimitedRows(lines: file.lines[...], delimiter: delimiter).prefix(Self.sampleRows))
+        data = rows.filter { $0.cells.contains(where: SeedList.looksLikeURL) }
+        var counts: [Int: Int] = [:]
+        for row in data {
+            for (index, cell) in row.cells.enumerated() where SeedList.looksLikeURL(cell) {
+                counts[index, default: 0] += cell.contains("://") ? 2 : 1
+            }
+        }
+        let firstData = data.first?.line.number ?? .max
+        let preamble = rows.prefix { $0.line.number < firstData }
+        let named = preamble.last { $0.cells.contains { Self.rank(ofName: $0) == .exact } }
+        let width = data.first?.cells.count ?? 0
+        if let row = preamble.last(where: { width > 1 && $0.cells.count >= width }) ?? named {
+            (headerLine, header) = (row.line.number, row.cells)
+        }
+        chooseColumn(counts)
+    }
+
+    private enum NameMatch: Comparable {
+        case exact, partial, unrelated
+    }
+
+    private static func rank(ofName name: String) -> NameMatch {
+        let words = name.lowercased().split { !$0.isLetter }
+        guard words.contains(where: { word in names.contains { word == $0 || word == $0 + "s" } }) else {
+            return .unrelated
+        }
+        return words.count == 1 ? .exact : .partial
+    }
+
+    /// - Parameter counts: URL-like cells per column, with full URLs weighted above bare domains.
+    private mutating func chooseColumn(_ counts: [Int: Int]) {
+        let header = header
+        let ranked = counts.map { index, count in
+            (index < header.count ? Self.rank(ofName: header[index]) : .unrelated, -count, index)
+        }.sorted(by: <)
+        guard let best = ranked.first else { return }
+        column = best.2
+        if let named = ranked.first(where: { $0.2 < header.count && header[$0.2].lowercased() == "url" }) {
+            column = named.2
+        } else if ranked.count > 1 {
+            warning = "several columns contain URLs; using column \(column + 1) (name another url to use it)"
+        }
+    }
+
+    var hasURLs: Bool { !data.isEmpty }
+
+    private var splitRows: Int { data.count { $0.cells.count > 1 } }
+
+    private var score: Int { splitRows * 2 + (header.count > 1 ? 1 : 0) }
+
+    /// Whether the rows cannot be whole URLs that happen to contain the delimiter.
+    private var isEvidentTable: Bool {
+        guard splitRows > 0 else { return false }
+        if delimiter == 0x09 || header.count > 1 && splitRows * 2 > data.count { return true }
+        let evident = data.count { row in
+            guard row.cells.count > 1 else { return false }
+            let first = row.cells[0]
+            let afterScheme = first[(first.firstRange(of: "://")?.upperBound ?? first.startIndex)...]
+            return !SeedList.looksLikeURL(first) || !afterScheme.contains { "/?#".contains($0) }
+                || row.cells.last == "" || row.line.withoutComment.contains { $0 == " " || $0 == "\"" }
+        }
+        return evident * 2 > data.count || evident > 0 && splitRows == data.count
+    }
+}
