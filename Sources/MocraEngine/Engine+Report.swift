@@ -15,6 +15,9 @@ extension Engine {
             progress.sinks = durable.outbox.progress
         }
         context.durable?.intake?.tell(&progress)
+        for case let source as any WarningSource in context.sinks {
+            progress.counters.warnings.add(contentsOf: source.warnings)
+        }
         progress.missingFields = context.fieldWatch.report()
         progress.suspended = context.suspensions.waiting
         let rejected = context.suspensions.rejected

@@ -417,9 +417,9 @@ struct CrawlCommand: AsyncParsableCommand {
             shown.progress.notices[index].message += "; --allow-private permits it"
         }
         if json { print(shown.json()) }
-        if !quiet {
-            Terminal.printError(shown.text())
-        } else if shown.exitCode == Ending.failed {
+        guard quiet else { return Terminal.printError(shown.text()) }
+        for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
+        if shown.exitCode == Ending.failed {
             for notice in shown.notices {
                 let place = notice.url.isEmpty ? "" : "\(notice.url): "
                 Terminal.printError("mocra: \(place)\(notice.kind): \(notice.message)")
@@ -510,7 +510,8 @@ extension RunSummary {
         switch outcome {
         // Not one page: whoever relies on the output must know.
         case .completed where statusClasses[2] == 0: Ending.failed
-        case .completed: ledger.dead > 0 ? Ending.deadLetters : Ending.done
+        case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
+        case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
         // Something is left to do, and a run that goes on does it.
         case .suspended: Ending.limited
         case .limited: Ending.limited

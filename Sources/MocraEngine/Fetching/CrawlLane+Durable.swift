@@ -32,6 +32,7 @@ extension CrawlLane {
             if context.waitsForDecisions { context.coordinator.addOutstanding(onward.held.count) }
         }
         counters.skips.merge(output.skips) { $0 + $1 }
+        counters.warnings.add(contentsOf: output.warnings)
         completion.delta = takeCounters()
         let commit: DurableRun.Commit
         do throws(StoreError) {

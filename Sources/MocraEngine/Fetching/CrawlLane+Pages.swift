@@ -490,6 +490,7 @@ extension CrawlLane {
             context.events.tell(.items(eventPage(id), count: output.items.count))
         }
         counters.skips.merge(output.skips) { $0 + $1 }
+        counters.warnings.add(contentsOf: output.warnings)
         let entry = frontier.entry(id)
         let pending = entry.payload
         // Before the links, so that none of them is begun here.

@@ -57,10 +57,12 @@ struct RunOpening {
         }
         modules = ModuleNumbers(registered, &stored)
         if stored.pairs.count > before { batch.put(.meta, StoredModules.key, stored.bytes) }
-        counts =
+        var counts =
             try Self.row(store, StoredCounts.key, "counts") { bytes throws(RowError) in
                 try StoredCounts(bytes)
             } ?? StoredCounts()
+        counts.counters.warnings = try WarningRow.table(in: store)
+        self.counts = counts
         var outbox =
             try Self.row(store, Outbox.key, "outbox") { bytes throws(RowError) in
                 try Outbox.Position(bytes)

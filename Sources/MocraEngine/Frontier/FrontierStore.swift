@@ -269,10 +269,21 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Adds what lanes counted, and writes all counts down. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
+        var delta = delta
+        if !delta.warnings.isEmpty {
+            for warning in delta.warnings.sorted { warn(warning, &batch) }
+            delta.warnings = WarningTable()
+        }
         counts.counters = counts.counters + delta
         row.removeAll()
         counts.write(to: &row)
         batch.put(.meta, StoredCounts.key, row.bytes)
+    }
+
+    /// Adds a warning to its total.
+    func warn(_ warning: CrawlWarning, _ batch: inout StoreBatch) {
+        guard let total = counts.counters.warnings.add(warning) else { return }
+        batch.put(.meta, WarningRow.key(total), WarningRow.value(total))
     }
 
     /// The log row of a queued URL's last try; 0: it had none.

@@ -24,6 +24,7 @@ public struct NodeOutput: Sendable {
     private(set) var requests: [Request] = []
     private(set) var dispatches: [Dispatch] = []
     private(set) var skips: [SkipReason: Int] = [:]
+    package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
 
@@ -79,6 +80,9 @@ public struct NodeOutput: Sendable {
     public mutating func skip(_ count: Int = 1, for reason: SkipReason) {
         if count > 0 { skips[reason, default: 0] += count }
     }
+
+    /// Reports that data was left out or could not be read. The run's summary shows the totals.
+    public mutating func warn(_ warning: CrawlWarning) { warnings.append(warning) }
 
     /// Starts the node of that type with `input`.
     public mutating func next<N: Node>(_ node: N.Type, _ input: N.Input) {

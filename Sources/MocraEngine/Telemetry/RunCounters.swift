@@ -64,6 +64,7 @@ public struct RunCounters: Sendable, Equatable {
     public var errors: [ErrorKind: Int] = [:]
     /// What modules left out on purpose, beside the URLs that the frontier refused.
     public var skips: [SkipReason: Int] = [:]
+    var warnings = WarningTable()
 
     public init() {}
 
@@ -86,6 +87,7 @@ public struct RunCounters: Sendable, Equatable {
         for index in 0..<6 { sum.statusClasses[index] += right.statusClasses[index] }
         sum.errors.merge(right.errors) { $0 + $1 }
         sum.skips.merge(right.skips) { $0 + $1 }
+        if !right.warnings.isEmpty { sum.warnings.add(contentsOf: right.warnings.sorted) }
         return sum
     }
 }
@@ -153,6 +155,9 @@ public struct RunProgress: Sendable, Equatable {
     static let slowestHostsMax = 5
 
     public init() {}
+
+    /// Why the result may be incomplete. A persistent run includes the warnings from before it was resumed.
+    public var warnings: [CrawlWarning] { counters.warnings.sorted }
 
     /// Pages a second since the run began.
     public var pagesPerSecond: Double {

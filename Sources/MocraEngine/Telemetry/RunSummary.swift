@@ -39,6 +39,12 @@ extension RunSummary {
     public var skips: [SkipReason: Int] { progress.skips }
     public var slowestHosts: [HostTiming] { progress.slowestHosts }
     public var notices: [RunNotice] { progress.notices }
+    /// Why the result may be incomplete, whatever the outcome.
+    public var warnings: [CrawlWarning] { progress.warnings }
+    /// Items that sinks refused. An item counts once for each sink that refused it.
+    public var itemsRefused: Int {
+        warnings.filter { $0.severity == .refused }.reduce(0) { $0 + min($1.count, .max - $0) }
+    }
 
     /// The summary for a person: several lines, the last one without a line feed.
     public func text() -> String {
@@ -51,7 +57,8 @@ extension RunSummary {
         if !classes.isEmpty { lines.append("status   " + classes.joined(separator: ", ")) }
         lines.append(
             "fetches  \(HumanText.count(requests)) (\(HumanText.count(retries)) retries),"
-                + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items")
+                + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
+                + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
         if progress.suspended > 0 {
             lines.append("waiting  \(HumanText.count(progress.suspended)) for a person's decision")
         }
@@ -74,6 +81,7 @@ extension RunSummary {
                 "note     and \(HumanText.count(progress.noticesLeftOut)) more: see the items"
             )
         }
+        lines += warnings.map { "warning  \($0)" }
         return lines.joined(separator: "\n")
     }
 
@@ -115,6 +123,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("requests", requests)
         writer.field("retries", retries)
         writer.field("items", items)
+        writer.field("items_refused", itemsRefused)
         writer.field("bytes", bytes)
         writer.field("wire_bytes", wireBytes)
         Self.write("status_classes", statusClasses.named.map { ($0.name, $0.count) }, to: &writer)
@@ -133,6 +142,10 @@ extension RunSummary: JSONRepresentable {
             writer.field("max_ms", host.maxMs)
             writer.endObject()
         }
+        writer.endArray()
+        writer.key("warnings")
+        writer.beginArray()
+        for warning in warnings { writer.value(warning) }
         writer.endArray()
         writer.field("notices_left_out", progress.noticesLeftOut)
         writer.key("notices")

@@ -1,0 +1,55 @@
+/// Adds up warnings by code, subject and severity, in bounded memory.
+struct WarningTable: Sendable, Equatable {
+    /// Subjects listed for one code. Further ones are counted together.
+    static let subjectsMax = 20
+    /// Distinct codes. Further ones are counted together.
+    static let codesMax = 64
+    /// Units: Unicode scalars.
+    private static let textMax = 600
+    private static let overflow = "(others)"
+
+    private var byCode: [String: [CrawlWarning]] = [:]
+
+    var isEmpty: Bool { byCode.isEmpty }
+
+    /// Those that change the exit code come first, then the order is by code and descending count.
+    var sorted: [CrawlWarning] {
+        func rank(_ warning: CrawlWarning) -> (Int, String, Int, String) {
+            (warning.severity == .warning ? 1 : 0, warning.code, -warning.count, warning.subject)
+        }
+        return byCode.values.joined().sorted { rank($0) < rank($1) }
+    }
+
+    /// Returns the total that the warning went into; nil if it counts nothing.
+    @discardableResult
+    mutating func add(_ warning: CrawlWarning) -> CrawlWarning? {
+        guard warning.count > 0 else { return nil }
+        var new = warning
+        (new.code, new.subject) = (Self.shortened(new.code), Self.shortened(new.subject))
+        if byCode[new.code] == nil, byCode.count >= Self.codesMax { new.code = Self.overflow }
+        var totals = byCode.removeValue(forKey: new.code) ?? []
+        defer { byCode[new.code] = totals }
+        if !totals.contains(where: { $0.subject == new.subject }),
+            totals.count(where: { $0.subject != Self.overflow }) >= Self.subjectsMax
+        {
+            new.subject = Self.overflow
+        }
+        if let index = totals.firstIndex(where: { $0.subject == new.subject && $0.severity == new.severity })
+        {
+            totals[index].count += min(new.count, .max - totals[index].count)
+            return totals[index]
+        }
+        new.example = Self.shortened(new.example)
+        (new.cause, new.remedy) = (Self.shortened(new.cause), Self.shortened(new.remedy))
+        totals.append(new)
+        return new
+    }
+
+    mutating func add(contentsOf warnings: [CrawlWarning]) {
+        for warning in warnings { add(warning) }
+    }
+
+    private static func shortened(_ text: String) -> String {
+        text.utf8.count <= textMax ? text : String(text.unicodeScalars.prefix(textMax))
+    }
+}
