@@ -1,21 +1,24 @@
 # The front door: each target is one script, so that all of them also work without make.
-.PHONY: help run test build docs lint format sanitize fuzz bench soak package verify size clean
+.PHONY: help run test test-full build install docs lint format sanitize fuzz bench soak package verify size clean
 
 help:
-	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and check it; or crawl URL'
-	@echo 'make test                   everything that CI runs: lint, tests, sanitizers, fuzz, integration'
+	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
+	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
+	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash docs api deploy'
+	@echo '                            fuzz address thread consumers; sanitizers is address and thread'
 	@echo 'make build                  release build of mocra and mocra-bench'
-	@echo 'make docs                   documentation of the fast path, as pages in .build/docs'
-	@echo 'make lint                   formatters, shell and Python checks, repository rules'
-	@echo 'make format                 applies the formatters'
-	@echo 'make sanitize               tests under ASan + UBSan, and under TSan'
-	@echo 'make fuzz [TIME=60]         fuzzes the parsers'
-	@echo 'make bench [ROUNDS=3]       mocra-bench fetch beside wrk, h2load and libcurl on nginx'
-	@echo 'make soak                   crawls the demo site through 500 kills; MOCRA_CRASH_KILLS=… for others'
-	@echo 'make package                a Debian package of mocra as a service'
-	@echo 'make verify                 installs that package in a Debian of its own, and runs it there'
-	@echo 'make size                   what the program of the package weighs, and which parts make it so'
-	@echo 'make clean                  removes .build'
+	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
+	@echo 'make docs                   API documentation of the fast path, in .build/docs'
+	@echo 'make lint                   formatters, linters and repository rules'
+	@echo 'make format                 apply the formatters'
+	@echo 'make sanitize               tests under ASan, UBSan and TSan'
+	@echo 'make fuzz [TIME=60]         fuzz each parser for TIME seconds'
+	@echo 'make bench [ROUNDS=3]       compare the fetch client with wrk, h2load and libcurl'
+	@echo 'make soak                   crawl the demo site through 500 kills (MOCRA_CRASH_KILLS)'
+	@echo 'make package                build the Debian package'
+	@echo 'make verify                 install and run that package in a clean Debian root'
+	@echo 'make size                   size of the packaged binary, by component'
+	@echo 'make clean                  remove .build'
 
 # URL reaches the script through the environment, so that no character in it means anything to a shell.
 run: export URL := $(URL)
@@ -26,6 +29,14 @@ run:
 test:
 	@scripts/bootstrap --test
 	@scripts/test
+
+test-full:
+	@scripts/bootstrap --full
+	@scripts/test-full $(PART)
+
+install:
+	@scripts/bootstrap
+	@scripts/install
 
 build:
 	@scripts/bootstrap
@@ -52,7 +63,7 @@ fuzz:
 	@scripts/fuzz $(or $(TIME),60)
 
 bench:
-	@scripts/bootstrap --test
+	@scripts/bootstrap --bench
 	@scripts/bench $(or $(ROUNDS),3)
 
 soak:

@@ -3,22 +3,26 @@
 // No unsafeFlags: SwiftPM refuses such a package as a dependency, and MocraFastPath is made to be embedded.
 import PackageDescription
 
-let swiftSettings: [SwiftSetting] = [
+var swiftSettings: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("MemberImportVisibility"),
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     .enableExperimentalFeature("Lifetimes"),
     .strictMemorySafety(),
-    .treatAllWarnings(as: .error),
 ]
 
-let cSettings: [CSetting] = [
+var cSettings: [CSetting] = [
     .define("_GNU_SOURCE"),
     .enableWarning("all"),
     .enableWarning("extra"),
-    .treatAllWarnings(as: .error),
 ]
+
+// Only CI sets this: a newer compiler or library must not break a user's build with a new warning.
+if Context.environment["MOCRA_WARNINGS_AS_ERRORS"] == "1" {
+    swiftSettings.append(.treatAllWarnings(as: .error))
+    cSettings.append(.treatAllWarnings(as: .error))
+}
 
 let package = Package(
     name: "mocra",
@@ -220,6 +224,10 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
         .testTarget(name: "TidyTests", dependencies: ["TestSupport"], swiftSettings: swiftSettings),
+        // Built here for the integration tests. `make test-full` also builds it as its own package.
+        .executableTarget(
+            name: "EmbedExample", dependencies: ["MocraFastPath"],
+            path: "examples/embed-fast-path/Sources/embed-fast-path", packageAccess: false),
         .testTarget(
             name: "IntegrationTests", dependencies: ["TestSupport", "mocra", "mocra-bench"],
             exclude: ["support"],

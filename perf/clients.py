@@ -25,7 +25,7 @@ def require(programs):
         if not shutil.which(program):
             raise Failure(
                 f"{program} is missing: install Debian's package {PACKAGES.get(program, program)}"
-                " (scripts/bootstrap --test installs all)")
+                " (scripts/bootstrap --bench installs all)")
 
 
 @contextlib.contextmanager

@@ -20,6 +20,14 @@ step_failed=0
 # The exit code of the last step.
 step_code=0
 
+# skip TEXT: records what did not run, and why. Nested scripts inherit the file, so every enclosing summary
+# lists the skip.
+skips=()
+skip() {
+    skips+=("$1")
+    [ -z "${MOCRA_TEST_SKIPS-}" ] || say "$1" >>"$MOCRA_TEST_SKIPS"
+}
+
 # step NAME COMMAND…: a header, the command, its duration. A failing step does not stop those that follow.
 step() {
     local name=$1 start result=ok output
@@ -32,7 +40,7 @@ step() {
     set +e
     (
         set -e
-        "$@"
+        MOCRA_TEST_SKIPS=$output.skips "$@"
     ) 2>&1 | tee "$output"
     step_code=${PIPESTATUS[0]}
     set -e
@@ -41,28 +49,22 @@ step() {
         step_failed=1
         step_failures+=("$(printf '== why "%s" failed\n' "$name" && tail -n 12 "$output")")
     fi
-    rm -f "$output"
     local line
+    if [ -s "$output.skips" ]; then
+        while IFS= read -r line; do skip "$name: $line"; done <"$output.skips"
+        name+=" ($(wc -l <"$output.skips") skipped)"
+    fi
+    rm -f "$output" "$output.skips"
     line=$(printf '%-7s %5d s  %s' "$result" "$((SECONDS - start))" "$name")
     step_lines+=("$line")
     printf -- '-- %s: %s, %d s\n' "$name" "$result" "$((SECONDS - start))"
 }
 
-# When a run that has only so much time has to be over, in seconds since 1970; empty: it has all it takes.
-ends_at=${MOCRA_ENDS_AT:-}
-
-# step_in_time MINUTES NAME COMMAND…: a step that takes so long on a slow machine. Where less is left it is
-# left out, and the summary names it; step_code is then 125.
-step_in_time() {
-    local minutes=$1 name=$2
-    shift
-    if [ -n "$ends_at" ] && [ "$((ends_at - $(date +%s)))" -lt "$((minutes * 60))" ]; then
-        step_code=125
-        step_lines+=("$(printf 'LEFT OUT          %s: up to %d min, and less is left' "$name" "$minutes")")
-        printf '\n-- %s: left out: it takes up to %d min, and less is left\n' "$name" "$minutes"
-        return
-    fi
-    step "$@"
+# built WHAT: whether the last step, a build, passed. If not, records WHAT as skipped.
+built() {
+    [ "$step_code" -ne 0 ] || return 0
+    skip "$1: the build failed"
+    return 1
 }
 
 # Prints all steps, then once more why some failed, and ends the script: 0 when each went well. The reasons
@@ -70,6 +72,7 @@ step_in_time() {
 step_summary() {
     printf '\n== summary (%d s)\n' "$SECONDS"
     printf '%s\n' "${step_lines[@]}"
+    [ "${#skips[@]}" -eq 0 ] || printf 'skipped  %s\n' "${skips[@]}"
     [ "${#step_failures[@]}" -eq 0 ] || printf '\n%s\n' "${step_failures[@]}"
     exit "$step_failed"
 }
@@ -94,24 +97,35 @@ quiet() {
     fi
 }
 
-# Options of each debug build. The index is for editors, and takes a third of the time (Tests/XCTMain.swift).
-# The same everywhere: other options would build everything anew.
+# Options of every debug build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift)
+# and debug information only slow a test build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
+build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
+build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}"; }
+
+# build_release PRODUCT…: builds into $release. The Swift runtime is linked statically, so the same binaries
+# can be installed and packaged.
 # shellcheck disable=SC2034
-build_options=(--disable-index-store)
+release=$root/.build/release
+build_release() {
+    local product
+    for product in "$@"; do swift build -c release --static-swift-stdlib --product "$product"; done
+}
 
 # How many tests run at once. Were it all, each would wait for the processor behind hundreds of others, with
 # its deadlines running; instrumented ones are slower still.
 test_width=8
 
-# run_tests NAME TARGETS OPTIONS…: the tests of the given targets (separated by spaces) from what is built
-# already. Fails when a test fails, and when there is none: a filter that finds nothing is no success.
+# run_tests NAME TARGETS [BUILD_DIRECTORY]: runs the built tests of the space-separated targets, or those that
+# match $test_filter. A filter that matches nothing is a failure.
 run_tests() {
-    local name=$1 targets=$2 log="$logs/$1.log" code=0
-    shift 2
+    local targets=$2 log="$logs/$1.log" code=0 line
     mkdir -p "$logs"
-    swift test --skip-build --disable-xctest --enable-swift-testing \
+    "${3:-.build}/debug/mocraPackageTests.xctest" --testing-library swift-testing \
         --experimental-maximum-parallelization-width "$test_width" \
-        --filter "${test_filter:-^(${targets// /|})\\.}" "$@" >"$log" 2>&1 || code=$?
+        --filter "${test_filter:-^(${targets// /|})\\.}" >"$log" 2>&1 || code=$?
+    while IFS= read -r line; do
+        skip "${line#* }"
+    done < <(grep -a -E '^[^ ]+ (Test|Suite) .* skipped(: ".*"|[.])$' "$log")
     if [ "$code" -ne 0 ]; then
         # What passed or only started is noise here; the rest is the failure, or a sanitizer's report.
         grep -a -v -e ' passed after [0-9.]* seconds' -e ' started\.$' -e '^. Test case ' "$log" || cat "$log"
@@ -120,7 +134,6 @@ run_tests() {
         grep -a -A 2 -e ' recorded an issue ' -e '^SUMMARY: ' "$log" | grep -a -v '^[✔◇]' | head -n 10 || true
         fail "tests failed with exit code $code (the whole output: $log)"
     fi
-    grep -a -E ' skipped(:|[.])' "$log" || say "(nothing skipped)"
     grep -a -E 'Test run with [1-9][0-9]* tests? in .* passed' "$log" \
         || fail "no test ran in $targets (the whole output: $log)"
 }

@@ -1,27 +1,13 @@
-// examples/embed-fast-path as a user gets it: built by SwiftPM as its own package, run against a real nginx,
-// its file of envelopes read by Python. It must not know the library behind it.
+// Runs examples/embed-fast-path against nginx and reads its envelopes with Python.
 import Foundation
 import Glibc
 import TestSupport
 import Testing
 
-/// Builds the example once. The build folder stays, since the second run of CI needs it again.
 private enum EmbedExample {
-    private static let folder = TestData.packageRoot + "/examples/embed-fast-path"
-    private static let scratch = TestData.packageRoot + "/.build/examples/embed-fast-path"
     private static let python = TestData.packageRoot + "/.build/python/bin/python3"
 
-    static let built = Task {
-        let result = try await TestSupport.run(
-            "/usr/bin/env",
-            ["swift", "build", "--package-path", folder, "--scratch-path", scratch, "--jobs", "2"],
-            withinMs: 900_000)
-        guard result.ending == .exited(0) else {
-            throw TestSupportError(
-                "the example does not build:\n\(result.standardOutput)\n\(result.standardError)")
-        }
-        return scratch + "/debug/embed-fast-path"
-    }
+    static let program = Bundle.main.bundlePath + "/EmbedExample"
 
     /// One value of the file that it writes.
     struct Value: Decodable, Sendable {
@@ -63,7 +49,7 @@ private enum EmbedExample {
     }
 }
 
-@Suite("The example that embeds the fast path", .sharesMachine, .timeLimit(.minutes(20)))
+@Suite("The example that embeds the fast path", .sharesMachine, .timeLimit(.minutes(5)))
 struct EmbedExampleTests {
     private func nginx() async throws -> NginxServer {
         try await onThread {
@@ -81,7 +67,7 @@ struct EmbedExampleTests {
 
     @Test("fetches a list under its rate limit, and writes an envelope for each URL")
     func list() async throws {
-        let program = try await EmbedExample.built.value
+        let program = EmbedExample.program
         let nginx = try await nginx()
         let directory = try TemporaryDirectory()
         let refused = try RefusedPort()
@@ -114,7 +100,7 @@ struct EmbedExampleTests {
 
     @Test("a signal ends it at once, with what was fetched in the file", arguments: [SIGINT, SIGTERM])
     func stopped(signal: Int32) async throws {
-        let program = try await EmbedExample.built.value
+        let program = EmbedExample.program
         let nginx = try await nginx()
         let directory = try TemporaryDirectory()
         let output = directory.file("results.msgpack")
@@ -133,7 +119,7 @@ struct EmbedExampleTests {
 
     @Test("says what is wrong with its arguments, its list and its file")
     func wrongUse() async throws {
-        let program = try await EmbedExample.built.value
+        let program = EmbedExample.program
         for (arguments, code, mention) in [
             ([], 2, "--output is missing"), (["--output"], 2, "--output needs a value"),
             (["--output", "x"], 2, "no URL"), (["--what"], 2, "--what is not known"),

@@ -1,10 +1,7 @@
 // The clock, the random numbers and the lock around UUIDv7Machine.
 
 import Glibc
-
-#if !MOCRA_THREAD_SANITIZER
 import Synchronization
-#endif
 
 /// Makes identifiers by the system's clock and random numbers.
 ///

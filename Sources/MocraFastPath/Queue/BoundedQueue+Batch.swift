@@ -1,9 +1,7 @@
 // Batches through a bounded queue: one lock and at most one wake-up a receiver for many elements.
 // Only conveniences: everything that decides is in QueueMachine.swift and BoundedQueue+State.swift.
 
-#if !MOCRA_THREAD_SANITIZER
 public import Synchronization
-#endif
 
 extension BoundedQueue where Element: ~Copyable {
     // MARK: Sending

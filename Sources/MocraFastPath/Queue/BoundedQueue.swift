@@ -1,9 +1,7 @@
 // The queue between two stages: bounded, so that a full stage slows the one before it.
 // Must not know what travels through it. Its rules: QueueMachine.swift; who waits: BoundedQueue+State.swift.
 
-#if !MOCRA_THREAD_SANITIZER
 public import Synchronization
-#endif
 
 /// A queue bounded by messages and bytes, with priority lanes, for many senders and many receivers.
 ///

@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+"""Checks that mocra finishes the work that released versions left on disk.
+
+stored_data.py check MOCRA             resumes the data of every release in this directory
+stored_data.py record MOCRA VERSION    writes VERSION/data.tar.xz; MOCRA must be that release's build
+
+The data is a crawl and a node that were killed halfway, and a backup of the node. It includes queued URLs,
+a session cookie, a dead letter, and partly written JSON Lines, CSV and WARC files.
+"""
+
+import contextlib
+import csv
+import gzip
+import http.server
+import json
+import os
+import re
+import subprocess
+import sys
+import tarfile
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+# Stored URLs include the address, so it is fixed, and one that nothing else is likely to use.
+ADDRESS = "127.77.1.1"
+SITE = f"http://{ADDRESS}:18000"
+PAGES = [f"/item/{number}" for number in range(30)]
+TITLES = sorted(f"={path}" for path in PAGES)
+FINISHED, BROKEN, KILLED_AT = PAGES[1], PAGES[2], PAGES[15]
+ENVIRONMENT = {"PATH": os.environ["PATH"], "MOCRA_API": f"http://{ADDRESS}:18001", "MOCRA_API_KEY_FILE": "key"}
+NODE = f"""name = "shop"
+api = {{ bind = "{ADDRESS}", port = 18001, api_key_file = "key" }}
+download_config.address_policy = "any"
+politeness.delay_ms = 30
+crawler.request_max_retries = 0
+[[modules]]
+name = "items"
+start = ["{SITE}{PAGES[0]}"]
+nodes = [{{ key = "item", follow = ["css:a"], fields.title = {{ css = "title", required = true }} }}]
+"""
+
+mode, binary = sys.argv[1], Path(sys.argv[2]).resolve()
+cookies_by_path = {}
+
+
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        cookies_by_path[self.path] = self.headers["Cookie"]
+        page = "".join(f"<a href={path}>item</a>" for path in PAGES)
+        if mode == "check" or self.path != BROKEN or not Path("node").exists():
+            page = f"<title>={self.path}</title>{page}"
+        cookie = "Set-Cookie: cart=7; Path=/\r\n" if self.path == PAGES[0] else ""
+        status = "200 OK" if self.path in PAGES else "404 Not Found"
+        with contextlib.suppress(ConnectionError):
+            self.wfile.write(f"HTTP/1.0 {status}\r\nContent-Type: text/html\r\n{cookie}\r\n{page}".encode())
+
+
+def mocra(command, check=True):
+    done = subprocess.run([binary, *command.split()], env=ENVIRONMENT, capture_output=True, timeout=120)
+    assert done.returncode == 0 or not check, f"mocra {command}: exit {done.returncode}: {done.stderr}"
+    return done.stdout.decode()
+
+
+@contextlib.contextmanager
+def killed_afterwards(command):
+    cookies_by_path.clear()
+    with open("log", "w") as log:
+        process = subprocess.Popen([binary, *command.split()], env=ENVIRONMENT, stderr=log)
+    try:
+        yield
+    finally:
+        process.kill()
+        process.wait()
+
+
+def wait_for(condition):
+    deadline = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < deadline, "timed out:\n" + Path("log").read_text()
+        time.sleep(0.02)
+
+
+def titles(path):
+    return sorted(json.loads(line)["title"] for line in Path(path).read_text().split("\n")[:-1])
+
+
+def record(archive):
+    # Output paths are stored as absolute paths; these stay valid wherever the data is unpacked.
+    outputs = " ".join(f"-o /proc/self/cwd/items.{kind}" for kind in ("jsonl", "csv", "warc.gz"))
+    with killed_afterwards(f"crawl {SITE}{PAGES[0]} --allow-private --delay 30 --state crawl {outputs}"):
+        wait_for(lambda: KILLED_AT in cookies_by_path)
+    Path("node.toml").write_text(NODE)
+    Path("key").write_text("a-key-for-the-stored-data-test")
+    with killed_afterwards("run node.toml --set node.data_dir=node"):
+        wait_for(lambda: mocra("dispatch items", check=False))
+        wait_for(lambda: KILLED_AT in cookies_by_path)
+    mocra("backup snapshot --data-dir node --output backup.tar.zst")
+    Path("log").unlink()
+    archive.parent.mkdir(exist_ok=True)
+    with tarfile.open(archive, "w:xz") as tar:
+        tar.add(".")
+
+
+def check_crawl():
+    cookies_by_path.clear()
+    mocra("crawl --resume crawl")
+    assert FINISHED not in cookies_by_path, "a finished page was fetched again"
+    assert cookies_by_path[PAGES[-1]] == "cart=7", "the session cookie was lost"
+    assert titles("items.jsonl") == TITLES
+    # The titles look like formulas: a CSV file must keep one way of escaping them.
+    with open("items.csv", newline="") as table:
+        cells = sorted(row["title"] for row in csv.DictReader(table))
+    assert cells in (TITLES, ["'" + title for title in TITLES]), cells
+    archived = b"".join(gzip.decompress(path.read_bytes()) for path in Path().glob("items*.warc.gz"))
+    assert set(re.findall("<title>(.*?)</title>", archived.decode())) >= set(TITLES)
+    assert "200" in mocra(f"why {SITE}{FINISHED} --state crawl")
+    mocra("verify crawl")
+
+
+def check_node(directory):
+    (run,) = Path(directory, "runs").iterdir()
+    with killed_afterwards(f"run node.toml --set node.data_dir={directory}"):
+        wait_for(lambda: '"completed"' in mocra(f"runs {run.name} --json", check=False))
+        assert titles(run / "items.jsonl") == [title for title in TITLES if title != f"={BROKEN}"]
+        mocra("dlq requeue --all")
+        wait_for(lambda: titles(run / "items.jsonl") == TITLES)
+    assert FINISHED not in cookies_by_path, "a finished page was fetched again"
+    mocra(f"verify {directory}")
+
+
+def check(archive):
+    subprocess.run(["tar", "--no-same-owner", "-xf", archive], check=True)
+    check_crawl()
+    check_node("node")
+    mocra("restore backup.tar.zst --data-dir restored")
+    check_node("restored")
+
+
+server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)
+threading.Thread(target=server.serve_forever, daemon=True).start()
+here = Path(__file__).resolve().parent
+archives = [here / sys.argv[3] / "data.tar.xz"] if mode == "record" else sorted(here.glob("*/data.tar.xz"))
+assert archives, "no recorded release"
+for each in archives:
+    with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
+        {"record": record, "check": check}[mode](each)
+    print(f"{each.parent.name}: ok")

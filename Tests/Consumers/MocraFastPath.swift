@@ -1,0 +1,10 @@
+// Built by scripts/check-consumer: fetches the URL in the first argument.
+import Foundation
+import MocraFastPath
+
+var configuration = FetchConfiguration()
+configuration.addressPolicy = .any
+let fetcher = try Fetcher(configuration)
+let response = try await fetcher.response(for: FetchRequest(WebURL(CommandLine.arguments[1])))
+precondition(response.status == 200)
+await fetcher.shutdown()
