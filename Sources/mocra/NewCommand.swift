@@ -5,18 +5,17 @@ internal import Foundation
 struct NewCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "new",
-        abstract: "Makes a Swift package with a module, a test of it, and a program that runs it.",
+        abstract: "Create a Swift package with a spider and its test.",
         discussion: """
-            The package needs a checkout of mocra. Without Swift a file does as well: `mocra crawl --module`.
+            The package depends on mocra by git URL or through a local checkout. To write a module without \
+            Swift, see `mocra crawl --module`.
 
-            Example: mocra new titles && cd titles && swift test && swift run
+            Example: mocra new titles --mocra https://git.example.org/mocra.git
             """)
 
-    @Argument(help: ArgumentHelp("Its name: a-z, 0-9 and _, a letter first.", valueName: "name"))
+    @Argument(help: ArgumentHelp("Package name: a-z, 0-9 and _, starting with a letter.", valueName: "name"))
     var name: String
-    @Option(
-        help: ArgumentHelp("The checkout of mocra, as seen from the package.", valueName: "directory"))
-    var mocra = "../mocra"
+    @OptionGroup var dependency: PackageDependencyOptions
 
     func run() throws {
         let isName = name.first.map { ("a"..."z").contains($0) } ?? false
@@ -24,13 +23,14 @@ struct NewCommand: ParsableCommand {
             name.allSatisfy({ $0.isASCII && ($0.isLowercase || $0.isNumber || $0 == "_") })
         else {
             throw Ending(
-                Ending.wrongUse, "found \(name.debugDescription), accepted: a-z, 0-9 and _, a letter first")
+                Ending.wrongUse,
+                "invalid name \(name.debugDescription): use a-z, 0-9 and _, starting with a letter")
         }
         guard !Self.taken.contains(name) else {
-            throw Ending(Ending.wrongUse, "\(name) means something else to Swift here: take another name")
+            throw Ending(Ending.wrongUse, "\(name) is a reserved word: choose another name")
         }
         guard !FileManager.default.fileExists(atPath: name) else {
-            throw Ending(Ending.wrongUse, "\(name) is there already: take another name")
+            throw Ending(Ending.wrongUse, "\(name) already exists: choose another name")
         }
         let files = [
             "Package.swift": manifest, "Sources/\(name)/Spider.swift": spider,
@@ -47,13 +47,13 @@ struct NewCommand: ParsableCommand {
         } catch {
             throw Ending(Ending.failed, "\(name): \(error.localizedDescription)")
         }
-        let checkout = mocra.hasPrefix("/") ? mocra : "\(name)/\(mocra)"
-        if !FileManager.default.fileExists(atPath: checkout + "/Package.swift") {
+        let checkout = dependency.mocra.hasPrefix("/") ? dependency.mocra : "\(name)/\(dependency.mocra)"
+        if !dependency.isURL, !FileManager.default.fileExists(atPath: checkout + "/Package.swift") {
             Terminal.printError(
-                "mocra: \(checkout) is no checkout of mocra: put one there, or change the path in"
-                    + " \(name)/Package.swift")
+                "mocra: \(checkout) is not a mocra checkout: clone mocra there, or change the dependency in"
+                    + " \(name)/Package.swift (--mocra also accepts a git URL)")
         }
-        print("made \(name): cd \(name) && swift test && swift run")
+        print("created \(name): cd \(name) && swift test && swift run")
     }
 
     /// Keywords, and modules that the package has.
@@ -78,10 +78,13 @@ struct NewCommand: ParsableCommand {
 
         let package = Package(
             name: "\(name)",
-            dependencies: [.package(name: "mocra", path: "\(mocra)")],
+            dependencies: [\(dependency.declaration)],
             targets: [
                 .executableTarget(
-                    name: "\(name)", dependencies: [.product(name: "MocraEngine", package: "mocra")]),
+                    name: "\(name)",
+                    dependencies: [
+                        .product(name: "MocraEngine", package: \(dependency.identity.debugDescription))
+                    ]),
                 .testTarget(name: "\(name)Tests", dependencies: ["\(name)"]),
             ])
 
