@@ -45,7 +45,7 @@ struct ChildProcess {
     /// Starts a program that goes on; both of its outputs go to a new file. Whoever starts it ends it.
     static func start(_ arguments: [String], output path: String) throws -> pid_t {
         let file = unsafe open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard file >= 0 else { throw BenchFailure("\(path) could not be made: \(errorText(errno))") }
+        guard file >= 0 else { throw BenchFailure("\(path) could not be created: \(errorText(errno))") }
         defer { close(file) }
         let started = spawn(arguments, output: file)
         guard let pid = started.pid else {

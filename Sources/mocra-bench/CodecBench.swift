@@ -110,7 +110,7 @@ struct CodecPeer {
     private let compiled: CompiledPeer
     private let turns: Int
 
-    init(turns: Int, folder: String) throws {
+    init(turns: Int, folder: String?) throws {
         self.turns = turns
         compiled = try CompiledPeer(.msgpack, in: folder)
     }
@@ -121,7 +121,7 @@ struct CodecPeer {
         let run = try ChildProcess.run([compiled.program, digits, "\(turns)"])
         guard run.code == 0, let encode = run.output.number(after: "\"encode_ns\": "),
             let decode = run.output.number(after: "\"decode_ns\": ")
-        else { throw BenchFailure("msgpack-c ended with \(run.code): \(run.output)") }
+        else { throw BenchFailure("msgpack-c exited with \(run.code): \(run.output)") }
         return ["encode_ns": encode, "decode_ns": decode]
     }
 }
@@ -150,7 +150,7 @@ struct CodecResult {
             let own = RoundFigures(nanoseconds[row] ?? [])
             var line = row.title + String(repeating: " ", count: 20 - row.title.count)
             line += "\(own.text(0)) ns"
-            if let target = row.target { line += ", at most \(FetchResult.round(target, 0)) wanted" }
+            if let target = row.target { line += ", target \(FetchResult.round(target, 0))" }
             if isCounted { line += "; \(RoundFigures(allocations[row] ?? []).median(2)) allocations" }
             if let ratio = ratio(row) { line += "; \(ratio.text(2)) of msgpack-c" }
             lines.append(line)
@@ -162,8 +162,8 @@ struct CodecResult {
                 "msgpack-c           encode \(encode.text(0)) ns, decode to a tree \(decode.text(0)) ns")
         }
         lines.append(
-            "\(CodecBench.size) bytes, 12 fields; \(rounds) rounds of \(turns) turns;"
-                + " median, and the lowest and highest of a round")
+            "\(CodecBench.size) bytes, 12 fields; \(rounds) rounds of \(turns) iterations;"
+                + " median and range")
         return lines.joined(separator: "\n")
     }
 

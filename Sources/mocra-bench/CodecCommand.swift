@@ -5,25 +5,25 @@ internal import MocraFastPath
 struct CodecCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "codec",
-        abstract: "Encodes and decodes one envelope over and over.",
+        abstract: "Benchmark envelope encoding and decoding.",
         discussion: """
-            The envelope has 12 fields and 524 bytes in MessagePack. Prints nanoseconds and heap allocations \
-            a turn for each way to write and to read it: the median of the rounds, the lowest and the \
-            highest. With --against msgpack-c the same bytes are written and read by that library, in turn.
+            The envelope has 12 fields and is 524 bytes in MessagePack. Prints nanoseconds and heap \
+            allocations per operation for each encoder and decoder, as the median and range of the rounds. \
+            --against msgpack-c alternates with that library on the same bytes.
 
             Examples:
               mocra-bench codec
               taskset -c 1 mocra-bench codec --against msgpack-c --rounds 9 --json
             """)
 
-    @Option(help: "Turns a round, for each row.")
+    @Option(help: "Iterations per round, for each row.")
     var turns = 200_000
-    @Option(help: "Rounds; the figure is their median.")
+    @Option(help: "Number of rounds; the median is reported.")
     var rounds = 9
-    @Option(help: "Another codec to run in turn with this one: msgpack-c.")
+    @Option(help: "Codec to compare with: msgpack-c.")
     var against: String?
-    @Option(help: "The folder of this package that msgpack_codec.c is in.")
-    var peerFolder = "perf/peers"
+    @Option(help: "Directory that contains msgpack_codec.c (default: the installed copy).")
+    var peerFolder: String?
     @Flag(help: "Print one JSON object.")
     var json = false
 
@@ -32,10 +32,10 @@ struct CodecCommand: ParsableCommand {
             ("turns", turns, 1...100_000_000), ("rounds", rounds, 1...1000),
         ] where !range.contains(value) {
             throw ValidationError(
-                "--\(name) is \(value); accepted are \(range.lowerBound) to \(range.upperBound).")
+                "--\(name) is \(value); expected \(range.lowerBound) to \(range.upperBound).")
         }
         if let against, against != "msgpack-c" {
-            throw ValidationError("--against \"\(against)\" is no codec that is known; there is msgpack-c.")
+            throw ValidationError("--against \"\(against)\" is not a known codec; use msgpack-c.")
         }
     }
 

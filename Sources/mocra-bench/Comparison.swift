@@ -10,7 +10,7 @@ struct Comparison {
     private let compiled: CompiledPeer?
 
     /// Looks for all programs before any of them runs.
-    init(plan: FetchPlan, mode: String, seconds: Double, peers: [Peer], peerFolder: String) throws {
+    init(plan: FetchPlan, mode: String, seconds: Double, peers: [Peer], peerFolder: String?) throws {
         self.plan = plan
         // wrk and h2load know whole seconds only.
         self.seconds = max(1, Int(seconds.rounded()))
@@ -73,7 +73,7 @@ struct Comparison {
 
     private static func failure(_ command: String, _ run: ChildProcess) -> BenchFailure {
         BenchFailure(
-            "\(command) ended with \(run.code), or had failed requests, which is no comparison: \(run.output)"
+            "\(command) exited with \(run.code) or had failed requests; cannot compare: \(run.output)"
         )
     }
 }
@@ -104,16 +104,16 @@ struct ComparisonResult {
     }
 
     var text: String {
-        var lines = ["mocra           \(Self.cpu(mocra)) µs CPU a request, \(Self.rate(mocra)) a second"]
+        var lines = ["mocra           \(Self.cpu(mocra)) µs CPU per request, \(Self.rate(mocra))/s"]
         for (peer, turns) in peers {
             let ratio = ratios(turns)
             let name = peer.rawValue + String(repeating: " ", count: 16 - peer.rawValue.count)
             lines.append(
-                "\(name)\(Self.cpu(turns)) µs CPU a request, \(Self.rate(turns)) a second; mocra takes"
+                "\(name)\(Self.cpu(turns)) µs CPU per request, \(Self.rate(turns))/s; mocra takes"
                     + " \(ratio.median(3)) of it"
                     + " (\(FetchResult.round(ratio.low, 3)) to \(FetchResult.round(ratio.high, 3)))")
         }
-        lines.append("\(rounds) rounds in turn; median, and the lowest and highest ratio of a round")
+        lines.append("\(rounds) interleaved rounds; median and range of the ratio")
         return lines.joined(separator: "\n")
     }
 

@@ -31,19 +31,26 @@ final class CompiledPeer {
     let program: String
     private let folder: String
 
+    /// Where `make install` puts the sources, or the checkout that this program was built in.
+    private static var defaultSources: String {
+        let installed = ProcessFacts.programs + "/../share/mocra/peers"
+        let candidates = [installed, ProcessFacts.programs + "/../../../perf/peers", "perf/peers"]
+        return candidates.first { unsafe access($0, R_OK) == 0 } ?? installed
+    }
+
     /// `sources` is the folder that the sources are in.
-    init(_ source: Source, in sources: String) throws {
-        let path = "\(sources)/\(source.file)"
+    init(_ source: Source, in sources: String?) throws {
+        let path = "\(sources ?? Self.defaultSources)/\(source.file)"
         guard unsafe access(path, R_OK) == 0 else {
-            throw BenchFailure("there is no \(path): run from the package's folder, or give --peer-folder")
+            throw BenchFailure("\(path) not found: install with `make install`, or set --peer-folder")
         }
         guard let compiler = ChildProcess.find("cc") else {
-            throw BenchFailure("cc is missing, which compiles \(path): install Debian's package gcc")
+            throw BenchFailure("cc is missing, and is needed for \(path): install Debian's package gcc")
         }
         var name = Array("\(Self.temporary)/mocra-peer-XXXXXX".utf8CString)
         guard unsafe mkdtemp(&name) != nil else {
             throw BenchFailure(
-                "a folder in \(Self.temporary) could not be made: \(ChildProcess.errorText(errno))")
+                "a directory in \(Self.temporary) could not be created: \(ChildProcess.errorText(errno))")
         }
         folder = String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
         program = "\(folder)/peer"

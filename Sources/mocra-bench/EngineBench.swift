@@ -76,13 +76,13 @@ struct EngineBench {
     private func check(_ summary: RunSummary, _ lines: Int, _ treePages: Int) throws {
         // A connection that breaks now and then is tried again, as anywhere; the figures say how often.
         guard summary.errors.isEmpty, summary.retries * 100 <= summary.pages else {
-            throw BenchFailure("fetches failed, so this measures nothing: \(summary.text())")
+            throw BenchFailure("fetches failed, so the result is invalid: \(summary.text())")
         }
         guard lines == summary.pages, summary.items == summary.pages, summary.pages > 0 else {
             throw BenchFailure("\(summary.pages) pages made \(lines) lines and \(summary.items) items")
         }
         guard size == .large || seconds != nil || summary.pages == treePages else {
-            throw BenchFailure("\(summary.pages) pages were found of \(treePages)")
+            throw BenchFailure("\(summary.pages) of \(treePages) pages were found")
         }
     }
 }

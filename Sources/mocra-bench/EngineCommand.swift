@@ -5,12 +5,12 @@ internal import Glibc
 struct EngineCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "engine",
-        abstract: "Crawls a web of many pages from start to end.",
+        abstract: "Benchmark a whole crawl of a generated site.",
         discussion: """
-            Starts nginx on one core and crawls it on another with one loop: fetch, title and all links, \
-            seen-set, a line of JSON a page. Prints CPU time a page (of this process, all threads), pages a \
-            second and resident memory. The web of 1 KiB pages has one new link a page and is crawled to its \
-            end; that of 32 KiB pages has 100 links a page, one in ten new, and no end.
+            Starts nginx on one core and crawls it from another with one I/O loop. Each page is fetched, \
+            parsed for its title and links, deduplicated and written as a JSON line. Prints CPU time per \
+            page (all threads), pages/s and resident memory. The 1 KiB site has one new link per page and \
+            is crawled completely. The 32 KiB site is endless, with 100 links per page of which 10 are new.
 
             Examples:
               mocra-bench engine
@@ -27,40 +27,40 @@ struct EngineCommand: AsyncParsableCommand {
 
     private static let pagesOfSmall = 400_000
 
-    @Option(help: "Where what waits is kept.")
+    @Option(help: "Where the frontier is stored.")
     var backend = Backend.memory
-    @Option(help: "The web's pages: 1k or 32k.")
+    @Option(help: "Page size: 1k or 32k.")
     var size = EngineWeb.PageSize.small
-    @Option(help: "Fetch about so many pages (default: 400000 of 1 KiB; of 32 KiB as --seconds allows).")
+    @Option(help: "Approximate page count (default: 400000 for 1k; limited by --seconds for 32k).")
     var pages: Int?
-    @Option(help: "Begin nothing after so long (default: no limit; 10 of 32 KiB pages without --pages).")
+    @Option(help: "Stop starting fetches after this time (default: none; 10 for 32k without --pages).")
     var seconds: Double?
-    @Option(help: "With rocksdb: when a commit counts.")
+    @Option(help: "With rocksdb: whether a commit waits for fsync.")
     var sync = Sync.fsync
-    @Option(help: "The crawl's core.")
+    @Option(help: "CPU core for the crawl.")
     var core: Int?
-    @Option(help: "The server's core.")
+    @Option(help: "CPU core for the server.")
     var serverCore = 0
-    @Option(help: "Where the crawl keeps its files meanwhile (default: TMPDIR).")
+    @Option(help: "Directory for temporary files (default: TMPDIR).")
     var directory: String?
-    @Option(help: "Crawl the web of another process's --serve.")
+    @Option(help: "Crawl the site that another process serves on this port with --serve.")
     var port: UInt16?
-    @Flag(help: "Only serve: print where as a JSON object, and go on until standard input ends.")
+    @Flag(help: "Only serve: print the address as JSON and run until standard input closes.")
     var serve = false
     @Flag(help: "Print one JSON object.")
     var json = false
 
     func validate() throws {
         if let pages, !(1...50_000_000).contains(pages) {
-            throw ValidationError("--pages is \(pages); accepted are 1 to 50000000.")
+            throw ValidationError("--pages is \(pages); expected 1 to 50000000.")
         }
         if let seconds, !(seconds > 0 && seconds <= 3_600) {
-            throw ValidationError("--seconds is \(seconds); accepted are numbers above 0 up to 3600.")
+            throw ValidationError("--seconds is \(seconds); expected a number above 0, up to 3600.")
         }
         for (name, core) in [("core", core ?? 0), ("server-core", serverCore)]
         where !(0..<ProcessFacts.coreCount).contains(core) {
             throw ValidationError(
-                "--\(name) is \(core); this machine has the cores 0 to \(ProcessFacts.coreCount - 1).")
+                "--\(name) is \(core); this machine has cores 0 to \(ProcessFacts.coreCount - 1).")
         }
     }
 

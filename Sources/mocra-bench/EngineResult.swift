@@ -28,14 +28,14 @@ struct EngineResult {
         let keeping = backend == .memory ? "in memory" : "in RocksDB, \(sync.rawValue)"
         return [
             "crawl           \(size.rawValue) pages, \(keeping), \(hosts) hosts",
-            "pages           \(pages) in \(round(used.seconds, 2)) s, \(round(perSecond, 0)) a second",
-            "CPU a page      \(round(perPage(used.userUs + used.systemUs), 2)) µs"
+            "pages           \(pages) in \(round(used.seconds, 2)) s, \(round(perSecond, 0))/s",
+            "CPU per page    \(round(perPage(used.userUs + used.systemUs), 2)) µs"
                 + " (user \(round(perPage(used.userUs), 2)), system \(round(perPage(used.systemUs), 2)))",
-            "found a page    \(round(perPage(Double(discovered)), 2)) new,"
+            "links per page  \(round(perPage(Double(discovered)), 2)) new,"
                 + " \(round(perPage(Double(duplicates)), 2)) known",
             "written         \(itemBytes) bytes of \(receivedBytes) received",
-            "memory          \(round(residentMiB, 1)) MiB at most",
-            "allocations     \(allocations.map { "\(round($0, 1)) a page" } ?? "not counted")",
+            "memory          \(round(residentMiB, 1)) MiB peak",
+            "allocations     \(allocations.map { "\(round($0, 1)) per page" } ?? "not counted")",
         ].joined(separator: "\n")
     }
 

@@ -6,11 +6,11 @@ internal import MocraFastPath
 struct FetchCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fetch",
-        abstract: "Fetches one URL over and over.",
+        abstract: "Benchmark the fetch client against one URL.",
         discussion: """
-            Prints requests a second, CPU time a request (of this process), latency percentiles, bytes, \
-            errors and heap allocations a request. Pin server and client to different cores (taskset) for \
-            figures that compare: what --against starts runs where this process runs.
+            Prints requests/s, client CPU time per request, latency percentiles, bytes, errors and heap \
+            allocations per request. For comparable figures, pin the server and the client to different \
+            cores with taskset. Clients started by --against inherit this process's cores.
 
             Examples:
               mocra-bench fetch --url http://127.0.0.1:8080/1k.html --connections 64 --seconds 5
@@ -26,38 +26,38 @@ struct FetchCommand: AsyncParsableCommand {
 
     @Option(help: "The URL to fetch; http or https.")
     var url: String
-    @Option(help: "Connections, each with --streams requests under way.")
+    @Option(help: "Connections, each with --streams requests in flight.")
     var connections = 64
-    @Option(help: "Requests at once on each connection; more than one needs --http2.")
+    @Option(help: "Concurrent requests per connection; more than one needs --http2.")
     var streams = 1
     @Flag(help: "HTTP/1.1 only, whatever the server offers.")
     var http1 = false
-    @Flag(help: "HTTP/2; an error if the server does not speak it.")
+    @Flag(help: "Use HTTP/2, and fail if the server does not support it.")
     var http2 = false
-    @Flag(help: "Ask for gzip and decode it; an error if it does not come. Without: unpacked answers.")
+    @Flag(help: "Request and decode gzip; fail if the response is not compressed.")
     var gzip = false
     @Option(help: "Hold this many idle connections instead, and print the memory that each takes.")
     var idle: Int?
     @Option(
         help:
-            "Like --connections, all opened first; fails if a fetch fails or fewer stand at the end."
+            "Like --connections, but opens all first and fails on an error or a lost connection."
     )
     var active: Int?
     @Option(help: "How long to measure.")
     var seconds = 5.0
     @Option(help: "How long to run before measuring.")
     var warmup = 0.5
-    @Option(help: "batch: the batch interface. async: one task a request under way, `try await fetch`.")
+    @Option(help: "batch: the batch interface. async: one task per in-flight request, `try await fetch`.")
     var mode = Mode.batch
     @Option(help: "PEM file with the certificate authorities to trust for https.")
     var caFile: String?
     @Option(
-        help: "Other clients to run in turn with this one, by name: wrk, h2load, curl, separated by commas.")
+        help: "Clients to compare with, comma-separated: wrk, h2load, curl.")
     var against: String?
-    @Option(help: "How many turns each client has with --against.")
+    @Option(help: "Rounds per client with --against.")
     var rounds = 9
-    @Option(help: "The folder of this package that curl_multi.c is in.")
-    var peerFolder = "perf/peers"
+    @Option(help: "Directory that contains curl_multi.c (default: the installed copy).")
+    var peerFolder: String?
     @Flag(help: "Print one JSON object.")
     var json = false
 
@@ -69,26 +69,26 @@ struct FetchCommand: AsyncParsableCommand {
         ]
         for (name, value, range) in ranges where !range.contains(value) {
             throw ValidationError(
-                "--\(name) is \(value); accepted are \(range.lowerBound) to \(range.upperBound).")
+                "--\(name) is \(value); expected \(range.lowerBound) to \(range.upperBound).")
         }
         guard seconds > 0, seconds <= 3600 else {
-            throw ValidationError("--seconds is \(seconds); accepted are more than 0, up to 3600.")
+            throw ValidationError("--seconds is \(seconds); expected more than 0, up to 3600.")
         }
         guard warmup >= 0, warmup <= 60 else {
-            throw ValidationError("--warmup is \(warmup); accepted are 0 to 60.")
+            throw ValidationError("--warmup is \(warmup); expected 0 to 60.")
         }
         let inFlight = (idle ?? active ?? connections).multipliedReportingOverflow(by: streams)
         guard !inFlight.overflow, inFlight.partialValue <= 60_000 else {
             throw ValidationError("--connections times --streams may be 60000 at most.")
         }
         let conflicts = [
-            (http1 && http2, "--http1 and --http2 exclude each other."),
+            (http1 && http2, "--http1 and --http2 cannot be combined."),
             (streams > 1 && !http2, "--streams above 1 needs --http2."),
-            (idle != nil && active != nil, "--idle and --active exclude each other."),
-            (idle != nil && streams > 1, "--idle has one request a connection: leave --streams out."),
+            (idle != nil && active != nil, "--idle and --active cannot be combined."),
+            (idle != nil && streams > 1, "--idle sends one request per connection: omit --streams."),
             (
                 against != nil && (idle != nil || active != nil),
-                "--against compares requests: leave --idle and --active out."
+                "--against compares requests: omit --idle and --active."
             ),
         ]
         for (isConflict, text) in conflicts where isConflict { throw ValidationError(text) }
@@ -102,7 +102,7 @@ struct FetchCommand: AsyncParsableCommand {
         return try against.split(separator: ",", omittingEmptySubsequences: false).map { name in
             guard let peer = Peer(rawValue: String(name)) else {
                 let known = Peer.allCases.map(\.rawValue).joined(separator: ", ")
-                throw ValidationError("--against \"\(name)\" is no client that is known; there are \(known).")
+                throw ValidationError("--against \"\(name)\" is not a known client; use \(known).")
             }
             return peer
         }

@@ -51,13 +51,13 @@ struct FetchPlan: Sendable {
             throw BenchFailure("\(target): \(error.message)", isWrongUse: error.code == "TLS_CA_FILE")
         }
         guard first.status == 200 else {
-            throw BenchFailure("\(target) answers with status \(first.status); 200 is expected")
+            throw BenchFailure("\(target) returned status \(first.status); 200 is expected")
         }
         if version == .http2, !first.isHTTP2 {
-            throw BenchFailure("\(target) does not speak HTTP/2, which --http2 asks for")
+            throw BenchFailure("\(target) does not speak HTTP/2, which --http2 requires")
         }
         if gzip, first.header("content-encoding") != "gzip" {
-            throw BenchFailure("\(target) is not sent as gzip, which --gzip asks for")
+            throw BenchFailure("\(target) is not sent as gzip, which --gzip requires")
         }
         return fetcher
     }

@@ -25,12 +25,12 @@ struct FetchResult {
     var text: String {
         var lines = [
             "requests        \(requests) in \(Self.round(used.seconds, 2)) s,"
-                + " \(Self.round(perSecond, 0)) a second",
-            "CPU a request   \(Self.round(userUs + systemUs, 2)) µs"
+                + " \(Self.round(perSecond, 0))/s",
+            "CPU per request \(Self.round(userUs + systemUs, 2)) µs"
                 + " (user \(Self.round(userUs, 2)), system \(Self.round(systemUs, 2)))",
             "latency         p50 \(us(0)), p90 \(us(1)), p99 \(us(2)), p99.9 \(us(3))",
             "received        \(bytes) bytes",
-            "allocations     \(allocations.map { "\(Self.round($0, 3)) a request" } ?? "not counted")",
+            "allocations     \(allocations.map { "\(Self.round($0, 3)) per request" } ?? "not counted")",
             "connections     \(connectionsOpen) open, by \(driver)",
             "errors          \(errors)",
         ]

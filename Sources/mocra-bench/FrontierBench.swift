@@ -26,7 +26,7 @@ struct FrontierBench {
             "\(seconds)",
         ])
         guard child.code == 0, let start = FrontierResult.Start(child.output) else {
-            throw BenchFailure("the start failed: \(child.output)")
+            throw BenchFailure("reopening the store failed: \(child.output)")
         }
         result.start = start
         return result
@@ -71,7 +71,7 @@ struct FrontierBench {
         }
         await meter.stop()
         guard meter.queued == filling.taken, meter.queued >= urls else {
-            throw BenchFailure("\(filling.taken) URLs were taken in, \(meter.queued) of \(urls) are queued")
+            throw BenchFailure("\(filling.taken) URLs were admitted, \(meter.queued) of \(urls) are queued")
         }
         result.urls = meter.queued
         result.samples = filling.samples
@@ -113,7 +113,7 @@ struct FrontierBench {
             result.seconds = Usage.now().since(started).seconds
             result.residentBytes = resident
             guard loaded > 0, meter.queued == urls else {
-                throw BenchFailure("\(meter.queued) of \(urls) URLs were there after the start")
+                throw BenchFailure("\(meter.queued) of \(urls) URLs remain after reopening")
             }
             return (store, meter)
         } catch {
@@ -160,7 +160,7 @@ struct FrontierBench {
                     try meter.found(Array(page[first..<first + Self.linksPerPage]), on: nil))
             }
             seconds += Double(LoopInstant.now().nanoseconds - started.nanoseconds) / 1e9
-            guard new == 0 else { throw BenchFailure("\(new) known URLs were taken for new ones") }
+            guard new == 0 else { throw BenchFailure("\(new) known URLs were treated as new") }
         }
         return Double(count) / seconds
     }

@@ -5,23 +5,23 @@ internal import Glibc
 struct FrontierCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "frontier",
-        abstract: "Fills a durable frontier and asks it for what it knows.",
+        abstract: "Benchmark the persistent frontier and deduplication.",
         discussion: """
-            On one core: new URLs with their rows, durably, as from 64 pages of 100 links at a time, for \
-            --seconds and then on to --urls; a start of another process from what is on the disk; decisions \
-            on known URLs that are on the disk, and on recently seen ones. All from the text of the link on. \
-            Prints URLs a second, resident memory and the time of the start.
+            Runs on one core. Adds new URLs durably, as if from 64 concurrent pages of 100 links, for \
+            --seconds and then until --urls is reached. A second process reopens the store and deduplicates \
+            URLs that are on disk and URLs seen recently. Times include URL parsing. Prints URLs/s, \
+            resident memory and start-up time.
 
             Example: mocra-bench frontier --urls 1000000 --seconds 10 --json
             """)
 
-    @Option(help: "How many URLs the frontier has at the end of the filling, at least.")
+    @Option(help: "Minimum number of URLs to add.")
     var urls = 10_000_000
     @Option(help: "How long the rate of new URLs is measured.")
     var seconds = 60.0
-    @Option(help: "Everything's core.")
+    @Option(help: "CPU core to run on.")
     var core: Int?
-    @Option(help: "Where the store is made (default: TMPDIR).")
+    @Option(help: "Directory for the store (default: TMPDIR).")
     var directory: String?
     @Option(help: ArgumentHelp("A store that was filled.", visibility: .private))
     var filled: String?
@@ -30,14 +30,14 @@ struct FrontierCommand: AsyncParsableCommand {
 
     func validate() throws {
         guard (1_000...1_000_000_000).contains(urls) else {
-            throw ValidationError("--urls is \(urls); accepted are 1000 to 1000000000.")
+            throw ValidationError("--urls is \(urls); expected 1000 to 1000000000.")
         }
         guard seconds > 0, seconds <= 3_600 else {
-            throw ValidationError("--seconds is \(seconds); accepted are numbers above 0 up to 3600.")
+            throw ValidationError("--seconds is \(seconds); expected a number above 0, up to 3600.")
         }
         guard (0..<ProcessFacts.coreCount).contains(core ?? 0) else {
             throw ValidationError(
-                "--core is \(core ?? 0); this machine has the cores 0 to \(ProcessFacts.coreCount - 1).")
+                "--core is \(core ?? 0); this machine has cores 0 to \(ProcessFacts.coreCount - 1).")
         }
     }
 

@@ -62,11 +62,11 @@ struct FrontierResult {
 
     var text: String {
         [
-            "recently seen   \(round(start.recentPerSecond, 0)) decisions a second",
-            "known, on disk  \(round(start.knownPerSecond, 0)) decisions a second",
-            "new, durable    \(round(newPerSecond, 0)) a second over \(round(newSeconds, 1)) s,"
+            "recently seen   \(round(start.recentPerSecond, 0)) lookups/s",
+            "known, on disk  \(round(start.knownPerSecond, 0)) lookups/s",
+            "new, durable    \(round(newPerSecond, 0))/s over \(round(newSeconds, 1)) s,"
                 + " CPU \(round(cpuPerNew, 2)) µs each",
-            "filled with     \(urls) URLs in \(writes) writes, \(mib(bytesOnDisk)) MiB on the disk,"
+            "filled with     \(urls) URLs in \(writes) writes, \(mib(bytesOnDisk)) MiB on disk,"
                 + " \(mib(fillResidentBytesMax)) MiB resident at most",
             "start           \(round(start.seconds, 2)) s (the store alone \(round(start.storeSeconds, 2))"
                 + " s), then \(mib(start.residentBytes)) MiB resident,"

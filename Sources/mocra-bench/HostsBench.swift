@@ -43,7 +43,7 @@ struct HostsBench {
         var arrivals = try Self.read(TemporaryFolder.read(folder + "/log"), delayMs, after: slowCount)
         arrivals.cpuUs = used.userUs + used.systemUs
         guard arrivals.count > hosts - slowCount else {
-            throw BenchFailure("\(arrivals.count) requests came from \(hosts) hosts: give it more --seconds")
+            throw BenchFailure("\(arrivals.count) requests came from \(hosts) hosts: increase --seconds")
         }
         return arrivals
     }
@@ -69,7 +69,7 @@ struct HostsBench {
             try engine.add(JSONLinesSink(path: "/dev/null"))
             let summary = try await engine.run(RunOptions(maxTimeMs: Int(seconds * 1_000), seed: 1))
             guard summary.errors.isEmpty else {
-                throw BenchFailure("fetches failed, so this measures nothing: \(summary.text())")
+                throw BenchFailure("fetches failed, so the result is invalid: \(summary.text())")
             }
         } catch let error as EngineError {
             throw BenchFailure("the crawl failed: \(error.description)")

@@ -5,13 +5,12 @@ internal import Glibc
 struct HostsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "hosts",
-        abstract: "Crawls many hosts politely, and looks at when their requests came.",
+        abstract: "Measure politeness accuracy across many hosts.",
         discussion: """
-            Starts `mocra demo-site` on one core and crawls it on another: thousands of names on thousands \
-            of loopback addresses, each with a delay. From the times at which the server's kernel got them: \
-            how much later than its delay allows each request came, and whether any came too early. With \
-            --slow a share of the hosts takes seconds for a page; then each round crawls without and with \
-            them, and the others' requests are compared.
+            Starts `mocra demo-site` on one core and crawls it from another: thousands of hosts on loopback \
+            addresses, each with a politeness delay. Kernel arrival timestamps show how late each request \
+            was and whether any was early. With --slow, a share of the hosts takes seconds per page, and \
+            each round compares the other hosts' throughput with and without them.
 
             Examples:
               mocra-bench hosts
@@ -20,21 +19,21 @@ struct HostsCommand: AsyncParsableCommand {
 
     @Option(help: "Names.")
     var hosts = 10_000
-    @Option(help: "Addresses that they share.")
+    @Option(help: "Number of IP addresses that the hosts share.")
     var addresses = 2_000
     @Option(help: "The delay of each host, in milliseconds.")
     var delay = 5_000
-    @Option(help: "How long a crawl takes.")
+    @Option(help: "Duration of each crawl.")
     var seconds = 20.0
     @Option(help: "The share of hosts that are slow in the second crawl of a round; 0: no second crawl.")
     var slow = 0.0
     @Option(help: "Rounds.")
     var rounds = 1
-    @Option(help: "The crawl's core.")
+    @Option(help: "CPU core for the crawl.")
     var core: Int?
-    @Option(help: "The server's core.")
+    @Option(help: "CPU core for the server.")
     var serverCore = 0
-    @Option(help: "The mocra that serves the web (default: the one beside this program).")
+    @Option(help: "The mocra binary that serves the site (default: the one beside this program).")
     var mocra: String?
     @Flag(help: "Print one JSON object.")
     var json = false
@@ -49,7 +48,7 @@ struct HostsCommand: AsyncParsableCommand {
         ]
         for (name, value, range) in ranges where !range.contains(value) {
             throw ValidationError(
-                "--\(name) is \(value); accepted are \(range.lowerBound) to \(range.upperBound).")
+                "--\(name) is \(value); expected \(range.lowerBound) to \(range.upperBound).")
         }
     }
 

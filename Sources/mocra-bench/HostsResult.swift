@@ -39,11 +39,11 @@ struct HostsResult {
         let latest = latest
         var lines = [
             "requests        \(requests), \(round(cpuUs, 1)) µs of CPU each",
-            "later than due  \(Self.share(0.5, of: late)) ms in the middle,"
-                + " \(round(latest[latest.count / 2], 2)) ms for one in a hundred"
+            "later than due  \(Self.share(0.5, of: late)) ms p50,"
+                + " \(round(latest[latest.count / 2], 2)) ms p99"
                 + " (\(latest[0]) to \(latest[latest.count - 1]) by round),"
-                + " \(Self.share(1, of: late)) ms at most",
-            "too early       \(earlyCount), the least distance \(Self.share(0, of: late)) ms above the delay",
+                + " \(Self.share(1, of: late)) ms max",
+            "too early       \(earlyCount), shortest interval \(Self.share(0, of: late)) ms above the delay",
         ]
         let ratios = ratios
         if !ratios.isEmpty {

@@ -89,7 +89,7 @@ struct MessageQueueBench {
         let found = watch.seen.withLock { $0 }
         guard found.messages == published, found.repeats == 0 else {
             throw BenchFailure(
-                "\(published) messages were published, \(found.messages) came, \(found.repeats) twice or out"
+                "\(published) messages published, \(found.messages) arrived, \(found.repeats) twice or out"
                     + " of order")
         }
         return MessageQueueResult.Row(

@@ -20,7 +20,7 @@ struct MessageQueueResult {
         let lines = rows.map { row in
             let name = "\(row.inFlight) in flight, batch \(row.batch)"
             return name + String(repeating: " ", count: max(1, 26 - name.count))
-                + "\(round(row.perSecond, 0)) messages/s, CPU \(round(row.cpuUsPerMessage, 2)) µs a message,"
+                + "\(round(row.perSecond, 0)) messages/s, CPU \(round(row.cpuUsPerMessage, 2)) µs each,"
                 + " \(row.messages) in \(round(row.seconds, 1)) s"
         }
         let safety = backend == "rocksdb" ? "\(backend), \(syncMode)" : backend

@@ -6,7 +6,7 @@ internal import Glibc
 struct MocraBench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "mocra-bench",
-        abstract: "Measures mocra on this machine.",
+        abstract: "Benchmark mocra on this machine.",
         discussion: "Example: mocra-bench fetch --url http://127.0.0.1:8080/ --connections 64 --seconds 5",
         subcommands: [
             FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,

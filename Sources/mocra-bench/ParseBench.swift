@@ -95,7 +95,7 @@ struct ParseBench {
     private func run(_ peer: CompiledPeer, _ path: String) throws -> Double {
         let run = try ChildProcess.run([peer.program, path, "\(turns)"])
         guard run.code == 0, let page = run.output.number(after: "\"page_ns\": ") else {
-            throw BenchFailure("libxml2 ended with \(run.code): \(run.output)")
+            throw BenchFailure("libxml2 exited with \(run.code): \(run.output)")
         }
         return page / 1000
     }

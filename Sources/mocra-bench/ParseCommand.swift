@@ -4,40 +4,40 @@ import ArgumentParser
 struct ParseCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "parse",
-        abstract: "Finds links and title of HTML pages over and over.",
+        abstract: "Benchmark HTML parsing and link extraction.",
         discussion: """
-            Prints microseconds of CPU time a page: the median of the rounds, the lowest and the highest. \
-            "read" finds what the page refers to, "whole" resolves it to URLs as well, "asked" makes a tree \
-            and asks it for all text and three selectors. Without a file the \
-            page has 32 KiB and 100 links. With --against libxml2 its SAX parser reads the same page in turn.
+            Prints microseconds of CPU time per page, as the median and range of the rounds. "read" \
+            extracts links, "whole" also resolves them to URLs, and "asked" builds a tree, extracts all \
+            text and runs three selectors. The default page has 32 KiB and 100 links. --against libxml2 \
+            alternates with its SAX parser on the same page.
 
             Examples:
               mocra-bench parse
               mocra-bench parse /usr/share/doc/python3/html/library/functions.html --against libxml2
             """)
 
-    @Argument(help: "Pages; each is measured by itself.")
+    @Argument(help: "HTML files, each measured separately.")
     var files: [String] = []
-    @Option(help: "Bytes of pages a round.")
+    @Option(help: "Bytes to parse per round.")
     var volume = 64 << 20
-    @Option(help: "Rounds; the figure is their median.")
+    @Option(help: "Number of rounds; the median is reported.")
     var rounds = 9
-    @Option(help: "Another parser to run in turn with this one: libxml2.")
+    @Option(help: "Parser to compare with: libxml2.")
     var against: String?
-    @Option(help: "The folder of this package that libxml_links.c is in.")
-    var peerFolder = "perf/peers"
-    @Flag(help: "Print one JSON object a page.")
+    @Option(help: "Directory that contains libxml_links.c (default: the installed copy).")
+    var peerFolder: String?
+    @Flag(help: "Print one JSON object per page.")
     var json = false
 
     func validate() throws {
         guard (1...1000).contains(rounds) else {
-            throw ValidationError("--rounds is \(rounds); accepted are 1 to 1000.")
+            throw ValidationError("--rounds is \(rounds); expected 1 to 1000.")
         }
         guard (1...(1 << 40)).contains(volume) else {
-            throw ValidationError("--volume is \(volume); accepted are 1 to \(1 << 40).")
+            throw ValidationError("--volume is \(volume); expected 1 to \(1 << 40).")
         }
         if let against, against != "libxml2" {
-            throw ValidationError("--against \"\(against)\" is no parser that is known; there is libxml2.")
+            throw ValidationError("--against \"\(against)\" is not a known parser; use libxml2.")
         }
     }
 

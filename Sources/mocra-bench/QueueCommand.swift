@@ -5,17 +5,17 @@ internal import MocraFastPath
 struct QueueCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue",
-        abstract: "Hands messages on through the bounded queues.",
+        abstract: "Benchmark the bounded queues and the message queue.",
         discussion: """
-            Prints nanoseconds and heap allocations a message, for messages of 500 bytes that lie in the \
-            queue itself. "local" is LocalQueue on one loop, "bounded" is BoundedQueue on one loop, "across" \
-            is BoundedQueue between two loops (a RingLoop each, so two threads), with one sender and one \
-            receiver. Time across loops is wall time: it needs two idle cores.
+            Prints nanoseconds and heap allocations per 500-byte inline message. "local" is LocalQueue on \
+            one loop, "bounded" is BoundedQueue on one loop, and "across" is BoundedQueue between two loop \
+            threads, with one sender and one receiver. "across" measures wall time and needs two idle \
+            cores.
 
-            With --backend rocksdb messages go through the durable queue instead: published (on the disk \
-            before the call returns), leased and acknowledged, by as many publishers as --in-flight divided \
-            by --batch says. It prints messages a second. --backend memory-queue is the same queue in \
-            memory. The data lie in a temporary directory below --directory, which is removed.
+            With --backend rocksdb, messages are published durably, leased and acknowledged in the \
+            persistent queue, and the result is messages/s. The number of publishers is --in-flight divided \
+            by --batch. --backend memory-queue is the same queue in memory. Data goes to a temporary \
+            directory under --directory, which is removed afterwards.
 
             Examples:
               mocra-bench queue
@@ -31,22 +31,22 @@ struct QueueCommand: AsyncParsableCommand {
 
     @Option(help: "memory (the bounded queues), memory-queue or rocksdb (the message queue).")
     var backend = Backend.memory
-    @Option(help: "Message queues: seconds a row is measured.")
+    @Option(help: "Message queues: seconds per row.")
     var seconds = 5.0
-    @Option(help: "Message queues: messages being published at a time, by commas.")
+    @Option(help: "Message queues: in-flight message counts, comma-separated.")
     var inFlight = "1,64"
     @Option(help: "Message queues: fsync or async.")
     var syncMode = "fsync"
-    @Option(help: "Message queues: where the temporary directory is made.")
+    @Option(help: "Message queues: parent of the temporary directory.")
     var directory = "/tmp"
 
-    @Option(help: "How many messages are handed on in a round.")
+    @Option(help: "Messages per round.")
     var messages = 2_000_000
-    @Option(help: "Messages a call, by commas; 1 is the call for a single message.")
+    @Option(help: "Batch sizes, comma-separated; 1 uses the single-message call.")
     var batch = "1,64"
-    @Option(help: "How many messages fit into the queue.")
+    @Option(help: "Queue capacity in messages.")
     var capacity = 1_024
-    @Option(help: "How often each row is measured.")
+    @Option(help: "Rounds per row.")
     var rounds = 9
     @Flag(help: "Print one JSON object.")
     var json = false
@@ -57,15 +57,15 @@ struct QueueCommand: AsyncParsableCommand {
             ("rounds", rounds, 1...1_000),
         ]
         guard (0.1...3_600).contains(seconds) else {
-            throw ValidationError("--seconds is \(seconds); accepted are 0.1 to 3600.")
+            throw ValidationError("--seconds is \(seconds); expected 0.1 to 3600.")
         }
         guard syncMode == "fsync" || syncMode == "async" else {
-            throw ValidationError("--sync-mode is \"\(syncMode)\"; accepted are fsync and async.")
+            throw ValidationError("--sync-mode is \"\(syncMode)\"; expected fsync or async.")
         }
         _ = try numbers("in-flight", inFlight)
         for (name, value, range) in ranges where !range.contains(value) {
             throw ValidationError(
-                "--\(name) is \(value); accepted are \(range.lowerBound) to \(range.upperBound).")
+                "--\(name) is \(value); expected \(range.lowerBound) to \(range.upperBound).")
         }
         _ = try batches()
     }
@@ -75,7 +75,7 @@ struct QueueCommand: AsyncParsableCommand {
     private func numbers(_ name: String, _ texts: String) throws -> [Int] {
         try texts.split(separator: ",", omittingEmptySubsequences: false).map { text in
             guard let size = Int(text), (1...10_000).contains(size) else {
-                throw ValidationError("--\(name) \"\(text)\": accepted are 1 to 10000, by commas.")
+                throw ValidationError("--\(name) \"\(text)\": expected 1 to 10000, comma-separated.")
             }
             return size
         }
@@ -112,7 +112,7 @@ struct QueueCommand: AsyncParsableCommand {
             }
         }
         guard !rows.isEmpty else {
-            throw BenchFailure("no --batch is as small as an --in-flight: nothing to run", isWrongUse: true)
+            throw BenchFailure("every --batch exceeds every --in-flight: nothing to run", isWrongUse: true)
         }
         let result = MessageQueueResult(backend: backend.rawValue, syncMode: syncMode, rows: rows)
         print(json ? result.json : result.text)

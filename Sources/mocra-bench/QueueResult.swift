@@ -25,13 +25,13 @@ struct QueueResult {
             let ns = row.spread(\.nsPerMessage)
             let allocations = isCounted ? round(row.spread(\.allocationsPerMessage).high, 4) : "not counted"
             return name + String(repeating: " ", count: max(1, 20 - name.count))
-                + "\(round(ns.median, 1)) ns a message (\(round(ns.low, 1)) to \(round(ns.high, 1))),"
+                + "\(round(ns.median, 1)) ns per message (\(round(ns.low, 1)) to \(round(ns.high, 1))),"
                 + " CPU \(round(row.spread(\.cpuNsPerMessage).median, 1)) ns,"
                 + " allocations \(allocations) at most,"
                 + " waits \(round(row.spread { Double($0.waits) }.median, 0))"
         }
         lines.append(
-            "\(rounds) rounds of \(messages) messages of 500 bytes, \(capacity) fit; median and range")
+            "\(rounds) rounds of \(messages) messages of 500 bytes, capacity \(capacity); median and range")
         return lines.joined(separator: "\n")
     }
 

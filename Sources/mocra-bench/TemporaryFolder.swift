@@ -7,7 +7,8 @@ enum TemporaryFolder {
         let parent = parent ?? CompiledPeer.temporary
         var name = Array("\(parent)/mocra-bench-XXXXXX".utf8CString)
         guard unsafe mkdtemp(&name) != nil else {
-            throw BenchFailure("a folder in \(parent) could not be made: \(ChildProcess.errorText(errno))")
+            throw BenchFailure(
+                "a directory in \(parent) could not be created: \(ChildProcess.errorText(errno))")
         }
         return String(decoding: name.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }

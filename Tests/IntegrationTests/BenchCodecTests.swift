@@ -56,7 +56,7 @@ struct BenchCodecTests {
     func printsText() async throws {
         let result = try await bench(["--turns", "100", "--rounds", "2"])
         expectEnded(result, ExitCode.done)
-        for words in ["encode ", "decode, borrowed", "at most 90 wanted", "JSON decode", "2 rounds of 100"] {
+        for words in ["encode ", "decode, borrowed", "target 90", "JSON decode", "2 rounds of 100"] {
             #expect(result.standardOutput.contains(words), "\(result.standardOutput)")
         }
     }

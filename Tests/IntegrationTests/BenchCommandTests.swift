@@ -123,7 +123,7 @@ struct BenchCommandTests {
             (["--url", "http://127.0.0.1/", "--warmup", "61"], "--warmup is 61"),
             (["--url", "http://127.0.0.1/", "--mode", "turbo"], "turbo"),
             (["--url", "http://127.0.0.1/", "--against", "wget"], "wget"),
-            (["--url", "http://127.0.0.1/", "--against", "wrk,"], "no client"),
+            (["--url", "http://127.0.0.1/", "--against", "wrk,"], "not a known client"),
             (["--url", "https://127.0.0.1/", "--against", "wrk", "--http2"], "wrk"),
             (["--url", "http://127.0.0.1/", "--against", "wrk", "--rounds", "0"], "--rounds is 0"),
             (["--url", "http://127.0.0.1/", "--against", "wrk", "--idle", "9"], "--against"),

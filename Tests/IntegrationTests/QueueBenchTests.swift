@@ -60,7 +60,7 @@ struct QueueBenchTests {
         expectEnded(result, ExitCode.done)
         let lines = result.standardOutput.split(separator: "\n")
         #expect(lines.count == 4)
-        #expect(lines.dropLast().allSatisfy { $0.contains(", batch 8 ") && $0.contains("ns a message") })
+        #expect(lines.dropLast().allSatisfy { $0.contains(", batch 8 ") && $0.contains("ns per message") })
         #expect(lines.last?.contains("1000 messages of 500 bytes") == true)
     }
 
