@@ -38,8 +38,10 @@ struct PolitenessTests {
                     "\(origin.address) \(first.target) and \(second.target): \(intervalMs) ms apart")
             }
         }
-        // Three hosts side by side: 22 requests each take 2.1 s. One after the other they would take 6.3.
-        #expect(run.process.durationMs < 5_000)
+        // The hosts are crawled concurrently: each gets its first request before any gets its last.
+        let arrivals = origins.map { $0.requests.map(\.arrivedAtNanoseconds) }
+        let lastStart = try #require(arrivals.compactMap { $0.min() }.max())
+        #expect(arrivals.allSatisfy { $0.contains { $0 > lastStart } })
     }
 
     @Test("The demo site's log has no interval below --delay")

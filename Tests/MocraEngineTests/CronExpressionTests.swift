@@ -168,12 +168,11 @@ struct CronExpressionTests {
         }
     }
 
-    @Test func rareTimesAreFoundFast() throws {
+    @Test(.timeLimit(.minutes(1))) func rareTimesAreFound() throws {
         let expression = try CronExpression("0 0 * 2 mon#5", timeZone: TimeZoneRules(named: "Europe/Berlin"))
-        let start = ContinuousClock.now
         var now = try instant("2026-01-01")
         for _ in 0..<10 { now = try #require(expression.next(after: now)) }
-        // Some microseconds each in a release; a search second by second would never end.
-        #expect(start.duration(to: .now) < .seconds(5))
+        // The tenth February with five Mondays.
+        #expect(try now > instant("2292-02-27") && now < instant("2292-03-01"))
     }
 }
