@@ -296,7 +296,7 @@ extension Engine {
             let generation = try CrawlLane<Lane>.generation(of: task, at: place, context)
             lanes[generation.moduleIndex % lanes.count].post(.generation(generation))
         } catch {
-            throw .corrupt(path: state.store.path, reason: "an input that waits: \(error)")
+            throw .corrupt(path: state.store.path, reason: "a queued step input: \(error)")
         }
     }
 }

@@ -50,7 +50,7 @@ extension Engine {
                 lanes[generation.moduleIndex % lanes.count].post(.generation(generation))
             } catch {
                 context.coordinator.end(
-                    .failed(.store(.corrupt(path: "", reason: "an input that waits: \(error)"))))
+                    .failed(.store(.corrupt(path: "", reason: "a queued step input: \(error)"))))
             }
         }
     }

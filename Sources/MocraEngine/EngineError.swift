@@ -43,13 +43,13 @@ extension EngineError: CustomStringConvertible {
         case .ledger(let ledger):
             "the ledger does not balance (\(ledger)): this is a bug in mocra, please report it"
         case .stuck(let ms):
-            "module code has computed for more than \(HumanText.duration(ms: ms)) without a pause"
-                + " (crawler.module_locker_ttl), and holds a thread of the crawl: end this process and mend"
+            "module code has run for more than \(HumanText.duration(ms: ms)) without yielding"
+                + " (crawler.module_locker_ttl) and blocks a crawl thread: stop this process and fix"
                 + " the module"
         case .descriptors(let limit, let open):
-            "the process may have \(limit) files open at once and has \(open) already, which leaves none for"
+            "the open file limit is \(limit) and \(open) files are open, which leaves none for"
                 + " connections: raise the limit (ulimit -n 1024)"
-        case .alreadyRun: "the engine has run already: make a new one for each run"
+        case .alreadyRun: "the engine has already run: create a new one for each run"
         }
     }
 }

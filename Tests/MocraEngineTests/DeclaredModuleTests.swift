@@ -295,7 +295,7 @@ struct DeclaredModuleTests {
             ("[[modules]]\nname = 'a b'\nstart = 'http://a.test'\nnodes = [{ key = 'x' }]", "not valid"),
             (
                 "[[modules]]\nname = 'a'\nstart = 'http://a.test'\nnodes = [{ key = 'x' }, { key = 'y' }]",
-                "nothing leads"
+                "is unreachable"
             ),
             (
                 "[[modules]]\nname = 'a'\nstart = 'http://a.test'\nnodes = [{ key = 'x', wait = {} }]",

@@ -116,7 +116,7 @@ struct EngineModuleTests {
         #expect(summary.errors == [.generate: 2])
         let messages = summary.notices.map(\.message).joined(separator: "\n")
         #expect(messages.contains("takes an input of type Input, not String"))
-        #expect(messages.contains("has no node \"nowhere\""))
+        #expect(messages.contains("has no step \"nowhere\""))
         #expect(summary.ledger.isBalanced && summary.ledger.done == 5)
     }
 

@@ -8,7 +8,7 @@ import Testing
 private let silence = FetchFailure(kind: .timeoutConnect, message: "no connection", isRetryable: true)
 
 /// What a host says that is asked too much.
-let refusal = FetchFailure(kind: .http429, message: "the server answered with status 429", isRetryable: true)
+let refusal = FetchFailure(kind: .http429, message: "the server returned status 429", isRetryable: true)
 
 @Suite("Host breaker")
 struct HostBreakerTests {
@@ -166,7 +166,7 @@ struct HostBreakerTests {
         let begun = crawl.frontier.now
         crawl.run()
         #expect(crawl.fetches == 10)
-        #expect(crawl.failed == ["the host was given up after 5 pauses: no connection": 10_000])
+        #expect(crawl.failed == ["the host was abandoned after 5 backoff periods: no connection": 10_000])
         #expect(begun.milliseconds(to: crawl.frontier.now) < 400_000)
         #expect(crawl.frontier.machine.ledger.done == 10_000 && crawl.frontier.machine.requestsHeld == 0)
         // What is found now ends at once; an hour later it tries again.

@@ -102,7 +102,7 @@ struct WorkflowGraphTests {
             Part<B>() --> Part<A>()
         }
         let found = try #require(error(lost))
-        #expect(found.description.contains("nothing leads to node \"b\" in entry → a; b → a"))
+        #expect(found.description.contains("step \"b\" is unreachable in entry → a; b → a"))
         #expect(
             error(Workflow { Entry() --> Three() }) == .joinCount(module: "drawn", node: "three", found: 0))
         #expect(error(Workflow { Entry() --> Entry() }) == .cycle(module: "drawn", nodes: ["entry"]))

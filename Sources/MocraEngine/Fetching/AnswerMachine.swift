@@ -68,8 +68,8 @@ struct AnswerMachine: Sendable {
                 FetchFailure(
                     kind: .redirectLoop,
                     message:
-                        "more than \(maxRedirects) redirects in a row: the site may redirect in a circle,"
-                        + " or raise download_config.max_redirects", isRetryable: false),
+                        "more than \(maxRedirects) redirects in a row: the site may have a redirect loop;"
+                        + " otherwise raise download_config.max_redirects", isRetryable: false),
                 progress, random: random, at: now)
         }
         if (200..<300).contains(status) { return Verdict(step: .parse) }

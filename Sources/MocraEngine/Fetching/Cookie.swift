@@ -100,11 +100,11 @@ public enum CookieFault: Error, Sendable, Hashable, CaseIterable, CustomStringCo
         case .empty: "it has neither a name nor a value"
         case .tooLong: "name and value have more than \(Cookie.pairBytesMax) bytes together"
         case .controlCharacter: "it has a control character"
-        case .foreignDomain: "its domain is not that of the host"
-        case .publicSuffix: "its domain is a public suffix, below which others have theirs"
+        case .foreignDomain: "its domain does not match the host"
+        case .publicSuffix: "its domain is a public suffix"
         case .secureOverHTTP: "only an https page may set a Secure cookie"
-        case .shadowsSecure: "a Secure cookie has that name, which no http page may replace"
-        case .prefix: "its name begins with __Host- or __Secure-, and it is not as such a name promises"
+        case .shadowsSecure: "an http page cannot replace the Secure cookie of that name"
+        case .prefix: "it does not meet the requirements of its __Host- or __Secure- prefix"
         case .sameSiteNone: "SameSite=None needs Secure"
         }
     }

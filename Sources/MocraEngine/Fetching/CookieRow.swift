@@ -55,7 +55,7 @@ struct CookieRow: Sendable, Equatable {
         try reader.finish()
         reader = RowReader(value)
         guard try reader.byte() == Self.format else {
-            throw RowError(reason: "a cookie of another format", offset: 0)
+            throw RowError(reason: "a cookie in an unknown format", offset: 0)
         }
         let flags = try reader.byte()
         guard flags < 8 else { throw RowError(reason: "unknown flags", offset: 1) }

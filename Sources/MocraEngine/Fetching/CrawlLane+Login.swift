@@ -121,7 +121,7 @@ extension CrawlLane {
         guard !isForbidden, context.logins.refused(module, number: login.number, at: now) else {
             // With a status of its own it is an answer; else it is a page that only says to sign in.
             if record.error != nil { return false }
-            bury(id, .parse, "the answer is one for nobody, whoever signs in", record)
+            bury(id, .parse, "the response is still logged out after login", record)
             pump()
             return true
         }

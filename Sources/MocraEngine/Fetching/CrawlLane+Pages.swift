@@ -163,14 +163,14 @@ extension CrawlLane {
             await process(id, response, .parse, record, redirect: nil)
         case .status(isDeadLetter: true) where context.durable != nil:
             var record = record
-            record.message = "the server answered with status \(record.status)"
+            record.message = "the server returned status \(record.status)"
             bury(id, record)
         case .status:
             count(record)
             if response.parent == nil, response.status >= 400 {
                 note(
                     url: response.url.href, kind: "status",
-                    "the server answered with status \(response.status)")
+                    "the server returned status \(response.status)")
             }
             await process(id, response, .handleStatus, record, redirect: nil)
         case .redirect(let target):
@@ -263,7 +263,7 @@ extension CrawlLane {
 
     private func alert(_ step: AnswerMachine.Step, _ record: FetchRecord, _ url: WebURL) {
         guard case .fail(let failure, _) = step else {
-            return alert(url, record.error, "the server answered with status \(record.status)")
+            return alert(url, record.error, "the server returned status \(record.status)")
         }
         alert(url, failure.kind, failure.message)
     }
@@ -431,7 +431,7 @@ extension CrawlLane {
     /// Goes on with what a module has not given back in its time: again later, and then no more.
     func takeBack(_ work: ModuleWork) {
         let message =
-            "it did not return within \(HumanText.duration(ms: context.moduleTurnMs)): let it bound what it"
+            "it did not return within \(HumanText.duration(ms: context.moduleTurnMs)): limit what it"
             + " waits for, or raise crawler.module_locker_ttl"
         switch work {
         case .input(let generation, _):

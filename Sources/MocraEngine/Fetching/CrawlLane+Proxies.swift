@@ -34,7 +34,7 @@ extension CrawlLane {
             // Of this machine, which costs the page no try.
             throw FetchError(
                 kind: .internal, code: "HOST_BLOCKED",
-                message: "the host has told another run to wait", isRetryable: true)
+                message: "the host told another run to back off", isRetryable: true)
         }
         defer {
             seat.hosts.ended(host, delayMs: frontier.hosts[index].politeness.distanceMs)
@@ -43,7 +43,8 @@ extension CrawlLane {
         let isHeld = frontier.hosts[index].isDropped || frontier.hosts[index].politeness.isHeld(at: .now())
         guard page == nil || !isHeld else {
             throw FetchError(
-                kind: .internal, code: "HOST_HELD", message: "an operator holds the host", isRetryable: true)
+                kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
+            )
         }
         return try await fetchAlone(request, for: page, of: module, requested: requested)
     }
@@ -56,7 +57,7 @@ extension CrawlLane {
             guard let answer = context.downloaders[name] else {
                 throw FetchError(
                     kind: .config, code: "NO_DOWNLOADER",
-                    message: "no downloader is named \"\(name)\": give it to the engine with use(_:named:)",
+                    message: "no downloader is named \"\(name)\": register it with use(_:named:)",
                     isRetryable: false)
             }
             requested?()
@@ -72,7 +73,7 @@ extension CrawlLane {
             // Never without one: who uses a pool does not want to be seen. The page is not to blame, so it is
             // tried again for as long as where this machine is at fault.
             throw FetchError(
-                kind: .internal, code: "NO_PROXY", message: "no proxy of the pool works", isRetryable: true)
+                kind: .internal, code: "NO_PROXY", message: "no proxy in the pool works", isRetryable: true)
         }
         var request = request
         request.proxy = .through(turn.proxy)

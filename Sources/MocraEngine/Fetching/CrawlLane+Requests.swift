@@ -263,7 +263,7 @@ extension CrawlLane {
         count(.generate)
         note(
             url: url.href, kind: ErrorKind.generate.rawValue,
-            "module \"\(module.name)\" has no node \"\(key)\": name one of its workflow in the request")
+            "module \"\(module.name)\" has no step \"\(key)\": the request must name a workflow step")
     }
 
     /// Priorities come from modules, so their sum may not trap.

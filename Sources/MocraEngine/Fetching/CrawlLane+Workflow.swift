@@ -42,7 +42,7 @@ extension CrawlLane {
             // comes here.
             let position = context.position(task.node)
             let key = context.modules[position.module].nodes[position.node].key
-            let message = "node \"\(key)\" cannot read its input: \(error)"
+            let message = "step \"\(key)\" cannot read its input: \(error)"
             note(url: task.parent?.href ?? "", kind: ErrorKind.generate.rawValue, message)
             if let durable = context.durable, let place {
                 let letter = Tally.deadLetter(module: context.modules[position.module].name, .generate)
@@ -103,15 +103,15 @@ extension CrawlLane {
         if let key = dispatch.node {
             guard let index = module.nodeIndex(key) else {
                 return refuse(
-                    "module \"\(module.name)\" has no node \"\(key)\", to which next(…) leads", pending)
+                    "module \"\(module.name)\" has no step \"\(key)\" for next(…)", pending)
             }
             targets = [index]
         } else {
             targets = module.graph.successors[pending.nodeIndex].filter { module.nodes[$0].accepts(dispatch) }
             if targets.isEmpty {
                 return refuse(
-                    "no node behind \"\(module.nodes[pending.nodeIndex].key)\" takes an input of type"
-                        + " \(type(of: dispatch.input)), to which next(…) leads", pending)
+                    "no step after \"\(module.nodes[pending.nodeIndex].key)\" takes an input of type"
+                        + " \(type(of: dispatch.input)) from next(…)", pending)
             }
         }
         for target in targets where pending.fallsBackFor == 0 || target + 1 == pending.fallsBackFor {
@@ -119,7 +119,7 @@ extension CrawlLane {
             do {
                 try add(dispatch, target, laps, from: entry, to: &onward)
             } catch {
-                refuse("an input that cannot be written down: \(error)", pending)
+                refuse("the step input cannot be encoded: \(error)", pending)
             }
         }
     }
@@ -133,7 +133,7 @@ extension CrawlLane {
         if let join = node.join, !node.takes(dispatch.input), let value = try join.encode(dispatch.input) {
             guard dispatch.approval == nil else {
                 return refuse(
-                    "a part of a join waits for no person: ask before the node that sends it", pending)
+                    "a join part cannot wait for approval: require it before the sending step", pending)
             }
             let key = dispatch.joinKey ?? ""
             guard key.utf8.count <= NodeOutput.joinKeyBytesMax else {
@@ -153,7 +153,7 @@ extension CrawlLane {
                 NodeInputError(node: node.key, found: found, accepted: node.inputType).description, pending)
         }
         if node.takesNoInput, dispatch.approval != nil {
-            return refuse("node \"\(node.key)\" takes no input, so none can wait for a person", pending)
+            return refuse("step \"\(node.key)\" takes no input, so it cannot wait for approval", pending)
         }
         if node.takesNoInput, laps == Int(pending.laps) {
             return onward.followers.append(follower(target, of: entry))
@@ -189,12 +189,12 @@ extension CrawlLane {
         switch module.graph.passage(from: pending.nodeIndex, to: target) {
         case .forward: return Int(pending.laps)
         case .none:
-            refuse("no arrow leads from node \"\(from.key)\" to \"\(to.key)\": draw one", pending)
+            refuse("no edge leads from step \"\(from.key)\" to \"\(to.key)\": add one", pending)
             return nil
         case .back:
             if to.lapsMax == 0 {
                 refuse(
-                    "node \"\(from.key)\" leads back to \"\(to.key)\", whose lapsMax allows no such lap",
+                    "step \"\(from.key)\" leads back to \"\(to.key)\", whose lapsMax allows no loop",
                     pending)
                 return nil
             }

@@ -120,7 +120,7 @@ final class DiskIntake: Sendable {
             RunNotice(
                 url: "", kind: ErrorKind.diskFull.rawValue,
                 message: "the crawl paused \(times), for \(HumanText.duration(ms: pausedMs)): the disk of"
-                    + " \(diskGuard.path) had less than \(free) free (store.disk_reserve); make room there"),
+                    + " \(diskGuard.path) had less than \(free) free (store.disk_reserve); free some space"),
             at: 0)
     }
 

@@ -80,7 +80,7 @@ public final class FunctionLane: DownloadLane {
         let clock = Task {
             // Cancelled once there is an answer.
             guard (try? await Task.sleep(for: .milliseconds(limitMs))) != nil else { return }
-            let message = "the downloader had no answer after \(HumanText.duration(ms: limitMs))"
+            let message = "the downloader did not respond within \(HumanText.duration(ms: limitMs))"
             first.yield(
                 .failure(
                     FetchError(kind: .timeoutTotal, code: "DOWNLOADER", message: message, isRetryable: true)))

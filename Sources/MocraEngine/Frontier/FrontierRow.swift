@@ -229,7 +229,7 @@ extension FrontierRow {
         do {
             return try WebURL(text)
         } catch {
-            throw RowError(reason: "a URL that is none", offset: start)
+            throw RowError(reason: "an invalid URL", offset: start)
         }
     }
 }

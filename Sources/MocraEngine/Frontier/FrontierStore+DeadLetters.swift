@@ -15,7 +15,7 @@ extension FrontierStore {
     ) throws(StoreError) {
         let pending = candidate.payload
         guard let names = modules.names(modules.number(module: pending.moduleIndex, node: pending.nodeIndex))
-        else { preconditionFailure("a request of a node without a name") }
+        else { preconditionFailure("a request of an unnamed step") }
         var work = FailedWork(pending.request, module: names.module, node: names.node, run: run)
         work.depth = candidate.depth
         work.parent = pending.parent
@@ -51,7 +51,7 @@ extension FrontierStore {
     /// Gives up a queued URL whose node is registered no more.
     func buryLost(_ row: FrontierRow, _ key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
         guard let names = modules.names(row.node) else {
-            throw .corrupt(path: store.path, reason: "a queued URL of a node without a name")
+            throw .corrupt(path: store.path, reason: "a queued URL of an unnamed step")
         }
         var work = FailedWork(row.request, module: names.module, node: names.node, run: run)
         work.depth = row.depth
@@ -70,7 +70,7 @@ extension FrontierStore {
     }
 
     static func lostText(_ names: StoredModules.Pair) -> String {
-        "module \"\(names.module)\" has no node \"\(names.node)\" any more: bring it back, then requeue this"
+        "module \"\(names.module)\" no longer has step \"\(names.node)\": restore it, then requeue"
     }
 
     /// Gives up an input that waits: its letter takes the place of its row. False: there is none.
@@ -89,7 +89,7 @@ extension FrontierStore {
         _ batch: inout StoreBatch
     ) throws(StoreError) {
         guard let names = modules.names(task.node) else {
-            throw .corrupt(path: store.path, reason: "an input of a node without a name")
+            throw .corrupt(path: store.path, reason: "an input of an unnamed step")
         }
         var work = FailedInput(task.input, module: names.module, node: names.node, run: run)
         work.depth = task.depth
@@ -111,7 +111,7 @@ extension FrontierStore {
         do throws(RowError) {
             return unsafe try StoredTask(value.span.bytes)
         } catch {
-            throw .corrupt(path: store.path, reason: "an input that waits: \(error)")
+            throw .corrupt(path: store.path, reason: "a queued step input: \(error)")
         }
     }
 
@@ -170,7 +170,7 @@ extension FrontierStore {
                 else {
                     throw .io(
                         path: store.path,
-                        reason: "dead letter \(id) is for node \"\(carrier.node)\" of module"
+                        reason: "dead letter \(id) is for step \"\(carrier.node)\" of module"
                             + " \"\(carrier.module)\", which this run does not have")
                 }
                 requeued = try requeue(letter, node: node, &batch)

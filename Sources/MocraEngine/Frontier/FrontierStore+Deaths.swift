@@ -22,7 +22,7 @@ extension FrontierStore {
         }
         var record = FetchRecord(at: moment)
         record.error = .poison
-        record.message = "the process ended \(deaths) times while module code had this page"
+        record.message = "the process died \(deaths) times while module code handled this page"
         try addLetter(candidate, .poison, record, tries: row.tries, &batch)
         var entry = LogRow(end: .dead, at: moment, node: row.node, url: row.request.url.href)
         entry.error = .poison
@@ -44,7 +44,7 @@ extension FrontierStore {
         guard task.deaths >= RunOpening.deathsMax else {
             return batch.put(.tasks, StoredTask.key(sequence), task.value)
         }
-        let text = "the process ended \(task.deaths) times while module code made requests of an input"
+        let text = "the process died \(task.deaths) times while module code handled this input"
         try bury(task, sequence, .poison, text, at: moment, &batch)
         counts.counters.errors[.poison, default: 0] += 1
     }

@@ -26,7 +26,7 @@ struct LogCut: Sendable, Equatable {
 
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "a cut of another format", offset: 0) }
+        guard try reader.byte() == 1 else { throw RowError(reason: "an unknown log cut format", offset: 0) }
         through = try reader.number()
         count = try reader.count()
         try reader.finish()

@@ -69,7 +69,7 @@ struct HostBreakerMachine: Sendable, Equatable {
         guard refusals >= Self.refusalsMax, now >= since.advanced(byMs: Self.refusalMs) else { return }
         restedAt = now
         loss = failure
-        loss?.message = "the host was given up after an hour without another answer: \(failure.message)"
+        loss?.message = "the host was abandoned after an hour of only 429 or 503: \(failure.message)"
     }
 
     /// A fetch that began at `startedAt` got none. Returns until when the host is to rest now, if it is.
@@ -88,7 +88,8 @@ struct HostBreakerMachine: Sendable, Equatable {
         restedAt = now
         guard rests < Self.restsMax else {
             loss = failure
-            loss?.message = "the host was given up after \(Self.restsMax) pauses: \(failure.message)"
+            loss?.message =
+                "the host was abandoned after \(Self.restsMax) backoff periods: \(failure.message)"
             return nil
         }
         rests += 1

@@ -8,7 +8,7 @@ public struct HostPatternError: Error, Sendable, Equatable, CustomStringConverti
     public var found: String
     public var description: String {
         "\"\(found)\" is not a host pattern: give a host name such as example.org, or *.example.org for every"
-            + " host below it"
+            + " subdomain"
     }
 }
 

@@ -46,7 +46,7 @@ struct HostReport: Sendable, Equatable {
             sign = .overloaded(
                 FetchFailure(
                     kind: status == 429 ? .http429 : .http503,
-                    message: "the server answered with status \(status)", isRetryable: true))
+                    message: "the server returned status \(status)", isRetryable: true))
         }
         self.init(sign, at: now, bytes: download.wireBytes)
     }

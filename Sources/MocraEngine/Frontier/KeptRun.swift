@@ -37,7 +37,7 @@ package final class KeptRun: Sendable {
         do throws(StoreError) {
             opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0))
             guard !opening.isNew else {
-                throw .foreign(path: directory, reason: "it holds no crawl")
+                throw .foreign(path: directory, reason: "it contains no crawl")
             }
         } catch {
             store.close()
@@ -163,14 +163,14 @@ package final class KeptRun: Sendable {
 
     /// Queues the requests of dead letters again, each exactly once; the next start fetches them.
     package func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange {
-        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened for reading") }
+        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         return try await letters.requeue(ids, by: writer) {
             [frontier, store, opening] letter, batch throws(StoreError) in
             let carrier = letter.carrier
             guard let node = opening.modules.number(module: carrier.module, node: carrier.node) else {
                 throw .io(
                     path: store.path,
-                    reason: "dead letter \(letter.id) is for node \"\(carrier.node)\" of module"
+                    reason: "dead letter \(letter.id) is for step \"\(carrier.node)\" of module"
                         + " \"\(carrier.module)\", which this crawl does not have")
             }
             try frontier.requeue(letter, node: node, &batch)
@@ -179,7 +179,7 @@ package final class KeptRun: Sendable {
 
     /// Removes dead letters; what failed stays given up.
     package func remove(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange {
-        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened for reading") }
+        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         return try await letters.remove(ids, by: writer)
     }
 
@@ -188,7 +188,7 @@ package final class KeptRun: Sendable {
         _ policy: DeadLetterImportPolicy, read: () async throws -> [UInt8]?
     ) async throws -> DeadLetterImport {
         guard let writer else {
-            throw StoreError.readOnly(path: store.path, reason: "it was opened for reading")
+            throw StoreError.readOnly(path: store.path, reason: "it was opened read-only")
         }
         return try await letters.importLetters(policy, by: writer, read: read)
     }
@@ -202,7 +202,7 @@ package final class KeptRun: Sendable {
             var batch = StoreBatch()
             return try frontier.fallbackGates(of: module, resets: false, &batch)
         }
-        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened for reading") }
+        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         let used = Box<[String: Int]>()
         try await writer.commit { [frontier] batch throws(StoreError) in
             used.value = try frontier.fallbackGates(of: module, resets: true, &batch)
@@ -227,7 +227,7 @@ package final class KeptRun: Sendable {
     package func decide(
         _ numbers: [Suspension.ID], _ decision: Decision
     ) async throws(StoreError) -> [Suspension.ID] {
-        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened for reading") }
+        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
         let found = Box<[Suspension.ID]>()
         try await writer.commit { [frontier] batch throws(StoreError) in
             var done: [Suspension.ID] = []

@@ -76,16 +76,20 @@ package struct LogRow: Sendable, Equatable {
     /// When the fetch of a row ended, without reading the rest.
     static func moment(_ bytes: RawSpan) throws(RowError) -> WallClockInstant {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "a log row of another format", offset: 0) }
+        guard try reader.byte() == 1 else {
+            throw RowError(reason: "a log row in an unknown format", offset: 0)
+        }
         _ = try reader.byte()
         return WallClockInstant(milliseconds: try reader.signed())
     }
 
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "a log row of another format", offset: 0) }
+        guard try reader.byte() == 1 else {
+            throw RowError(reason: "a log row in an unknown format", offset: 0)
+        }
         guard let end = End(rawValue: try reader.byte()) else {
-            throw RowError(reason: "an unknown end", offset: 1)
+            throw RowError(reason: "an unknown outcome", offset: 1)
         }
         self.end = end
         at = WallClockInstant(milliseconds: try reader.signed())

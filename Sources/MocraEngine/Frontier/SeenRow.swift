@@ -72,7 +72,7 @@ struct SeenRow: Sendable, Equatable {
         case 1:
             let order = try reader.sortable32()
             guard let keyDepth = UInt32(exactly: try reader.number()) else {
-                throw RowError(reason: "a depth beyond all bounds", offset: reader.offset)
+                throw RowError(reason: "a depth out of range", offset: reader.offset)
             }
             fate = .queued(order: order, keyDepth: keyDepth, sequence: try reader.number())
         case 2:

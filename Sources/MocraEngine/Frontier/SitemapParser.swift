@@ -14,9 +14,9 @@ enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .corrupt: "the sitemap is packed with gzip, and damaged"
+        case .corrupt: "the sitemap's gzip data is corrupt"
         case .bomb: "the sitemap expands beyond the decompression ratio"
-        case .memory: "there is no memory to unpack the sitemap"
+        case .memory: "not enough memory to decompress the sitemap"
         }
     }
 }

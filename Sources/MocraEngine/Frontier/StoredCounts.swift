@@ -74,7 +74,7 @@ struct StoredCounts: Sendable, Equatable {
 
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "counts of another format", offset: 0) }
+        guard try reader.byte() == 1 else { throw RowError(reason: "counts in an unknown format", offset: 0) }
         frontierSequence = try reader.number()
         logSequence = try reader.number()
         outboxSequence = try reader.number()

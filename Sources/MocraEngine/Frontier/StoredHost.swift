@@ -54,7 +54,7 @@ struct StoredHost: Sendable, Equatable {
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
         let format = try reader.byte()
-        guard 1...4 ~= format else { throw RowError(reason: "a host row of another format", offset: 0) }
+        guard 1...4 ~= format else { throw RowError(reason: "a host row in an unknown format", offset: 0) }
         crawlDelayMs = try reader.count()
         let moment = try reader.signed()
         if moment != 0 { blockedUntil = WallClockInstant(milliseconds: moment) }

@@ -111,11 +111,11 @@ struct ModuleNumbers: Sendable {
     /// Errors: `RowError` for a number that no store gave out, or a node that is not registered.
     func position(_ number: Int) throws(RowError) -> (module: Int, node: Int) {
         guard positions.indices.contains(number) else {
-            throw RowError(reason: "a node without a name", offset: 0)
+            throw RowError(reason: "an unnamed step", offset: 0)
         }
         guard let position = positions[number] else {
             throw RowError(
-                reason: "work for node \"\(pairs[number].node)\" of module \"\(pairs[number].module)\", which"
+                reason: "work for step \"\(pairs[number].node)\" of module \"\(pairs[number].module)\", which"
                     + " is not registered", offset: 0)
         }
         return position

@@ -58,7 +58,7 @@ struct StoredTask: Sendable, Equatable {
 
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "a task of another format", offset: 0) }
+        guard try reader.byte() == 1 else { throw RowError(reason: "a task in an unknown format", offset: 0) }
         node = try reader.count()
         depth = try reader.count()
         deaths = try reader.count()
@@ -68,7 +68,7 @@ struct StoredTask: Sendable, Equatable {
             do {
                 parent = try WebURL(text)
             } catch {
-                throw RowError(reason: "a URL that is none", offset: reader.offset)
+                throw RowError(reason: "an invalid URL", offset: reader.offset)
             }
         }
         input = try reader.blob()

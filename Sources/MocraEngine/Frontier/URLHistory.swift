@@ -34,8 +34,8 @@ package struct URLHistory: Sendable {
         for (index, page) in discoveredFrom.enumerated() {
             lines.append("  \(index == 0 ? "found on" : "which was found on") \(HumanText.printable(page))")
         }
-        if discoveredFrom.isEmpty, reachesStart { lines.append("  a start") }
-        if !reachesStart { lines.append("  what led there is no longer in the log") }
+        if discoveredFrom.isEmpty, reachesStart { lines.append("  a seed URL") }
+        if !reachesStart { lines.append("  the referring page is no longer in the log") }
         if let rowsDropped {
             lines.append(
                 "  \(fetches.isEmpty ? "its" : "its earlier") fetches are no longer in the log, whose"
@@ -43,7 +43,7 @@ package struct URLHistory: Sendable {
         }
         for fetch in fetches { lines.append("  " + fetch.text()) }
         if case .queued(let notBefore, let tries) = fate {
-            let moment = notBefore.map { "not before \($0)" } ?? "in its host's turn"
+            let moment = notBefore.map { "not before \($0)" } ?? "waiting for its host"
             lines.append("  next: \(moment)\(tries > 0 ? ", after \(tries) tries" : "")")
         }
         return lines.joined(separator: "\n")
@@ -54,7 +54,7 @@ package struct URLHistory: Sendable {
         case .queued: "queued"
         case .done: "done"
         case .filtered(let reason): "not fetched: \(reason.rawValue) (\(reason.explanation))"
-        case .dead(let kind): "given up as a dead letter: \(kind.rawValue)"
+        case .dead(let kind): "dead-lettered: \(kind.rawValue)"
         }
     }
 }
@@ -94,7 +94,7 @@ extension LogRow {
     package func text() -> String {
         var words = ["\(at)"]
         if attempt > 0 { words.append("try \(attempt):") }
-        words.append(status > 0 ? "status \(status)" : attempt > 0 ? "no answer" : "not fetched")
+        words.append(status > 0 ? "status \(status)" : attempt > 0 ? "no response" : "not fetched")
         if status > 0 { words.append("\(HumanText.bytes(bytes)) in \(fetchMs) ms") }
         if let error { words.append(error.rawValue) }
         words.append("→ \(end)")

@@ -30,39 +30,39 @@ public enum ModuleError: Error, Sendable, Equatable, CustomStringConvertible {
         case .name(let found):
             "the module name \"\(found)\" is not valid: use 1 to 63 of a-z, 0-9, _ and -"
         case .duplicateName(let name):
-            "a module named \"\(name)\" is registered already: give each module its own name"
+            "a module named \"\(name)\" is already registered: give each module its own name"
         case .version(let module, let found):
             "module \"\(module)\": the version \(found) is not valid: use 1 or more"
         case .noNodes(let module):
-            "module \"\(module)\": the workflow has no node: name at least one in Workflow { … }"
+            "module \"\(module)\": the workflow has no step: name at least one in Workflow { … }"
         case .nodeKey(let module, let found):
-            "module \"\(module)\": the node key \"\(found)\" is not valid: use 1 to 63 of a-z, 0-9, _ and -"
+            "module \"\(module)\": the step key \"\(found)\" is not valid: use 1 to 63 of a-z, 0-9, _ and -"
         case .duplicateNodeKey(let module, let key):
-            "module \"\(module)\": two nodes have the key \"\(key)\": give each node its own key"
+            "module \"\(module)\": two steps have the key \"\(key)\": give each step its own key"
         case .entryInput(let module, let node, let found):
-            "module \"\(module)\": the first node \"\(node)\" takes an input of type \(found), but a run"
-                + " starts without one: let its Input be NoInput"
+            "module \"\(module)\": the first step \"\(node)\" takes an input of type \(found), but a run"
+                + " starts without one: set its Input to NoInput"
         case .timeout(let module):
-            "module \"\(module)\": the timeout must be more than nought"
+            "module \"\(module)\": the timeout must be greater than 0"
         case .rateLimit(let module, let found):
             "module \"\(module)\": the rate limit \(found) is not valid: use a number above 0"
         case .maxInflight(let module, let found):
-            "module \"\(module)\": \(found) fetches at a time are none: use 1 or more"
+            "module \"\(module)\": the concurrency \(found) is not valid: use 1 or more"
         case .maxErrors(let module, let found):
-            "module \"\(module)\": \(found) errors in a row cannot be: use 1 or more, or 0 for no limit"
+            "module \"\(module)\": the error limit \(found) is not valid: use 1 or more, or 0 for no limit"
         case .sessionPool(let module):
-            "module \"\(module)\": a pool of sessions has one at least and pages for each, goes with no"
-                + " login, and needs cookies: mend sessionPool, or leave it out"
+            "module \"\(module)\": a session pool needs at least one session and one page each, no"
+                + " login, and cookies enabled: fix or remove sessionPool"
         case .cycle(let module, let nodes):
-            "module \"\(module)\": the arrows lead round in a circle, "
+            "module \"\(module)\": the workflow has a cycle, "
                 + (nodes + nodes.prefix(1)).joined(separator: " → ") + ":"
-                + " draw no arrow back, let lapsMax of the node that is come back to say how often"
+                + " remove the back edge, and set lapsMax on the step that repeats"
         case .unreachable(let module, let node, let graph):
-            "module \"\(module)\": nothing leads to node \"\(node)\" in \(graph): draw an arrow to it"
+            "module \"\(module)\": step \"\(node)\" is unreachable in \(graph): add an edge to it"
         case .joinCount(let module, let node, let found):
-            "module \"\(module)\": node \"\(node)\" opens with \(found) parts: use 1 to \(OpenJoin.partsMax)"
+            "module \"\(module)\": step \"\(node)\" waits for \(found) parts: use 1 to \(OpenJoin.partsMax)"
         case .cookie(let module, let name, let fault):
-            "module \"\(module)\": no server could set its cookie \"\(name)\": \(fault)"
+            "module \"\(module)\": invalid cookie \"\(name)\": \(fault)"
         }
     }
 }

@@ -92,7 +92,7 @@ struct SitePage: Node {
 
     private static var tooManyLinks: FetchFailure {
         FetchFailure(
-            kind: .tooLarge, message: "the page has more links than are read: the first ones count",
+            kind: .tooLarge, message: "the page exceeds the link limit: only the first links are used",
             isRetryable: false)
     }
 

@@ -73,7 +73,9 @@ package struct KeptAnswer: Sendable, Equatable {
 
     init(_ bytes: RawSpan) throws(RowError) {
         var reader = RowReader(bytes)
-        guard try reader.byte() == 1 else { throw RowError(reason: "an answer of another format", offset: 0) }
+        guard try reader.byte() == 1 else {
+            throw RowError(reason: "an unknown cache entry format", offset: 0)
+        }
         freshUntil = WallClockInstant(milliseconds: try reader.signed())
         storedAt = WallClockInstant(milliseconds: try reader.signed())
         status = try reader.count()
