@@ -29,7 +29,11 @@ SITE = f"http://{ADDRESS}:18000"
 PAGES = [f"/item/{number}" for number in range(30)]
 TITLES = sorted(f"={path}" for path in PAGES)
 FINISHED, BROKEN, KILLED_AT = PAGES[1], PAGES[2], PAGES[15]
-ENVIRONMENT = {"PATH": os.environ["PATH"], "MOCRA_API": f"http://{ADDRESS}:18001", "MOCRA_API_KEY_FILE": "key"}
+ENVIRONMENT = {
+    "PATH": os.environ["PATH"],
+    "MOCRA_API": f"http://{ADDRESS}:18001",
+    "MOCRA_API_KEY_FILE": "key",
+}
 NODE = f"""name = "shop"
 api = {{ bind = "{ADDRESS}", port = 18001, api_key_file = "key" }}
 download_config.address_policy = "any"
@@ -88,8 +92,10 @@ def titles(path):
 
 def record(archive):
     # Output paths are stored as absolute paths; these stay valid wherever the data is unpacked.
-    outputs = " ".join(f"-o /proc/self/cwd/items.{kind}" for kind in ("jsonl", "csv", "warc.gz"))
-    with killed_afterwards(f"crawl {SITE}{PAGES[0]} --allow-private --delay 30 --state crawl {outputs}"):
+    Path("crawl").mkdir()
+    outputs = " ".join(f"-o /proc/self/cwd/crawl/items.{kind}" for kind in ("jsonl", "csv", "warc.gz"))
+    options = "--allow-private --delay 30 --cookies --state crawl"
+    with killed_afterwards(f"crawl {SITE}{PAGES[0]} {options} {outputs}"):
         wait_for(lambda: KILLED_AT in cookies_by_path)
     Path("node.toml").write_text(NODE)
     Path("key").write_text("a-key-for-the-stored-data-test")
@@ -108,12 +114,12 @@ def check_crawl():
     mocra("crawl --resume crawl")
     assert FINISHED not in cookies_by_path, "a finished page was fetched again"
     assert cookies_by_path[PAGES[-1]] == "cart=7", "the session cookie was lost"
-    assert titles("items.jsonl") == TITLES
+    assert titles("crawl/items.jsonl") == TITLES
     # The titles look like formulas: a CSV file must keep one way of escaping them.
-    with open("items.csv", newline="") as table:
+    with open("crawl/items.csv", newline="") as table:
         cells = sorted(row["title"] for row in csv.DictReader(table))
     assert cells in (TITLES, ["'" + title for title in TITLES]), cells
-    archived = b"".join(gzip.decompress(path.read_bytes()) for path in Path().glob("items*.warc.gz"))
+    archived = b"".join(gzip.decompress(path.read_bytes()) for path in Path("crawl").glob("items*.warc.gz"))
     assert set(re.findall("<title>(.*?)</title>", archived.decode())) >= set(TITLES)
     assert "200" in mocra(f"why {SITE}{FINISHED} --state crawl")
     mocra("verify crawl")
