@@ -64,6 +64,9 @@ extension Engine {
         _ given: (any Store)?, _ modules: [CompiledModule], _ sinks: [any Sink], _ options: RunOptions,
         laneCount: Int, _ freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) -> RunState? {
+        if !configuration.csv.escapeFormulas {
+            for case let sink as CSVSink in sinks { sink.escapesFormulas = false }
+        }
         let isOnDisk = configuration.channel.backend == .rocksdb
         guard given != nil || isOnDisk else { return nil }
         let store: any Store
@@ -80,12 +83,14 @@ extension Engine {
         }
         let state: RunState
         do throws(StoreError) {
+            try SinkResumption.restore(sinks, from: store)
             state = try await prepare(store, modules, options, laneCount, intake)
         } catch {
             store.close()
             throw DescriptorLimit.cause(of: error)
         }
         do throws(SinkError) {
+            for case let sink as any ServerSink in sinks { try sink.refused.restore(state.opening.run) }
             for (sink, name) in zip(sinks, state.names.names(of: sinks)) {
                 guard let position = state.opening.outbox.sinks[name]?.position else { continue }
                 try await sink.rewind(to: position)

@@ -169,7 +169,7 @@ extension ConfigurationLayers {
     mutating func set(_ settings: [String]) throws(Ending) {
         for text in settings {
             guard case (let key, let value?) = CrawlPlan.setting(text) else {
-                throw Ending(Ending.wrongUse, "--set: found \(text.debugDescription), accepted: KEY=VALUE")
+                throw Ending(Ending.wrongUse, "--set: missing =, accepted: KEY=VALUE")
             }
             do throws(ConfigurationError) {
                 try set(key, value, flag: "--set")

@@ -108,6 +108,7 @@ struct RunCommand: AsyncParsableCommand {
         do throws(ConfigurationError) {
             // What every program with OpenTelemetry heeds, where the file does not say.
             for (variable, key) in [
+                ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "telemetry.otlp_endpoint"),
                 ("OTEL_EXPORTER_OTLP_ENDPOINT", "telemetry.otlp_endpoint"),
                 ("OTEL_SERVICE_NAME", "telemetry.service_name"),
             ] where layers.source(of: key) == .builtIn {

@@ -17,7 +17,7 @@ enum ServerOutput: Equatable {
             do throws(URLError) {
                 self = .http(try WebURL(output))
             } catch {
-                throw Ending(Ending.wrongUse, "-o \(output.debugDescription): \(error)")
+                throw Ending(Ending.wrongUse, "-o: the webhook URL is not valid; check its host and port")
             }
         } else if text.hasPrefix("postgres:") {
             let table = String(output.dropFirst("postgres:".count))

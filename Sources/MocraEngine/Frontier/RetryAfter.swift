@@ -2,12 +2,12 @@
 // Must not know a clock: the present is an argument.
 
 /// Reads Retry-After. Source: RFC 9110 §10.2.3 and §5.6.7.
-enum RetryAfter {
+package enum RetryAfter {
     /// A longer wait is taken for this one: a server must not be able to park a crawl for a year.
     static let waitMsMax = 3_600_000
 
     /// How long the field asks to wait, at most `waitMsMax`; nil when it is neither a number nor a date.
-    static func waitMs(_ field: String, now: WallClockInstant) -> Int? {
+    package static func waitMs(_ field: String, now: WallClockInstant) -> Int? {
         let text = field.trimmingSpaces
         if !text.isEmpty, text.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }) {
             // More digits than fit are a long wait like any other.

@@ -48,10 +48,11 @@ final class APICertificate: Sendable {
         }
         do {
             var override = NIOSSLContextConfigurationOverride()
-            let chain = try NIOSSLCertificate.fromPEMFile(certificate).map {
+            let pem = try [certificate, key].map { Array(try TextFile(path: $0).text.utf8) }
+            let chain = try NIOSSLCertificate.fromPEMBytes(pem[0]).map {
                 NIOSSLCertificateSource.certificate($0)
             }
-            let source = NIOSSLPrivateKeySource.privateKey(try NIOSSLPrivateKey(file: key, format: .pem))
+            let source = NIOSSLPrivateKeySource.privateKey(try NIOSSLPrivateKey(bytes: pem[1], format: .pem))
             override.certificateChain = chain
             override.privateKey = source
             var configuration = TLSConfiguration.makeServerConfiguration(
@@ -67,7 +68,7 @@ final class APICertificate: Sendable {
             _ = try NIOSSLContext(configuration: configuration)
             return (configuration, override)
         } catch {
-            throw .configuration("api.tls_cert \(certificate), api.tls_key \(key): \(error)")
+            throw .configuration("api.tls_cert \(certificate), api.tls_key \(Redaction.path(key)): \(error)")
         }
     }
 }

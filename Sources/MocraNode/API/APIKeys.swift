@@ -22,8 +22,8 @@ package enum APIKeyFile {
     /// The lines that are neither empty nor comments, with their numbers from 1.
     package static func lines(_ text: String) -> [(number: Int, words: [Substring])] {
         zip(1..., text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline))
-            .map { ($0, $1.split(whereSeparator: \.isWhitespace)) }
-            .filter { $0.words.first?.hasPrefix("#") == false }
+            .map { ($0, Array($1.split(whereSeparator: \.isWhitespace).prefix { $0.first != "#" })) }
+            .filter { !$0.words.isEmpty }
     }
 }
 
@@ -55,10 +55,13 @@ struct APIKeys: Sendable, Equatable {
             (self.keys, warning) = (keys, nil)
             return
         }
-        guard let data = FileManager.default.contents(atPath: path) else {
-            throw .keys(path: path, reason: "the file cannot be read: check the path and its permissions")
+        let file: TextFile
+        do throws(TextFileError) {
+            file = try TextFile(path: path)
+        } catch {
+            throw .keys(path: path, reason: error.reason)
         }
-        for (number, words) in APIKeyFile.lines(String(decoding: data, as: UTF8.self)) {
+        for (number, words) in APIKeyFile.lines(file.text) {
             guard words.count <= 2,
                 let role = words.count == 2 ? APICaller.Role(rawValue: "\(words[1])") : .write
             else {
