@@ -22,12 +22,12 @@ struct CrawlOutputs {
         self.plan = plan
         outputs = try plan.outputs.map { ($0, try Self.format(of: $0)) }
         if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
-            throw Ending(Ending.wrongUse, "-o \(plan.outputs[twice]): give it once")
+            throw Ending(Ending.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
         }
         selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
         if fields != nil, !outputs.contains(where: { $0.format == .table }) {
-            throw Ending(Ending.wrongUse, "--fields names the columns of a .csv file: give one with -o FILE")
+            throw Ending(Ending.wrongUse, "--fields selects CSV columns: add -o FILE.csv")
         }
         let known = SiteModule.itemFields + selected
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
@@ -44,7 +44,7 @@ struct CrawlOutputs {
             return bytes
         }
         if rotateBytes != nil, plan.outputs.contains(where: { $0 == "-" || ServerOutput.isOne($0) }) {
-            throw Ending(Ending.wrongUse, "--rotate is for files: give one with -o FILE")
+            throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
         }
         try checkServers()
     }
@@ -56,12 +56,12 @@ struct CrawlOutputs {
             throw Ending(
                 Ending.wrongUse,
                 servers.isEmpty
-                    ? "--output-secret is for a server: give -o URL or -o postgres:TABLE"
-                    : "--output-secret is for one server: give one of them with -o")
+                    ? "--output-secret requires -o URL or -o postgres:TABLE"
+                    : "--output-secret applies to one server: use only one -o server")
         }
         let hooks = servers.filter { if case .http = $0 { true } else { false } }
         if plan.outputArray == true, hooks.isEmpty {
-            throw Ending(Ending.wrongUse, "--output-array is for -o URL: give one")
+            throw Ending(Ending.wrongUse, "--output-array requires -o URL")
         }
     }
 
@@ -77,7 +77,7 @@ struct CrawlOutputs {
         let plain = name.dropLast(OutputCompression(path: path) == .none ? 0 : name.hasSuffix(".gz") ? 3 : 4)
         if plain.hasSuffix(".warc") {
             guard OutputCompression(path: path) != .zstd else {
-                throw Ending(Ending.wrongUse, "-o \(path): an archive is packed by gzip: give .warc.gz")
+                throw Ending(Ending.wrongUse, "-o \(path): WARC files support only gzip: use .warc.gz")
             }
             return .archive
         }
@@ -89,7 +89,7 @@ struct CrawlOutputs {
         guard names.allSatisfy({ !$0.isEmpty }), Set(names).count == names.count else {
             throw Ending(
                 Ending.wrongUse,
-                "--fields: found \(text.debugDescription), accepted: names with commas between, each once"
+                "--fields: found \(text.debugDescription), accepted: unique, comma-separated names"
             )
         }
         return names
@@ -110,10 +110,14 @@ struct CrawlOutputs {
                 let columns =
                     fields.map(CSVColumns.only)
                     ?? (plan.module == nil ? .atLeast(SiteModule.itemFields + selected) : .ofFirstItems)
-                sinks.append(
-                    try CSVSink(
-                        path: path, columns: columns, appending: appending, capacity: capacity,
-                        rotateBytes: rotateBytes))
+                let sink = try CSVSink(
+                    path: path, columns: columns, appending: appending, capacity: capacity,
+                    rotateBytes: rotateBytes)
+                // `mocra replay` has neither --set nor an engine to apply the key.
+                if plan.set == nil, let settings = try? plan.settings() {
+                    sink.escapesFormulas = settings.csv.escapeFormulas
+                }
+                sinks.append(sink)
             case .server(let server):
                 // Each has a file of its own.
                 let files = ["batches-\(index)", "refused-\(index).jsonl"].map { name in

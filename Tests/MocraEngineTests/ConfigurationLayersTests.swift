@@ -88,14 +88,14 @@ struct ConfigurationLayersTests {
             "m.toml:5: politeness.adaptive: found \"true\", accepted: true or false",
             "m.toml:7: frontier.max_depth: found \"5\", accepted: 0 to 1000000, or - for none",
             "m.toml:8: frontier.max_pages: found 0, accepted: 1 to 1000000000000, or - for none",
-            "m.toml:9: cache: it is not available in this version: leave it out",
+            "m.toml:9: cache: not available in this version: remove it",
             "m.toml:11: channel_config.redis: Redis is not supported: queues and state are on the node's own"
                 + " disk",
             "m.toml:13: db: there is no database to configure: declare modules in [[modules]], and send items"
                 + " to Postgres with -o postgres:TABLE",
             "m.toml:15: download_conf: no such key; did you mean download_config?",
-            "m.toml:18: crawler.dedup_ttl_secs: it is not available in this version: a URL is fetched once a"
-                + " run; a module's cron fetches it again",
+            "m.toml:18: crawler.dedup_ttl_secs: not available in this version: URLs are deduplicated per"
+                + " run; use a module's cron to recrawl",
             "MOCRA_FOO: foo: no such key",
             "MOCRA_NODE__IO_THREADS: node.io_threads: found \"many\", accepted: 0 to 256",
             "MOCRA_POLITENESS__DELY_MS: politeness.dely_ms: no such key; did you mean politeness.delay_ms?",
@@ -162,7 +162,7 @@ struct ConfigurationLayersTests {
             [[sinks]]
             path = "x"
             """)
-        for part in ["with {run} in it", "an http or https URL", "type \"csv\" has none", "it is missing"] {
+        for part in ["with {run} in it", "an http or https URL", "for a \"csv\" sink", "missing"] {
             #expect(wrong.count { $0.contains(part) } == 1, "\(part): \(wrong)")
         }
     }
@@ -270,9 +270,9 @@ struct ConfigurationLayersTests {
     }
 
     @Test(arguments: [
-        ("[frontier]\ncanonicalize = [\"fragments\"]", "some of \"fragment\""),
+        ("[frontier]\ncanonicalize = [\"fragments\"]", "any of \"fragment\""),
         ("[download_config]\ndns_servers = [\"dns.test\"]", "ADDRESS:PORT"),
-        ("[[logger.outputs]]\ntype = \"file\"", "name the file"),
+        ("[[logger.outputs]]\ntype = \"file\"", "a file path is required"),
         ("[[sinks]]\ntype = \"csv\"\npath = \"{run}.gz\"\ncompress = \"zstd\"", "ends in .gz"),
         ("[[limits.accounts]]\nmatch = \"a\"\nitem_bytes_max = 0", "1 byte to 1 GiB"),
         ("sinks = 1", "[[sinks]]"),

@@ -168,7 +168,7 @@ struct HTTPSinkTests {
         let refused = try HTTPSink(url, options: options, sending: quick()) { _ in }
         try await refused.write(items(0..<2))
         let error = await #expect(throws: SinkError.self) { _ = try await refused.commit() }
-        #expect(error?.description.contains("it answers 401: who are you?; check the secret") == true)
+        #expect(error?.description.contains("status 401: who are you?; check the secret") == true)
         await #expect(throws: SinkError.self) { try await refused.write(items(0..<1)) }
         await #expect(throws: SinkError.self) { try await refused.close() }
         // The file is read again for each request.

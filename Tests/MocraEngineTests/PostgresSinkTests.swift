@@ -130,7 +130,7 @@ struct PostgresSinkTests {
         try await sink.write(items(0..<1, of: 1))
         let error = await #expect(throws: SinkError.self) { _ = try await sink.commit() }
         #expect(
-            error?.description.contains("the Postgres table other does not take the items: ERROR") == true)
+            error?.description.contains("items to the Postgres table other: ERROR") == true)
         await #expect(throws: SinkError.self) { try await sink.close() }
         options.table = "a.b.c"
         #expect(throws: SinkError.self) { try PostgresSink(options: options) }
@@ -142,11 +142,17 @@ struct PostgresSinkTests {
     /// Passwords that are changed while a crawl runs; an end that does not wait for a server that hangs.
     @Test func passwordsAndEnds() async throws {
         let (server, folder, options) = try await server()
+        let isRetrying = Locked(false)
+        let sink = try PostgresSink(options: options, sending: quick()) { _ in isRetrying.set(true) }
+        try await sink.write(items(0..<1, of: 0))
+        _ = try await sink.commit()
         try folder.write("dsn", server.dsn.replacing("secret", with: "wrong"))
-        let sink = try PostgresSink(options: options, sending: quick()) { _ in }
+        _ = try server.query(
+            "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE query LIKE 'INSERT%'")
         try await sink.write(items(0..<1, of: 1))
         let commit = Task { try await sink.commit() }
-        try folder.write("dsn", server.dsn)
+        #expect(try await eventually { isRetrying.value })
+        _ = unsafe rename(try folder.write("new", server.dsn), folder.file("dsn"))
         #expect(try await commit.value == nil)
         try await sink.close()
         let silent = try ScriptedOrigin(onConnect: { _ in [.hold] }, answer: { _ in [.hold] })

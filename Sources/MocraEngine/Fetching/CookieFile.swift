@@ -65,7 +65,7 @@ public enum CookieFile {
         }
         if fields.count == 6 { fields.append("") }
         let isPadding = { (character: Character) in character == " " || character == "\t" }
-        guard fields.count == 7 else { return nil }
+        guard fields.count == 7, fields[0].first != "\"" else { return nil }
         return fields.map { field in
             var field = field.drop(while: isPadding)
             while field.last.map(isPadding) == true { field.removeLast() }
@@ -90,7 +90,8 @@ public enum CookieFile {
         // wget appends the port, and curl writes IPv6 addresses without brackets.
         let url = (try? WebURL("http://\(cookie.domain)/")) ?? (try? WebURL("http://[\(cookie.domain)]/"))
         guard let url, url.requestTarget == "/", !url.hasCredentials else { return cookie }
-        cookie.domain = String(url.host)
+        // Python appends .local to localhost.
+        cookie.domain = url.host == "localhost.local" ? "localhost" : String(url.host)
         if url.host == "localhost" || url.host.first == "[" || InternetAddress(cookie.domain) != nil {
             cookie.includesSubdomains = false
         }

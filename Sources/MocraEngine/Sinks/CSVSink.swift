@@ -15,6 +15,13 @@ public final class CSVSink: Sink {
     public var name: String { "csv:\(writer.file.place)" }
     public var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
 
+    /// Whether text that a spreadsheet would run as a formula gets a leading apostrophe. True by default; set
+    /// it before the first write. A resumed run restores the value that it started with.
+    public var escapesFormulas: Bool {
+        get { writer.file.escapesFormulas }
+        set { writer.file.escapesFormulas = newValue }
+    }
+
     /// Opens the output, as `JSONLinesSink`. A file that goes on keeps its columns.
     ///
     /// - Parameters:

@@ -29,6 +29,7 @@ struct CSVTable: Sendable {
     private(set) var names: [String]?
     /// Whether there is a column for the rest.
     let takesRest: Bool
+    var escapesFormulas = true
     /// Names as items have them: with quotes, and escapes where they are needed.
     private var keys: [[UInt8]] = []
     /// Items that wait for the columns.
@@ -64,7 +65,7 @@ struct CSVTable: Sendable {
         var row: [UInt8] = []
         for (index, name) in (names + (takesRest ? [Self.restName] : [])).enumerated() {
             if index > 0 { row.append(UInt8(ascii: ",")) }
-            Self.append(Array(name.utf8), to: &row)
+            Self.append(escaped(Array(name.utf8)), to: &row)
         }
         return row + Self.lineEnd
     }
@@ -73,10 +74,15 @@ struct CSVTable: Sendable {
     ///
     /// Errors: `Fault` where items would not fit: other columns are wanted, or there is none for the rest.
     mutating func adopt(_ header: [String]) throws(Fault) {
+        let header = header.map { name in
+            let isEscaped =
+                escapesFormulas && name.first == "'" && Self.isFormula(Array(name.utf8.dropFirst()))
+            return isEscaped ? String(name.dropFirst()) : name
+        }
         let found = header.joined(separator: ",")
         if takesRest {
             guard header.last == Self.restName else {
-                throw Fault(reason: "it has the columns \(found), and none for what has no column")
+                throw Fault(reason: "it has the columns \(found), but no _other column")
             }
             set(header.dropLast())
         } else if let names, names != header {
@@ -223,11 +229,34 @@ struct CSVTable: Sendable {
                 rows += Array("\"\"".utf8)
                 return
             }
+            text = escaped(text)
         } else {
             Self.copy(members.line.extracting(value), to: &text)
             if text == Array("null".utf8) { return }
         }
         Self.append(text, to: &rows)
+    }
+
+    // MARK: Formulas
+
+    private func escaped(_ text: [UInt8]) -> [UInt8] {
+        escapesFormulas && Self.isFormula(text) ? [UInt8(ascii: "'")] + text : text
+    }
+
+    /// Whether a spreadsheet may evaluate the text (CSV injection). Some trim leading white space first.
+    private static func isFormula(_ text: [UInt8]) -> Bool {
+        if text.first == 0x09 || text.first == 0x0D { return true }
+        let rest = text.drop { $0 <= 0x20 }
+        switch rest.first ?? 0 {
+        case UInt8(ascii: "="), UInt8(ascii: "@"): return true
+        case UInt8(ascii: "+"), UInt8(ascii: "-"):
+            let isNumber =
+                rest.dropFirst().allSatisfy { ASCII.isDigit($0) || ".,".utf8.contains($0) }
+                || rest.last.map(ASCII.isDigit) == true
+                    && Double(String(decoding: rest, as: UTF8.self)) != nil
+            return !isNumber
+        default: return false
+        }
     }
 
     // MARK: Helpers
@@ -273,7 +302,7 @@ struct CSVTable: Sendable {
         do throws(JSONLineMembers.Fault) {
             return try body()
         } catch {
-            throw Fault(reason: "an item that is no JSON object has no fields for its columns")
+            throw Fault(reason: "CSV output requires each item to be a JSON object")
         }
     }
 }

@@ -14,7 +14,7 @@ public import MocraFastPath
 /// with growing pauses and no sooner than Retry-After says; the crawl waits meanwhile. 400, 413 and 422 are
 /// for the items: fewer are sent, then each alone. Any other answer ends the run. A run that keeps its state
 /// gives its items to the sink again at the next start.
-public final class HTTPSink: Sink {
+public final class HTTPSink: Sink, ServerSink {
     /// How items are written into a request.
     public enum Format: Sendable {
         /// An item a line.
@@ -52,6 +52,9 @@ public final class HTTPSink: Sink {
     public let name: String
     private let sender: ItemSender
 
+    var refused: RefusedItems { sender.refused }
+    package var warnings: [CrawlWarning] { refused.warnings }
+
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     ///
     /// Errors: `SinkError`, when a file cannot be read or the URL has a password in it.
@@ -88,7 +91,7 @@ public final class HTTPSink: Sink {
 
     public func close() async throws(SinkError) { try await sender.close() }
 
-    /// Why the server cannot be reached; nil: it answers an OPTIONS request, with whichever status.
+    /// Why the server is unreachable or rejects the credentials, or nil. Never sends a POST request.
     static func probe(_ url: WebURL, _ options: Options) async throws(SinkError) -> String? {
         let receiver = try HTTPReceiver(url, options)
         let fault = await receiver.probe()
@@ -99,6 +102,8 @@ public final class HTTPSink: Sink {
 
 /// Makes requests of batches, and receipts of answers.
 private final class HTTPReceiver: ItemReceiver {
+    private static let secretHint = "check the secret in the header file"
+
     let place: String
     private let url: WebURL
     private let options: HTTPSink.Options
@@ -112,8 +117,7 @@ private final class HTTPReceiver: ItemReceiver {
         guard !url.hasCredentials else {
             throw .refused(
                 place: url.origin,
-                reason: "a name and password in a URL are not sent; give Authorization in the file of header"
-                    + " fields")
+                reason: "credentials in a URL are not sent; put Authorization in the header file")
         }
         var configuration = FetchConfiguration()
         configuration.userAgent = "mocra/\(Engine.version)"
@@ -125,6 +129,7 @@ private final class HTTPReceiver: ItemReceiver {
         configuration.maxResponseSizeBytes = 64 << 10
         configuration.addressPolicy = options.allowsPrivate || Self.isNamed(url) ? .any : .publicOnly
         do throws(FetchError) {
+            configuration.proxy = try FetchProxy.fromEnvironment()
             fetcher = try Fetcher(configuration)
         } catch {
             throw .refused(place: url.origin, reason: error.message)
@@ -145,17 +150,18 @@ private final class HTTPReceiver: ItemReceiver {
         } catch {
             return .failed("\(error)")
         }
+        let secrets = headers.map(\.value)
         let isArray = options.format == .array
         headers.append(HeaderField("Content-Type", isArray ? "application/json" : "application/x-ndjson"))
         headers.append(HeaderField("Idempotency-Key", "\(items[0].identity)+\(items.count)"))
         let request = FetchRequest(url, method: "POST", headers: headers, body: Self.body(items, isArray))
         do throws(FetchError) {
-            return receipt(try await fetcher.fetch(request))
+            return receipt(try await fetcher.fetch(request), hiding: secrets)
         } catch {
             switch error.kind {
             case .blocked:
                 return .refused(
-                    "\(error.message); name the address itself in the URL, or allow private addresses")
+                    "\(error.message); use the IP address in the URL, or allow private addresses")
             case .config: return .refused(error.message)
             default: return .failed(error.message)
             }
@@ -163,11 +169,24 @@ private final class HTTPReceiver: ItemReceiver {
     }
 
     func probe() async -> String? {
-        do throws(FetchError) {
-            _ = try await fetcher.fetch(FetchRequest(url, method: "OPTIONS"))
-            return nil
+        do {
+            let headers = try fields()
+            var status = try await fetcher.fetch(FetchRequest(url, method: "OPTIONS", headers: headers))
+                .status
+            // Servers often exempt OPTIONS from authentication, for CORS, or do not implement it.
+            if status != 401,
+                let head = try? await fetcher.fetch(FetchRequest(url, method: "HEAD", headers: headers))
+                    .status
+            {
+                status = head
+            }
+            return switch status {
+            case 401: "\(place): status 401; \(Self.secretHint)"
+            case 407: "\(place): status 407; check the proxy's credentials"
+            default: nil
+            }
         } catch {
-            return "\(place): \(error.message)"
+            return "\(place): \((error as? FetchError)?.message ?? "\(error)")"
         }
     }
 
@@ -186,33 +205,48 @@ private final class HTTPReceiver: ItemReceiver {
         return body
     }
 
-    private func receipt(_ response: borrowing FetchResponse) -> ItemReceipt {
+    /// The start of an error response. Servers often echo the token or the URL that they rejected.
+    private func excerpt(_ body: [UInt8], hiding values: [String]) -> String {
+        var text = String(decoding: body, as: UTF8.self)
+        let words = (values + [String(url.requestTarget)]).flatMap { $0.split { " /?&=;".contains($0) } }
+        for word in words.sorted(by: { $0.count > $1.count }) where word.count > 5 {
+            text = text.replacing(word, with: Redaction.mask)
+        }
+        return String(text.prefix(200))
+    }
+
+    private func receipt(_ response: borrowing FetchResponse, hiding secrets: [String]) -> ItemReceipt {
         let status = response.status
         if 200..<300 ~= status { return .taken }
-        let text = String(decoding: response.bodyCopy().prefix(200), as: UTF8.self)
+        let text = excerpt(response.bodyCopy(), hiding: secrets)
         let said = text.isEmpty ? "" : ": " + text.filter { !$0.isNewline && $0 != "\0" }
-        let reason = "it answers \(status)\(said)"
+        let reason = "status \(status)\(said)"
         if [408, 409, 425, 429].contains(status) || status >= 500 {
             let field = response.header("retry-after")
             return .failed(reason, retryAfterMs: field.flatMap { RetryAfter.waitMs($0, now: .now()) })
         }
         return switch status {
-        case 401, 403: .refused(reason + "; check the secret in the file of header fields")
+        case 401, 403: .refused("\(reason); \(Self.secretHint)")
         case 400, 413, 422: .unfit(reason)
-        case 300..<400: .refused(reason + "; name the URL that it leads to")
+        case 300..<400: .refused(reason + "; use the redirect's target URL")
         default: .refused(reason)
         }
     }
 
     private func fields() throws(SinkError) -> [HeaderField] {
         guard let path = options.headerFile else { return [] }
-        do {
-            let text = String(decoding: try SmallFile.read(path), as: UTF8.self)
-            return try text.split(whereSeparator: \.isNewline).map { try HeaderField(line: String($0)) }
-        } catch let failure as SmallFile.Failure {
-            throw .cannotOpen(path: path, reason: failure.reason)
+        do throws(TextFileError) {
+            let file = try TextFile(path: path)
+            try file.requireUnicode(file.entries)
+            return try file.entries.map { line throws(TextFileError) in
+                // The parser's error quotes the text before the colon, which may be part of a secret.
+                guard let field = try? HeaderField(line: String(line.text[...].trimmed)) else {
+                    throw TextFileError(path: path, reason: "line \(line.number): expected 'Name: value'")
+                }
+                return field
+            }
         } catch {
-            throw .refused(place: path, reason: (error as? FetchError)?.message ?? "\(error)")
+            throw .refused(place: place, reason: error.description)
         }
     }
 }

@@ -68,7 +68,7 @@ final class ItemFile: Sendable {
         var packer: FramePacker?
         if let format = options.compression.format {
             packer = FramePacker(format)
-            if packer == nil { throw .cannotOpen(path: path, reason: "there is no memory to pack it") }
+            if packer == nil { throw .cannotOpen(path: path, reason: "out of memory for compression") }
         }
         state = Mutex(
             State(
@@ -94,6 +94,11 @@ final class ItemFile: Sendable {
         let most = min(4 << 20, (options.rotateBytes ?? .max) / 16)
         let gathers = options.compression != .none || options.columns == .ofFirstItems
         return (gathers ? min(256 << 10, most) : 0)...most
+    }
+
+    var escapesFormulas: Bool {
+        get { state.withLock { $0.table?.escapesFormulas ?? false } }
+        set { state.withLock { $0.table?.escapesFormulas = newValue } }
     }
 
     // MARK: Writing
@@ -200,7 +205,7 @@ final class ItemFile: Sendable {
     private func remove(_ files: NumberedFiles, after number: Int) throws(SinkError) {
         guard let failure = files.remove(after: number) else { return }
         throw .cannotWrite(
-            path: path, reason: "a file behind \(files.path(number)) stays: \(JSONLinesFile.reason(failure))")
+            path: path, reason: "cannot delete parts after \(number): \(JSONLinesFile.reason(failure))")
     }
 
     // MARK: Content
@@ -216,7 +221,7 @@ final class ItemFile: Sendable {
         swap(&content, &state.content)
         var frame: [UInt8] = []
         guard state.packer?.pack(content.span, into: &frame) == true else {
-            throw .cannotWrite(path: path, reason: "there is no memory to pack it")
+            throw .cannotWrite(path: path, reason: "out of memory for compression")
         }
         content.removeAll(keepingCapacity: true)
         swap(&content, &state.content)
@@ -251,7 +256,7 @@ final class ItemFile: Sendable {
             if options.compression != .none { try pack(&state) }
         } else {
             guard let header = header(of: state.file.path) else {
-                throw .unfit(path: path, reason: "its first row cannot be read")
+                throw .unfit(path: path, reason: "its header row cannot be read")
             }
             do throws(CSVTable.Fault) {
                 try state.table?.adopt(header)

@@ -63,6 +63,7 @@ final class ItemSender: Sendable {
         case linger(Int)
     }
 
+    let refused: RefusedItems
     private let receiver: any ItemReceiver
     private let queue: BoundedQueue<Order>
     private let options: ItemSenderOptions
@@ -81,6 +82,7 @@ final class ItemSender: Sendable {
         self.receiver = receiver
         self.options = options
         self.cuts = cuts
+        refused = RefusedItems(place: receiver.place, path: options.refusedFile)
         self.onTrouble = onTrouble
         queue = BoundedQueue(capacity: capacity)
         sending.withLock { $0 = Task.detached { await self.run() } }
@@ -129,7 +131,7 @@ final class ItemSender: Sendable {
 
     private func ended() -> SinkError {
         if Task.isCancelled { leave() }
-        return outcome.withLock { $0 } ?? failure("it did not take them in time")
+        return outcome.withLock { $0 } ?? failure("delivery timed out")
     }
 
     private func failure(_ reason: String) -> SinkError {
@@ -259,13 +261,9 @@ final class ItemSender: Sendable {
         guard let path = options.refusedFile, waiting.refusals <= options.refusalsMax else {
             throw .refused(place: receiver.place, reason: reason)
         }
-        do throws(SmallFile.Failure) {
-            try SmallFile.append(item.json + [UInt8(ascii: "\n")], to: path)
-        } catch {
-            throw .cannotWrite(path: path, reason: error.reason)
-        }
+        try refused.add(item, reason: reason)
         if waiting.refusals == 1 {
-            onTrouble("\(receiver.place) does not take an item, which is in \(path) now: \(reason)")
+            onTrouble("\(receiver.place) refused an item, which was saved to \(path): \(reason)")
         }
     }
 
@@ -300,13 +298,13 @@ final class ItemSender: Sendable {
                 failures += 1
                 // One that is repaired at once is nobody's trouble.
                 if failures == 2 {
-                    onTrouble("\(receiver.place) does not take the items: \(reason); it is tried again")
+                    onTrouble("cannot deliver items to \(receiver.place): \(reason); retrying")
                 }
                 let waitMs = options.schedule.waitMs(retry: failures - 1, random: system.next())
                 await rest(ms: max(waitMs, retryAfterMs ?? 0))
             }
         }
-        throw failure("it did not take them in time")
+        throw failure("delivery timed out")
     }
 
     private func rest(ms: Int) async {

@@ -28,7 +28,7 @@ public struct EncodedJSON: JSONRepresentable, Equatable {
     public func writeJSON(to writer: inout JSONWriter) { writer.raw(bytes.span) }
 }
 
-/// Why a value has no JSON form.
+/// Why a value cannot be encoded as JSON.
 public struct JSONEncodingError: Error, Equatable, CustomStringConvertible {
     /// The type that was to be encoded.
     public let type: String
@@ -51,7 +51,7 @@ public struct JSONEncodingError: Error, Equatable, CustomStringConvertible {
     /// One line for a person.
     public var description: String {
         let place = path.isEmpty ? "" : " at \(path.joined(separator: "."))"
-        return "an item of type \(type) has no JSON form\(place): \(reason); "
+        return "an item of type \(type) cannot be encoded as JSON\(place): \(reason); "
             + "change that value or the type's encode(to:)"
     }
 }

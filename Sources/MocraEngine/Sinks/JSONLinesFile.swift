@@ -241,7 +241,7 @@ public final class JSONLinesFile: Sendable {
                 position += written
             } else if written == 0 {
                 // Not said to happen for more than nought bytes; a loop must not depend on that.
-                throw .cannotWrite(path: path, reason: "the system took no bytes")
+                throw .cannotWrite(path: path, reason: "the write made no progress")
             } else if errno == EAGAIN {
                 try waitUntilWritable(descriptor)
             } else if errno != EINTR {

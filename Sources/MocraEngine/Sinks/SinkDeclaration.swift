@@ -77,11 +77,11 @@ public struct SinkDeclaration: Sendable, Equatable {
             // The name of a file says how it is packed, to mocra and to whoever reads it.
             let named = OutputCompression(path: self.path)
             if !self.kind.isFile {
-                table.fault("compress", "only files are packed: leave it out")
+                table.fault("compress", "only file sinks can be compressed: remove this key")
             } else if named == .none {
                 self.path += packing.suffix
             } else if named != packing {
-                table.fault("compress", "the path ends in \(named.suffix): leave out one of the two")
+                table.fault("compress", "the path ends in \(named.suffix): remove the suffix or this key")
             }
         }
         batch = table.count("batch", 1...100_000)
@@ -103,7 +103,7 @@ public struct SinkDeclaration: Sendable, Equatable {
             faults.append(
                 (
                     "path",
-                    "each run needs a file of its own, accepted: a path with {run} in it, such as"
+                    "each run needs its own file, accepted: a path with {run} in it, such as"
                         + " \"items/{module}-{run}.jsonl\""
                 ))
         }
@@ -116,12 +116,12 @@ public struct SinkDeclaration: Sendable, Equatable {
             ("timeout_ms", timeoutMs != nil, [.http, .postgres]),
         ]
         for (key, isGiven, kinds) in others where isGiven && !kinds.contains(kind) {
-            faults.append((key, "a sink of type \"\(kind.rawValue)\" has none: leave it out"))
+            faults.append((key, "not valid for a \"\(kind.rawValue)\" sink: remove this key"))
         }
         if kind == .http, (url.flatMap { try? WebURL($0) }) == nil {
             faults.append(("url", "accepted: an http or https URL"))
         }
-        if kind == .postgres, table?.isEmpty ?? true { faults.append(("table", "name the table")) }
+        if kind == .postgres, table?.isEmpty ?? true { faults.append(("table", "a table name is required")) }
         return faults
     }
 
@@ -183,7 +183,7 @@ public struct SinkDeclaration: Sendable, Equatable {
                 // Folders of modules may be there already, and the only ones that can be written.
                 if path.dropFirst(common.count).contains("/") { return nil }
                 let folder = common.lastIndex(of: "/").map { String(common[...$0]) } ?? "."
-                return unsafe access(folder, W_OK) == 0 ? nil : "the folder \(folder) cannot be written"
+                return unsafe access(folder, W_OK) == 0 ? nil : "the directory \(folder) is not writable"
             }
         } catch {
             return "\(error)"

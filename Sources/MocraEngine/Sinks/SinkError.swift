@@ -9,7 +9,7 @@ public enum SinkError: Error, Sendable, Equatable {
     case closedPipe(path: String)
     /// No room, or no quota, or the file has reached the size that its system or a limit allows.
     case diskFull(path: String)
-    /// The reader of a pipe took nothing for this long.
+    /// The reader of a pipe read nothing for this long.
     case stalled(path: String, timeoutMs: Int)
     /// Any other failure to write, to make durable or to close; the reason is the system's.
     case cannotWrite(path: String, reason: String)
@@ -31,29 +31,30 @@ extension SinkError: CustomStringConvertible {
             "cannot write items to \(Self.name(path)): \(reason); "
                 + "check the path and its permissions, or write to - (standard output)"
         case .closedPipe(let path):
-            "the reader of \(Self.name(path)) has gone: items after that are not written; "
+            "the reader of \(Self.name(path)) closed the pipe, so later items are not written; "
                 + "keep it reading to the end"
         case .diskFull(let path):
-            "no room to write items to \(Self.name(path)): free space there, or write to another disk"
+            "no space left to write items to \(Self.name(path)): free space there, or write to another disk"
         case .stalled(let path, let timeoutMs):
-            "the reader of \(Self.name(path)) took nothing for \(timeoutMs) ms: "
-                + "let it read on, or write to a file"
+            "the reader of \(Self.name(path)) read nothing for \(timeoutMs) ms: "
+                + "unblock the reader, or write to a file"
         case .cannotWrite(let path, let reason):
-            "cannot write items to \(Self.name(path)): \(reason); check the disk, or write to another place"
+            "cannot write items to \(Self.name(path)): \(reason); check the disk, or use another path"
         case .closed(let path):
-            "the output \(Self.name(path)) is closed already: write every item before closing it"
+            "the output \(Self.name(path)) is already closed: write every item before closing it"
         case .changed(let path, let committed):
-            "\(Self.name(path)) does not hold the \(committed) bytes of items that were written before: put"
-                + " it back, or crawl anew into another file"
+            "\(Self.name(path)) no longer contains the \(committed) bytes already written: restore"
+                + " it, or start a new crawl with another file"
         case .unfit(let path, let reason):
-            "\(Self.name(path)) cannot take these items: \(reason); name the same fields as before, write to"
+            "\(Self.name(path)) cannot store these items: \(reason); use the same fields as before, write to"
                 + " another file, or write JSON Lines"
-        case .refused(let place, let reason): "\(place) does not take the items: \(reason)"
+        case .refused(let place, let reason): "cannot deliver items to \(place): \(reason)"
         }
     }
 
     /// The path in quotes, control characters escaped; standard output by its name.
     private static func name(_ path: String) -> String {
-        path == "-" ? "standard output" : path.debugDescription
+        path == "-"
+            ? "standard output" : (path.contains("://") ? Redaction.text(path) : path).debugDescription
     }
 }

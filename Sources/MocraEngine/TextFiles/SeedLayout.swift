@@ -53,7 +53,7 @@ struct SeedLayout {
             }
         }
         let firstData = data.first?.line.number ?? .max
-        let preamble = rows.prefix { $0.line.number < firstData }
+        let preamble = rows.prefix { $0.line.number < firstData }.filter { !$0.line.text.contains("://") }
         let named = preamble.last { $0.cells.contains { Self.rank(ofName: $0) == .exact } }
         let width = data.first?.cells.count ?? 0
         if let row = preamble.last(where: { width > 1 && $0.cells.count >= width }) ?? named {
@@ -84,7 +84,7 @@ struct SeedLayout {
         column = best.2
         if let named = ranked.first(where: { $0.2 < header.count && header[$0.2].lowercased() == "url" }) {
             column = named.2
-        } else if ranked.count > 1 {
+        } else if data.contains(where: { $0.cells.count(where: SeedList.looksLikeURL) > 1 }) {
             warning = "several columns contain URLs; using column \(column + 1) (name another url to use it)"
         }
     }

@@ -27,7 +27,7 @@ final class NodeWarmup: Sendable {
         let setup = office.setup
         await reach(setup.usedSinks.map(\.name), attempts: setup.configuration.warmup.attempts)
         for name in unreached.keys.sorted() where !Task.isCancelled {
-            log.error("the node begins without the sink \(name): runs wait for it, and lose no item")
+            log.error("starting without the sink \(name): runs retain their items until it is available")
         }
     }
 
@@ -56,7 +56,7 @@ final class NodeWarmup: Sendable {
             if Task.isCancelled { return }
             failures.withLock { $0[name] = fault == nil ? nil : failed + 1 }
             guard let fault else {
-                if failed > 0 { log.info("the sink \(name) is in order now") }
+                if failed > 0 { log.info("the sink \(name) is available again") }
                 return
             }
             if failed < settings.attempts {

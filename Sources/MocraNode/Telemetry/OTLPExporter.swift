@@ -14,6 +14,16 @@ final class OTLPExporter: Sendable {
         var spans: [OTLPSpanData] = []
         var lost = 0
         var isAway = false
+        var shutdownDeadline: LoopInstant?
+    }
+
+    private struct Failure {
+        var reason: String
+        /// Nil if there was no response.
+        var status: Int?
+        var retryAfterMs: Int?
+
+        var isRetryable: Bool { status.map([429, 502, 503, 504].contains) ?? true }
     }
 
     /// Spans that wait; more are lost.
@@ -22,8 +32,11 @@ final class OTLPExporter: Sendable {
     private static let everyMs = 2_000
     /// Nor does the node's end wait longer for a collector.
     private static let timeoutMs = 5_000
+    private static let attemptsMax = 5
+    private static let retryAfterMsMax = 300_000
+    private static let backoff = RetrySchedule.fullJitter(baseMs: 1_000, maxMs: 30_000)
 
-    private let url: WebURL
+    private let endpoint: OTLPEndpoint
     private let service: String
     private let node: String
     private let log: Logger
@@ -38,16 +51,11 @@ final class OTLPExporter: Sendable {
         // A collector is on this machine more often than not.
         fetch.addressPolicy = .any
         fetch.timeoutMs = Self.timeoutMs
+        self.endpoint = try OTLPEndpoint(endpoint)
         do {
-            let given = try WebURL(endpoint)
-            url = given.path == "/" ? try WebURL(given.origin + "/v1/traces") : given
             fetcher = try Fetcher(fetch)
         } catch {
             throw .configuration("telemetry.otlp_endpoint: \(error)")
-        }
-        guard url.port != 4_317 else {
-            throw .configuration(
-                "telemetry.otlp_endpoint: 4317 is the port of gRPC; use 4318: OTLP over HTTP")
         }
         service = configuration.telemetry.serviceName
         self.node = node
@@ -68,9 +76,10 @@ final class OTLPExporter: Sendable {
         while !Task.isCancelled {
             // Cancelled, it does not sleep, and the loop ends.
             try? await Task.sleep(for: .milliseconds(Self.everyMs))
-            let until = LoopInstant.now().advanced(byMs: Self.timeoutMs)
-            while await sendBatch(), !Task.isCancelled || .now() < until {}
+            while await sendBatch(), shutdownLeftMs() ?? 1 > 0 {}
         }
+        // Spans may have ended while the last batch was being retried.
+        while shutdownLeftMs() ?? 0 > 0, await sendBatch() {}
         await fetcher.shutdown()
     }
 
@@ -82,32 +91,70 @@ final class OTLPExporter: Sendable {
             return batch
         }
         guard !spans.isEmpty else { return false }
-        let request = FetchRequest(
-            url, method: "POST", headers: [HeaderField("Content-Type", "application/json")],
-            body: json(spans))
-        var reason: String?
-        // The node's end must not break off its last spans.
-        let answer = await Task.detached { [fetcher] () async -> Result<Int, FetchError> in
-            do throws(FetchError) { return .success(try await fetcher.fetch(request).status) } catch {
-                return .failure(error)
-            }
-        }.value
-        switch answer {
-        case .success(200..<300): break
-        case .success(let status): reason = "it answered with status \(status)"
-        case .failure(let error): reason = error.message
-        }
+        let url = endpoint.url
+        let request = FetchRequest(url, method: "POST", headers: endpoint.headers, body: json(spans))
+        let reason = await deliver(request)?.reason
         let wasAway = state.withLock { state in
             defer { state.isAway = reason != nil }
             if reason != nil { state.lost += spans.count }
             return state.isAway
         }
         if let reason, !wasAway {
-            log.warning("traces are lost, since \(url.origin) does not take them: \(reason)")
+            log.warning("traces are lost: export to \(url.origin) failed: \(reason)")
         } else if reason == nil, wasAway {
-            log.info("\(url.origin) takes traces again")
+            log.info("trace export to \(url.origin) has recovered")
         }
         return reason == nil && spans.count == Self.batchMax
+    }
+
+    /// Sends a batch, retrying transient failures. Returns the last failure if the batch is dropped.
+    private func deliver(_ request: FetchRequest) async -> Failure? {
+        var attempts = 0
+        while let failure = await post(request) {
+            attempts += 1
+            guard failure.isRetryable, attempts < Self.attemptsMax else { return failure }
+            let waitMs = max(
+                Self.backoff.waitMs(retry: attempts - 1, random: .random(in: 0...UInt64.max)),
+                min(failure.retryAfterMs ?? 0, Self.retryAfterMsMax))
+            let due = ContinuousClock.now + .milliseconds(waitMs)
+            try? await Task.sleep(until: due)
+            guard let leftMs = shutdownLeftMs() else { continue }
+            // Shutdown waits only for a collector that responds, and only until the deadline.
+            guard failure.status != nil, due < ContinuousClock.now + .milliseconds(leftMs) else {
+                return failure
+            }
+            _ = await Task.detached { try await Task.sleep(until: due) }.result
+        }
+        return nil
+    }
+
+    private func post(_ request: FetchRequest) async -> Failure? {
+        var request = request
+        request.timeoutMs = shutdownLeftMs().map { max($0, 1) }
+        // Detached, so that shutdown does not abort the last spans.
+        return await Task.detached { [fetcher, request] () async -> Failure? in
+            do throws(FetchError) {
+                let response = try await fetcher.fetch(request)
+                let (status, retryAfter) = (response.status, response.header("retry-after"))
+                if 200..<300 ~= status { return nil }
+                return Failure(
+                    reason: "status \(status)", status: status,
+                    retryAfterMs: retryAfter.flatMap { RetryAfter.waitMs($0, now: .now()) })
+            } catch {
+                return Failure(reason: error.message)
+            }
+        }.value
+    }
+
+    /// Nil until the task is cancelled; the first call after that starts the countdown.
+    private func shutdownLeftMs() -> Int? {
+        guard Task.isCancelled else { return nil }
+        return state.withLock { state in
+            let now = LoopInstant.now()
+            let deadline = state.shutdownDeadline ?? now.advanced(byMs: Self.timeoutMs)
+            state.shutdownDeadline = deadline
+            return now < deadline ? now.milliseconds(to: deadline) : 0
+        }
     }
 
     // MARK: JSON

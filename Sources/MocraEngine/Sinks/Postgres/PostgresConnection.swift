@@ -1,5 +1,5 @@
 // One connection to a Postgres server through libpq, without a call that could wait for ever.
-// The only file with libpq's pointers. Must not know what is stored.
+// Must not know what is stored.
 
 internal import CLibPQ
 import Glibc
@@ -9,6 +9,10 @@ struct PostgresFailure: Error, Equatable {
     /// The SQLSTATE, five characters; empty when the connection failed.
     var state = ""
     var message: String
+    var isTimeout = false
+
+    /// Whether another session created the same table, or its row type, at the same time.
+    var isConcurrentCreation: Bool { ["23505", "42P07", "42710"].contains(state) }
 
     /// Whether a constraint of the table keeps it out.
     var isOfConstraint: Bool { state.hasPrefix("23") }
@@ -33,28 +37,98 @@ struct PostgresFailure: Error, Equatable {
     /// Ends a wait early.
     private let isLeft: () -> Bool
 
-    /// Connects. `info` is a URI or `key=value` pairs; what it leaves out comes from libpq's environment.
-    init(_ info: String, timeoutMs: Int, isLeft: @escaping () -> Bool) throws(PostgresFailure) {
+    /// The default connect timeout for a host that has alternatives.
+    private static let failoverMs = 5_000
+
+    /// Connects to the first host that responds.
+    ///
+    /// `PQconnectPoll` ignores `connect_timeout` and has no way to skip a host, so a timeout restarts the
+    /// connection without that host.
+    static func open(
+        _ dsn: PostgresDSN, timeoutMs: Int, isLeft: @escaping () -> Bool
+    ) throws(PostgresFailure) -> PostgresConnection {
+        var dsn = dsn
+        while true {
+            let attempt = try PostgresConnection(dsn.text, timeoutMs: timeoutMs, isLeft: isLeft)
+            // Includes what libpq took from the environment and the service file.
+            let effective = unsafe PostgresDSN(taking: PQconninfo(attempt.connection))
+            var limitMs =
+                effective.hostCount > 1 ? min(failoverMs, timeoutMs / effective.hostCount) : timeoutMs
+            if let seconds = effective.parameters["connect_timeout"].flatMap({ Int32($0) }), seconds > 0 {
+                limitMs = min(Int(seconds) * 1_000, timeoutMs)
+            }
+            do throws(PostgresFailure) {
+                try attempt.connect(limitMs: limitMs)
+                return attempt
+            } catch {
+                let server = attempt.server
+                guard error.isTimeout, let rest = effective.removing(host: server.host, port: server.port)
+                else { throw error }
+                dsn = rest
+            }
+        }
+    }
+
+    private init(_ info: String, timeoutMs: Int, isLeft: @escaping () -> Bool) throws(PostgresFailure) {
         guard let connection = unsafe PQconnectStart(info) else {
-            throw PostgresFailure(message: "there is no memory for a connection")
+            throw PostgresFailure(message: "out of memory while connecting")
         }
         unsafe self.connection = connection
         self.timeoutMs = timeoutMs
         self.isLeft = isLeft
         // What a server remarks is nothing for standard error.
         unsafe PQsetNoticeProcessor(connection, { _, _ in }, nil)
-        let start = ContinuousClock.now
-        var wanted = PGRES_POLLING_WRITING
-        while unsafe PQstatus(connection) != CONNECTION_BAD {
-            guard wanted != PGRES_POLLING_OK else {
-                guard unsafe PQsetnonblocking(connection, 1) == 0 else { throw failure() }
-                return
-            }
-            try wait(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, since: start)
-            wanted = unsafe PQconnectPoll(connection)
-            if wanted == PGRES_POLLING_FAILED { break }
+    }
+
+    /// The server that libpq is trying.
+    private var server: (host: String, port: String, address: String) {
+        func text(_ value: UnsafeMutablePointer<CChar>?) -> String {
+            unsafe value.map { unsafe String(cString: $0) } ?? ""
         }
-        throw failure()
+        return unsafe (text(PQhost(connection)), text(PQport(connection)), text(PQhostaddr(connection)))
+    }
+
+    /// - Parameter limitMs: Applies to each address separately.
+    private func connect(limitMs: Int) throws(PostgresFailure) {
+        // Verbose messages are the only source of a connection error's SQLSTATE.
+        _ = unsafe PQsetErrorVerbosity(connection, PQERRORS_VERBOSE)
+        var (start, current) = (ContinuousClock.now, server)
+        var wanted = PGRES_POLLING_WRITING
+        var timeout: PostgresFailure?
+        while wanted != PGRES_POLLING_OK {
+            guard wanted != PGRES_POLLING_FAILED, unsafe PQstatus(connection) != CONNECTION_BAD else {
+                throw timeout ?? connectFailure()
+            }
+            if server != current { (start, current, timeout) = (.now, server, nil) }
+            do throws(PostgresFailure) {
+                try wait(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, since: start, limitMs: limitMs)
+            } catch {
+                guard error.isTimeout, timeout == nil, unsafe PQstatus(connection) == CONNECTION_STARTED
+                else {
+                    throw error
+                }
+                // Aborting the TCP handshake makes libpq try the host's next address.
+                timeout = error
+                _ = unsafe shutdown(PQsocket(connection), Int32(SHUT_RDWR))
+            }
+            wanted = unsafe PQconnectPoll(connection)
+        }
+        _ = unsafe PQsetErrorVerbosity(connection, PQERRORS_DEFAULT)
+        guard unsafe PQsetnonblocking(connection, 1) == 0 else { throw failure() }
+    }
+
+    /// Recognises the failures that a retry cannot fix: authentication, unknown database, no CONNECT grant.
+    private func connectFailure() -> PostgresFailure {
+        if unsafe PQconnectionNeedsPassword(connection) == 1 {
+            return PostgresFailure(
+                state: "28P01", message: "the server requires a password; add it to the DSN")
+        }
+        let lines = unsafe String(cString: PQerrorMessage(connection)).split(separator: "\n")
+        for state in ["28P01", "28000", "3D000", "42501"] {
+            guard let line = lines.first(where: { $0.contains(":  \(state): ") }) else { continue }
+            return PostgresFailure(state: state, message: "\(line); check the DSN")
+        }
+        return failure()
     }
 
     deinit { unsafe PQfinish(connection) }
@@ -113,12 +187,15 @@ struct PostgresFailure: Error, Equatable {
 
     /// Waits until the socket is ready, and looks now and then whether anybody still waits for it.
     private func wait(
-        _ events: Int32, since start: ContinuousClock.Instant
+        _ events: Int32, since start: ContinuousClock.Instant, limitMs: Int? = nil
     ) throws(PostgresFailure) {
+        let timeoutMs = limitMs ?? timeoutMs
         while true {
             let leftMs = timeoutMs - Int(start.duration(to: .now) / .milliseconds(1))
-            guard leftMs > 0 else { throw PostgresFailure(message: "no answer within \(timeoutMs) ms") }
-            guard !isLeft() else { throw PostgresFailure(message: "it did not answer in time") }
+            guard leftMs > 0 else {
+                throw PostgresFailure(message: "no response within \(timeoutMs) ms", isTimeout: true)
+            }
+            guard !isLeft() else { throw PostgresFailure(message: "the server did not respond in time") }
             var entry = pollfd(fd: unsafe PQsocket(connection), events: Int16(events), revents: 0)
             let ready = unsafe poll(&entry, 1, Int32(min(leftMs, 200)))
             if ready > 0 { return }
@@ -142,8 +219,8 @@ struct PostgresFailure: Error, Equatable {
 
     /// libpq's texts have several lines, the first of which says most.
     private static func line(_ text: UnsafePointer<CChar>?) -> String {
-        guard let text = unsafe text else { return "it failed without a reason" }
+        guard let text = unsafe text else { return "unknown libpq error" }
         let lines = unsafe String(cString: text).split(separator: "\n")
-        return lines.isEmpty ? "it failed without a reason" : String(lines[0])
+        return lines.isEmpty ? "unknown libpq error" : String(lines[0])
     }
 }

@@ -16,7 +16,7 @@ import Synchronization
 /// It is made if it is missing. An item that comes again, because the connection broke or the crawl was
 /// killed, has the same identity and changes nothing. While the server is away the crawl waits, and connects
 /// again with growing pauses; a run that keeps its state has the items until they are taken.
-public final class PostgresSink: Sink {
+public final class PostgresSink: Sink, ServerSink {
     /// Everything has a default.
     public struct Options: Sendable {
         /// The table, perhaps with its schema: `crawl.items`.
@@ -40,6 +40,9 @@ public final class PostgresSink: Sink {
 
     public let name: String
     private let sender: ItemSender
+
+    var refused: RefusedItems { sender.refused }
+    package var warnings: [CrawlWarning] { refused.warnings }
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     ///
@@ -88,18 +91,27 @@ private actor PostgresReceiver: ItemReceiver {
     /// The table's name, quoted.
     private let table: String
     private var connection: PostgresConnection?
+    private var hasConnected = false
 
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
 
     init(_ options: PostgresSink.Options) throws(SinkError) {
+        guard !options.table.contains("://"), !options.table.contains("password=") else {
+            throw .refused(
+                place: "Postgres", reason: "the table name looks like a DSN; put the DSN in a file")
+        }
         let parts = options.table.split(separator: ".", omittingEmptySubsequences: false)
         place = "the Postgres table \(options.table)"
         guard (1...2).contains(parts.count), parts.allSatisfy({ !$0.isEmpty && !$0.utf8.contains(0) }) else {
-            throw .refused(place: place, reason: "name it as TABLE or SCHEMA.TABLE")
+            throw .refused(place: place, reason: "the name must be TABLE or SCHEMA.TABLE")
         }
         table = parts.map { "\"\($0.replacing("\"", with: "\"\""))\"" }.joined(separator: ".")
         self.options = options
-        _ = try Self.info(options)
+        do throws(TextFileError) {
+            _ = try PostgresDSN(path: options.dsnFile)
+        } catch {
+            throw .refused(place: place, reason: error.description)
+        }
         thread = NamedThread(name: "mocra-postgres")
     }
 
@@ -117,7 +129,7 @@ private actor PostgresReceiver: ItemReceiver {
         } catch {
             // Whatever state it is in: a new one costs little beside a failure.
             connection = nil
-            if error.isOfConstraint { return .unfit(error.message) }
+            if error.isOfConstraint || error.isOfData { return .unfit(error.message) }
             return error.isPassing ? .failed(error.message) : .refused(error.message)
         }
     }
@@ -160,31 +172,36 @@ private actor PostgresReceiver: ItemReceiver {
 
     private func connect() throws(PostgresFailure) {
         guard connection == nil else { return }
-        let info: String
-        do throws(SinkError) {
-            info = try Self.info(options)
+        let dsn: PostgresDSN
+        do throws(TextFileError) {
+            dsn = try PostgresDSN(path: options.dsnFile)
         } catch {
-            throw PostgresFailure(message: "\(error)")
+            throw PostgresFailure(message: error.description)
         }
-        let new = try PostgresConnection(info, timeoutMs: options.timeoutMs) { Task.isCancelled }
+        let new: PostgresConnection
+        do throws(PostgresFailure) {
+            new = try PostgresConnection.open(dsn, timeoutMs: options.timeoutMs) { Task.isCancelled }
+        } catch {
+            // Credentials that worked before are probably being rotated, so retry until the file changes.
+            throw hasConnected ? PostgresFailure(message: error.message) : error
+        }
+        hasConnected = true
+        try createTable(new)
+        connection = new
+    }
+
+    private func createTable(_ connection: PostgresConnection) throws(PostgresFailure) {
         // Whoever may insert need not be allowed to make tables.
-        if try new.run("SELECT to_regclass($1)::text", [table]) == nil {
-            _ = try new.run(
+        guard try connection.run("SELECT to_regclass($1)::text", [table]) == nil else { return }
+        do throws(PostgresFailure) {
+            _ = try connection.run(
                 """
                 CREATE TABLE IF NOT EXISTS \(table) (
                     id text PRIMARY KEY, item jsonb NOT NULL, inserted_at timestamptz NOT NULL DEFAULT now())
                 """, [])
-        }
-        connection = new
-    }
-
-    private static func info(_ options: PostgresSink.Options) throws(SinkError) -> String {
-        guard let path = options.dsnFile else { return "" }
-        do throws(SmallFile.Failure) {
-            let text = String(decoding: try SmallFile.read(path), as: UTF8.self)
-            return text.split(whereSeparator: \.isNewline).first.map { String($0) } ?? ""
         } catch {
-            throw .cannotOpen(path: path, reason: error.reason)
+            // IF NOT EXISTS does not see a table whose transaction has yet to commit.
+            guard error.isConcurrentCreation else { throw error }
         }
     }
 

@@ -1,0 +1,104 @@
+// Saves and counts the items that a server refuses.
+
+import Glibc
+import Synchronization
+
+/// A sink whose server can refuse individual items.
+protocol ServerSink: Sink, WarningSource {
+    var refused: RefusedItems { get }
+}
+
+/// The refused items of one sink in one run.
+final class RefusedItems: Sendable {
+    private struct State {
+        var count = 0
+        var firstReason: String?
+        /// The run's identity prefix, and the commit and position of its last item in the file.
+        var restored: (prefix: String, last: [UInt64])?
+    }
+
+    private let place: String
+    private let path: String?
+    private let state = Mutex(State())
+
+    init(place: String, path: String?) {
+        self.place = place
+        self.path = path
+    }
+
+    var warnings: [CrawlWarning] {
+        let (count, reason) = state.withLock { ($0.count, $0.firstReason) }
+        guard count > 0, let path else { return [] }
+        return [
+            CrawlWarning(
+                code: "items_refused", subject: place, severity: .refused, count: count,
+                example: reason ?? "",
+                cause: "the sink refused items", remedy: "fix the cause, then import them from \(path)")
+        ]
+    }
+
+    /// Appends an item to the file, unless it is already there and was only sent again after a crash.
+    ///
+    /// Errors: `refused` if there is no file to save it in.
+    func add(_ item: OutgoingItem, reason: String) throws(SinkError) {
+        guard let path else { throw .refused(place: place, reason: reason) }
+        if let (prefix, last) = state.withLock({ $0.restored }), item.identity.hasPrefix(prefix),
+            !last.lexicographicallyPrecedes(Self.order(item.identity.dropFirst(prefix.count))),
+            try isSaved(item.identity, in: path)
+        {
+            return
+        }
+        do throws(SmallFile.Failure) {
+            try SmallFile.append(item.json + [UInt8(ascii: "\n")], to: path)
+        } catch {
+            throw .cannotWrite(path: path, reason: error.reason)
+        }
+        state.withLock { state in
+            state.count += 1
+            state.firstReason = state.firstReason ?? reason
+        }
+    }
+
+    /// Counts what earlier processes saved for this run. The file may also hold items of other runs.
+    func restore(_ run: RunIdentifier) throws(SinkError) {
+        guard let path else { return }
+        let prefix = "\(run)-"
+        var (count, last) = (0, [UInt64]())
+        try Self.forEachIdentity(in: path) { identity in
+            guard identity.hasPrefix(prefix) else { return }
+            count += 1
+            let order = Self.order(identity.dropFirst(prefix.count))
+            if last.lexicographicallyPrecedes(order) { last = order }
+        }
+        state.withLock { $0 = State(count: count, restored: (prefix, last)) }
+    }
+
+    private func isSaved(_ identity: String, in path: String) throws(SinkError) -> Bool {
+        var isFound = false
+        try Self.forEachIdentity(in: path) { isFound = isFound || $0 == identity }
+        return isFound
+    }
+
+    private static func order(_ suffix: Substring) -> [UInt64] {
+        suffix.split(separator: "-").compactMap { UInt64($0) }
+    }
+
+    private static func forEachIdentity(in path: String, _ visit: (String) -> Void) throws(SinkError) {
+        guard let file = unsafe fopen(path, "re") else {
+            if errno == ENOENT { return }
+            throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)
+        }
+        var line: UnsafeMutablePointer<CChar>?
+        var capacity = 0
+        defer {
+            unsafe free(line)
+            unsafe fclose(file)
+        }
+        while unsafe getline(&line, &capacity, file) > 0, let start = unsafe line {
+            // `_mocra_id` is the last member, so the line ends with `"IDENTITY"}`.
+            let text = unsafe String(cString: start)
+            let identity = text.utf8.dropLast(3).reversed().prefix { $0 != UInt8(ascii: "\"") }
+            visit(String(decoding: identity.reversed(), as: UTF8.self))
+        }
+    }
+}
