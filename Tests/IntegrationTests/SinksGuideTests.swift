@@ -1,4 +1,4 @@
-// docs/guides/sinks.md as its reader uses it: each command is run, in order, in one folder.
+// Runs the commands of docs/guides/sinks.md and warc.md, in order, in one directory.
 import Foundation
 import TestSupport
 import Testing
@@ -7,7 +7,8 @@ import Testing
 struct SinksGuideTests {
     @Test("has commands that work")
     func commands() async throws {
-        let guide = try readText(TestData.packageRoot + "/docs/guides/sinks.md")
+        let folder = TestData.packageRoot + "/docs/guides/"
+        let guide = try readText(folder + "sinks.md") + readText(folder + "warc.md")
         let blocks = guide.components(separatedBy: "```sh\n").dropFirst().map {
             $0.components(separatedBy: "```")[0]
         }

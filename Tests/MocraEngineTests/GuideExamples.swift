@@ -10,13 +10,13 @@ private enum GuideExamples {
     static func scheduling(_ directory: String, _ start: WebURL) async throws {
         let scheduler = Scheduler(dataDirectory: directory) { event in
             if case .missed(let schedule, let time, let miss) = event {
-                print("\(schedule): no run of \(time): \(miss)")
+                print("\(schedule): missed \(time): \(miss)")
             }
         }
         let nightly = try CronExpression("0 3 * * *", timeZone: TimeZoneRules(named: "Europe/Berlin"))
         try scheduler.add("docs", cron: nightly) { run in
             var configuration = EngineConfiguration()
-            // Kept: a run that is broken off goes on.
+            // Persist the run so that it can resume.
             configuration.channel.backend = .rocksdb
             configuration.node.dataDirectory = run.directory
             let engine = try Engine(configuration: configuration)
@@ -32,7 +32,7 @@ private enum GuideExamples {
         var hook = HTTPSink.Options()
         hook.headerFile = "hook.secret"
         hook.cutsFile = directory + "/batches"
-        try engine.add(HTTPSink(url, options: hook) { trouble in print(trouble ?? "taken again") })
+        try engine.add(HTTPSink(url, options: hook) { trouble in print(trouble ?? "recovered") })
 
         var table = PostgresSink.Options()
         table.table = "items"

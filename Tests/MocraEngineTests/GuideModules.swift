@@ -23,7 +23,7 @@ private struct Quotes: Spider {
 struct GuideModulesTests {
     private func program() async throws {
         var configuration = EngineConfiguration()
-        // Kept in a directory: a run that is broken off, or killed, goes on where it was.
+        // Persist the run so that it resumes after a stop or a crash.
         configuration.channel.backend = .rocksdb
         configuration.node.dataDirectory = "quotes.state"
         let engine = try Engine(configuration: configuration)

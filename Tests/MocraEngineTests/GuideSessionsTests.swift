@@ -20,12 +20,12 @@ struct Forum: Spider {
 
     func parse(_ page: borrowing Response, into output: inout Output<Thread>) throws {
         if !page.css("#login").isEmpty {
-            // The form again is the answer to a wrong password.
+            // The site shows the form again if the password is wrong.
             guard page.request.method == "GET" else { throw LoginFailed() }
             return try output.follow(page.form("#login", ["user": user, "password": password]))
         }
         for title in page.css("h1::text").texts { try output.emit(Thread(title: title)) }
-        // A crawler that follows every link also logs out.
+        // Following the logout link would end the session.
         output.follow(page.links().filter { $0.url.path != "/logout" })
     }
 }
@@ -37,8 +37,8 @@ struct Token: Login {
         var request: Request = "https://api.example/token"
         request.method = "POST"
         request.headers = [HeaderField("X-Client-Secret", secret)]
-        let answer = try await client.fetch(request)
-        return [HeaderField("Authorization", "Bearer " + (try answer.json("$.token").first()))]
+        let response = try await client.fetch(request)
+        return [HeaderField("Authorization", "Bearer " + (try response.json("$.token").first()))]
     }
 
     func isNeeded(after page: borrowing Response) -> Bool { page.status == 401 }

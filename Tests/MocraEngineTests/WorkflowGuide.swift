@@ -23,7 +23,7 @@ private enum WorkflowGuide {
         func parse(_ page: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
             var output = NodeOutput()
             for id in page.css(".product::attr(data-id)").texts {
-                // To both nodes behind this one, since both take such an input.
+                // Goes to Details and Reviews, because both accept a ProductID.
                 output.next(ProductID(value: id))
             }
             output.follow(contentsOf: page.links().map { Request($0.url) })

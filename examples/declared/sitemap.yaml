@@ -1,4 +1,4 @@
-# All pages that a sitemap lists, and nothing else.
+# Scrapes only the pages listed in a sitemap.
 modules:
   - name: manual
     start:

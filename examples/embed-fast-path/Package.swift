@@ -1,11 +1,11 @@
 // swift-tools-version: 6.2
-// A service that embeds mocra's fast path, as its own package: it sees what any user of mocra sees.
+// A separate package, so that it can use only mocra's public API.
 import PackageDescription
 
 let package = Package(
     name: "embed-fast-path",
     dependencies: [
-        // Outside of mocra's own repository: .package(url: "…", from: "0.1.0").
+        // In your own package, use mocra's git URL: .package(url: "…", branch: "main").
         .package(name: "mocra", path: "../..")
     ],
     targets: [

@@ -1,20 +1,20 @@
-// The service itself: a few workers, a rate limit for each host, one result for each URL.
-// It knows HTTPFetching and no Fetcher, so that its tests can use MockFetcher.
+// Fetches URLs with a pool of workers and a per-host rate limit.
+// It depends only on the HTTPFetching protocol, so tests can inject MockFetcher.
 import MocraFastPath
 
-/// What became of one URL.
+/// The result for one URL.
 struct Outcome: Sendable {
     var url: String
     var result: Result<FetchedResponse, FetchError>
 }
 
-/// What became of all of them.
+/// Totals over all URLs.
 struct Summary: Sendable {
     var answers = 0
     var failures = 0
-    /// Not asked for, or given up, because the service was stopped.
+    /// URLs that were not started, or were cancelled, because the service stopped.
     var left = 0
-    /// Why the results could not be written any more.
+    /// The error that stopped results from being written.
     var writeFailure: (any Error)?
 }
 
@@ -28,8 +28,8 @@ struct Collector: Sendable {
         pace = Pace(perSecond: perSecond)
     }
 
-    /// Fetches all, in any order, and hands each outcome to `write`. Ends early, with what is done, when the
-    /// task is cancelled or nothing can be written.
+    /// Fetches the URLs in any order and passes each outcome to `write`. Returns partial totals if the task
+    /// is cancelled or a write fails.
     func collect(_ urls: [String], write: @escaping @Sendable (Outcome) async throws -> Void) async -> Summary
     {
         let queue = Queue(urls)
@@ -64,7 +64,7 @@ struct Collector: Sendable {
         return summary
     }
 
-    /// Nil when the service was stopped meanwhile.
+    /// Returns nil if the task was cancelled.
     private func fetch(_ text: String) async -> Outcome? {
         let url: WebURL
         do {
@@ -83,7 +83,7 @@ struct Collector: Sendable {
     }
 }
 
-/// The URLs that are still to be fetched.
+/// The URLs that remain to be fetched.
 private actor Queue {
     private var left: ArraySlice<String>
 
@@ -92,7 +92,7 @@ private actor Queue {
     func next() -> String? { left.popFirst() }
 }
 
-/// The rate limit. The rule is RateLimitMachine's; the clock and the waiting are here.
+/// A per-host rate limiter. RateLimitMachine decides; this actor supplies the clock and waits.
 actor Pace {
     private var machine: RateLimitMachine<String>
 
@@ -100,7 +100,7 @@ actor Pace {
         machine = RateLimitMachine(defaultLimit: .init(perSecond: perSecond))
     }
 
-    /// Returns when it is the host's turn; false when the task was cancelled before.
+    /// Waits until a request to the host is allowed. Returns false if the task was cancelled.
     func turn(for host: String) async -> Bool {
         while true {
             let now = LoopInstant.now()

@@ -1,4 +1,4 @@
-// The service's start and end: arguments, signals, and the order in which things are closed.
+// Argument parsing, signal handling and shutdown.
 import Dispatch
 import Foundation
 import MocraFastPath
@@ -18,7 +18,7 @@ struct Main {
         }
     }
 
-    /// Whether everything was asked for.
+    /// Returns whether every URL was attempted.
     static func run(_ options: Options) async throws -> Bool {
         var configuration = FetchConfiguration()
         configuration.userAgent = "embed-fast-path/1.0"
@@ -27,8 +27,8 @@ struct Main {
         let fetcher = try Fetcher(configuration)
         let collector = Collector(fetcher: fetcher, perSecond: options.perSecond)
 
-        // Nothing is fetched before the signals are listened to: the first one ends the service, and what was
-        // fetched by then is kept.
+        // Install the signal handlers before the first fetch, so that a signal always stops the service
+        // cleanly and preserves the results so far.
         let (gate, opening) = AsyncStream.makeStream(of: Void.self)
         let work = Task {
             for await _ in gate {}
@@ -45,7 +45,7 @@ struct Main {
         let summary = await work.value
         for source in signals { source.cancel() }
 
-        // The fetcher first: nobody writes any more once it is down.
+        // Shut down the fetcher first, so that nothing writes to the closed file.
         await fetcher.shutdown()
         if let failure = summary.writeFailure { throw failure }
         try await file.close()
@@ -58,7 +58,7 @@ struct Main {
     }
 }
 
-/// What the command line says.
+/// Command-line options.
 struct Options {
     struct Wrong: Error {
         var message: String
@@ -69,7 +69,7 @@ struct Options {
 
     var urls: [String] = []
     var output = ""
-    /// For each host.
+    /// Requests per second to each host.
     var perSecond = 5.0
     var allowsPrivate = false
 

@@ -1,14 +1,14 @@
-// The results: a file of envelopes in MessagePack, one behind the other.
+// The output file is a sequence of MessagePack envelopes.
 import Foundation
 import MocraFastPath
 
-/// Appends outcomes to a file: a `ResponseMessage` for what was answered, an `ErrorMessage` for what failed.
+/// Appends a `ResponseMessage` for each response and an `ErrorMessage` for each failure.
 actor ResultFile {
     private let handle: FileHandle
     private let ids = UUIDv7Generator()
     private let run: UUIDv7
 
-    /// Makes the file, or empties it.
+    /// Creates or truncates the file.
     init(path: String) throws {
         try Data().write(to: URL(fileURLWithPath: path))
         handle = try FileHandle(forWritingTo: URL(fileURLWithPath: path))
@@ -40,7 +40,7 @@ actor ResultFile {
         }
     }
 
-    /// Everything is on the disk when this returns.
+    /// Syncs the file to disk and closes it.
     func close() throws {
         try handle.synchronize()
         try handle.close()
