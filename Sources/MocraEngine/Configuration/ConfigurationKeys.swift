@@ -202,6 +202,9 @@ extension EngineConfiguration {
             "frontier.memory_budget_mb", .number(\.frontier.memoryBudgetMb, 1...1_048_576, .count),
             "Approximate memory for queued URLs, in MiB. A persistent run stores the rest on disk."),
         ConfigurationKey(
+            "frontier.strip_session_ids", .boolean(\.frontier.stripSessionIDs),
+            "Remove session ids, such as PHPSESSID, from the links of HTML pages."),
+        ConfigurationKey(
             "frontier.strategy",
             .choice(FrontierStrategy.allCases.map(\.rawValue)) {
                 $0.frontier.strategy.rawValue

@@ -127,6 +127,8 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var maxTimeMsPerHost: Int?
     /// Bytes of a URL.
     public var maxURLLength = 2_048
+    /// Whether session ids are removed from the links of HTML pages.
+    public var stripSessionIDs = true
     /// What queued URLs may take in memory, about, where the others wait on the disk. Units: MiB.
     public var memoryBudgetMb = 256
     public var strategy = FrontierStrategy.breadth

@@ -72,7 +72,8 @@ struct DeclaredModuleReader {
             let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
             nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
         }
-        options.scope = CrawlScope(origins.map(HostPattern.init(hostOf:)) + hosts)
+        options.scope = CrawlScope(seeds: origins, allowing: hosts)
+        options.media = .text
         let parts = ModuleParts(
             name: name, version: version, options: options, headers: [],
             workflow: DeclaredGraph.workflow(nodes))

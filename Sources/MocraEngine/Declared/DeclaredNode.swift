@@ -319,6 +319,7 @@ struct DeclaredSitemap {
                 let (found, listsAnything) = SiteSitemap.read(page)
                 guard listsAnything else { throw DeclaredError(message: "the sitemap lists nothing") }
                 var output = NodeOutput()
+                for warning in found.warnings { output.warn(warning) }
                 for listed in found.requests {
                     var request = try first.request.request(to: listed.url, DeclaredInput())
                     guard listed.node == first.key else {
