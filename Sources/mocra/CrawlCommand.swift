@@ -8,13 +8,14 @@ internal import MocraFastPath
 struct CrawlCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "crawl",
-        abstract: "Crawls sites and writes one JSON line for each fetched URL.",
+        abstract: "Crawl sites and write one item per fetched URL.",
         discussion: """
-            Follows every link of the start URLs' hosts, obeys robots.txt, and waits a second between two \
-            requests to a host. Ctrl-C finishes what runs and prints the summary; a second one stops at once.
+            Follows every link on the seed URLs' hosts, with or without "www.", and on hosts to which a seed \
+            redirects within its domain. Obeys robots.txt and waits one second between requests to a host. \
+            Ctrl-C finishes the requests in flight and prints the summary; a second Ctrl-C stops at once.
 
-            The crawl is kept in .mocra/HOST: stopped or killed, it goes on with --resume, and each page's \
-            line is in the file once. Standard output and pipes may get the last lines twice.
+            The crawl's state is stored in .mocra/HOST. After a stop or a crash, --resume continues it, and \
+            an output file has each item exactly once. Standard output and pipes may repeat the last items.
 
             Example: mocra crawl https://docs.example.org/ -o pages.jsonl --depth 3 --delay 250
             Example: mocra crawl --module books.toml -o books.csv
@@ -26,186 +27,37 @@ struct CrawlCommand: AsyncParsableCommand {
             Example: mocra crawl https://shop.example.org/ --every '0 3 * * *' -o 'prices-{time}.jsonl'
             """)
 
-    @Argument(help: ArgumentHelp("Where to begin.", valueName: "url"))
+    @Argument(help: ArgumentHelp("Seed URLs.", valueName: "url"))
     var urls: [String] = []
-    @Option(
-        name: .shortAndLong,
-        help: ArgumentHelp(
-            "Where items go: a .jsonl or .csv file, packed with .gz or .zst behind that, which a new crawl"
-                + " begins anew, or - for standard output (default: -). There, and on a pipe, an item may"
-                + " come again after a crash: with the same _mocra_id. A .warc.gz file gets the pages"
-                + " themselves, a URL the items as POST requests, postgres:TABLE as rows. Repeatable.",
-            valueName: "file"))
-    var output: [String] = []
-    @Option(
-        help: ArgumentHelp(
-            "The columns of .csv files, as url,status,title (default: all fields).", valueName: "names"))
-    var fields: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp(
-            "Begin the next file once one has so many bytes: items-00001.jsonl, items-00002.jsonl and so on.",
-            valueName: "bytes"))
-    var rotate: String?
-    @Option(
-        help: ArgumentHelp(
-            "For -o URL: a file with header fields to send, as 'Authorization: Bearer …'. For -o"
-                + " postgres:TABLE: a file with where to connect: postgresql://user:password@host/base.",
-            valueName: "file"))
-    var outputSecret: String?
-    @Flag(help: "For -o URL: send a JSON array a request instead of a line an item.")
-    var outputArray = false
-    @Option(
-        help: ArgumentHelp(
-            "Keep the crawl in this directory (default: .mocra/HOST of the first URL).",
-            valueName: "directory"))
-    var state: String?
-    @Option(
-        help: ArgumentHelp(
-            "Go on with the crawl in this directory, with its starts and flags; begin one if there is none.",
-            valueName: "directory"))
-    var resume: String?
-    @Flag(help: "Drop a crawl that the directory holds, and begin anew; one that finished is dropped anyway.")
-    var fresh = false
-    @Flag(help: "Keep nothing: a crash loses what was found.")
-    var noState = false
-    @Option(
-        help: ArgumentHelp(
-            "Read more start URLs from a file, one a line; - for standard input.", valueName: "file"))
-    var from: String?
-    @Option(
-        help: ArgumentHelp(
-            "Run the modules that this TOML or YAML file declares, in the place of a URL.", valueName: "file")
-    )
-    var module: String?
-    @Option(
-        help: ArgumentHelp(
-            "Take settings from this TOML or YAML file (mocra config show lists them); flags go before it."
-                + " Modules that it declares run where no URL is given.", valueName: "file"))
-    var config: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp("Follow links at most so many steps from a start.", valueName: "steps"))
-    var depth: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp(
-            "Fetch at most so many URLs, redirects too, in all starts of the crawl together.",
-            valueName: "count"))
-    var maxPages: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp("Begin nothing after so long: 90, 90s, 5m, 2h.", valueName: "time")
-    )
-    var maxTime: String?
-    @Option(
-        help: ArgumentHelp(
-            "Also crawl this host, or all below *.example.org. Repeatable.", valueName: "pattern"))
-    var allowHost: [String] = []
-    @Option(
-        parsing: .unconditionalSingleValue,
-        help: ArgumentHelp(
-            "Follow only links whose URL this regular expression matches, without blanks. Repeatable.",
-            valueName: "regex"))
-    var include: [String] = []
-    @Option(
-        parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("Follow no links whose URL it matches. Repeatable.", valueName: "regex"))
-    var exclude: [String] = []
-    @Option(
-        name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("Send this field, as 'Name: value'. Repeatable.", valueName: "field"))
-    var header: [String] = []
-    @OptionGroup var cookieOptions: CookieOptions
-    @OptionGroup var cacheOptions: CacheOptions
-    @Option(
-        name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp(
-            "Add what is found on a page to its line: NAME=css:SELECTOR, NAME=xpath:EXPRESSION,"
-                + " NAME=json:PATH or NAME=regex:PATTERN for the first match, NAME[]=… for all. Repeatable.",
-            valueName: "field"))
-    var select: [String] = []
-    @Option(
-        help: ArgumentHelp(
-            "The User-Agent field; its first word is looked up in robots.txt.", valueName: "text"))
-    var userAgent: String?
-    @Option(
-        help: ArgumentHelp(
-            "Go through this proxy: [http|socks5|socks5h://][user:password@]host[:port]. Repeatable: fetches"
-                + " are spread over those that work. Without it http_proxy and its like count.",
-            valueName: "proxy"))
-    var proxy: [String] = []
-    @Option(
-        help: ArgumentHelp(
-            "PEM file with the certificate authorities to trust instead of the system's.", valueName: "file"))
-    var caFile: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp("Milliseconds between two requests to a host (default: 1000).", valueName: "ms"))
-    var delay: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp("Fetches of one host at a time (default: 1).", valueName: "count"))
-    var concurrency: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp("Ring loops, each a thread (default: one a core).", valueName: "count"))
-    var loops: String?
-    @Option(
-        parsing: .unconditional,
-        help: ArgumentHelp(
-            "Begin no page while the disk has less room; it goes on by itself (default: 1Gi).",
-            valueName: "bytes"))
-    var diskReserve: String?
-    @Option(help: ArgumentHelp("obey or ignore robots.txt (default: obey).", valueName: "mode"))
-    var robots: String?
-    @Flag(
-        help: """
-            Also crawl what the sitemaps list that the start hosts' robots.txt files name; a start URL may \
-            be a sitemap itself.
-            """)
-    var sitemap = false
-    @Flag(help: "Also connect to loopback, private and other special addresses.")
-    var allowPrivate = false
-    @Option(
-        name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp(
-            "Set any key of the configuration, such as frontier.max_bytes=10GB. Repeatable.",
-            valueName: "key=value"))
-    var set: [String] = []
-    @Option(
-        help: ArgumentHelp(
-            "Stay, and crawl anew at these times: '0 3 * * *' is 3 at night, '@every 6h' an interval, module"
-                + " what `cron` in the file of --module says. {time} in -o gives each run a file of its own;"
-                + " without it a run appends to the file.",
-            valueName: "cron"))
-    var every: String?
-    @Option(
-        help: ArgumentHelp(
-            "The zone of --every, as in Europe/Berlin (default: the machine's).", valueName: "zone"))
-    var timeZone: String?
-    @Flag(help: "Say nothing unless something is wrong.")
-    var quiet = false
-    @Flag(help: "Print the summary as one JSON object on standard output; needs -o FILE.")
-    var json = false
+    @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
+    @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
+    @OptionGroup(title: "Output") var items: ItemOptions
+    @OptionGroup(title: "State and resuming") var storage: StorageOptions
+    @OptionGroup(title: "Politeness") var politeness: PolitenessOptions
+    @OptionGroup(title: "Requests and network") var network: NetworkOptions
+    @OptionGroup(title: "Cookies") var cookieOptions: CookieOptions
+    @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
+    @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
+    @OptionGroup(title: "Configuration") var settings: SettingOptions
+    @OptionGroup(title: "Reporting") var reporting: ReportOptions
 
     func run() async throws {
-        if every != nil || timeZone != nil { return try await ScheduledCrawl(self).run() }
+        if schedule.every != nil || schedule.timeZone != nil { return try await ScheduledCrawl(self).run() }
         let (engine, options, plan, state) = try prepare()
         try await run(engine, options, plan, state)
     }
 
     /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
     func prepare(continued: [String] = []) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
-        let named = try StartList.read(urls: urls, from: from)
+        let named = try StartList.read(urls: urls, from: seeds.from)
         let (plan, state, goesOn) = try openState(named)
         guard !plan.starts.isEmpty || plan.module != nil else {
-            throw Ending(Ending.wrongUse, "no URL to crawl: name one, or a list with --from FILE")
+            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
         }
         try check(plan)
         let engine: Engine
         let options = RunOptions(
-            maxTimeMs: try maxTimeMs(), startsAgain: goesOn && (!named.isEmpty || sitemap))
+            maxTimeMs: try maxTimeMs(), startsAgain: goesOn && (!named.isEmpty || seeds.sitemap))
         do {
             let configuration = try engineConfiguration(plan, state)
             engine = try Engine(configuration: configuration)
@@ -228,72 +80,85 @@ struct CrawlCommand: AsyncParsableCommand {
         return (engine, options, plan, state)
     }
 
+    /// What the command line asks for.
+    private func requestedPlan(_ named: [WebURL]) throws -> CrawlPlan {
+        var plan = CrawlPlan(
+            starts: named.map(\.href), output: items.output.first, depth: scope.depth,
+            maxPages: scope.maxPages,
+            allowHost: scope.allowHost, header: network.header, userAgent: network.userAgent,
+            caFile: network.caFile, delay: politeness.delay,
+            concurrency: politeness.concurrency, loops: settings.loops, diskReserve: storage.diskReserve,
+            robots: politeness.robots,
+            allowPrivate: network.allowPrivate, sitemap: seeds.sitemap, select: items.select,
+            set: settings.set,
+            moreOutputs: items.output.count > 1 ? Array(items.output.dropFirst()) : nil, fields: items.fields,
+            rotate: items.rotate,
+            outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
+        (plan.include, plan.exclude) = (Self.joined(scope.include), Self.joined(scope.exclude))
+        plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
+        plan.cache = try cacheOptions.plan()
+        plan.proxies = network.proxy.isEmpty ? nil : network.proxy
+        plan.module = seeds.module
+        plan.config = settings.config
+        return plan
+    }
+
     /// What is to be crawled, the directory in which it is kept, and whether a crawl goes on there.
     func openState(_ named: [WebURL]) throws -> (CrawlPlan, CrawlState?, goesOn: Bool) {
-        var plan = CrawlPlan(
-            starts: named.map(\.href), output: output.first, depth: depth, maxPages: maxPages,
-            allowHost: allowHost, header: header, userAgent: userAgent, caFile: caFile, delay: delay,
-            concurrency: concurrency, loops: loops, diskReserve: diskReserve, robots: robots,
-            allowPrivate: allowPrivate, sitemap: sitemap, select: select, set: set,
-            moreOutputs: output.count > 1 ? Array(output.dropFirst()) : nil, fields: fields, rotate: rotate,
-            outputSecret: outputSecret, outputArray: outputArray ? true : nil)
-        (plan.include, plan.exclude) = (Self.joined(include), Self.joined(exclude))
-        plan.cookies = try cookieOptions.plan(isQuiet: quiet)
-        plan.cache = try cacheOptions.plan()
-        plan.proxies = proxy.isEmpty ? nil : proxy
-        plan.module = module
-        plan.config = config
+        var plan = try requestedPlan(named)
         // A crawl that goes on knows what it is.
-        let goesOn = !fresh && resume.map { CrawlState.exists($0) } ?? false
-        if let config, module == nil, named.isEmpty, !goesOn, try CrawlPlan.checkedLayers(config).hasModules {
+        let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
+        if let config = settings.config, seeds.module == nil, named.isEmpty, !goesOn,
+            try CrawlPlan.checkedLayers(config).hasModules
+        {
             plan.module = config
         }
-        if noState {
+        if storage.noState {
             try checkNoState(plan)
             return (plan, nil, false)
         }
-        guard state == nil || resume == nil else {
-            throw Ending(Ending.wrongUse, "--state and --resume name the same thing: give one of them")
+        guard storage.state == nil || storage.resume == nil else {
+            throw Ending(Ending.wrongUse, "--state and --resume both set the state directory: use only one")
         }
-        guard let path = try state ?? resume ?? plan.defaultState() else {
+        guard let path = try storage.state ?? storage.resume ?? plan.defaultState() else {
             throw Ending(
                 Ending.wrongUse,
-                "no URL to crawl: name one, or a list with --from FILE, or go on with --resume DIR")
+                "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR")
         }
-        if resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
+        if storage.resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
             throw Ending(
-                Ending.wrongUse, "no crawl is kept in \(path): \(StatePath.known); name a URL to begin one")
+                Ending.wrongUse, "no crawl is stored in \(path): \(StatePath.known); pass a URL to start one")
         }
         // What cannot be crawled must not leave a directory behind. An earlier plan may have what is missing.
-        if resume == nil { try check(plan) }
-        if resume == nil || fresh, named.isEmpty, plan.module == nil {
+        if storage.resume == nil { try check(plan) }
+        if storage.resume == nil || storage.fresh, named.isEmpty, plan.module == nil {
             throw Ending(
                 Ending.wrongUse,
-                resume == nil
-                    ? "no URL to crawl: name one, or a list with --from FILE"
-                    : "--fresh begins anew: name the URLs again, or leave it out to go on")
+                storage.resume == nil
+                    ? "no URL to crawl: pass a URL, or a list with --from FILE"
+                    : "--fresh starts a new crawl: pass the URLs again, or omit it to resume")
         }
         let state = try CrawlState(path)
-        if fresh { state.isReplaced = true }
-        guard !fresh, let earlier = try state.plan() else { return (plan, state, false) }
-        if resume != nil {
+        if storage.fresh { state.isReplaced = true }
+        guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }
+        if storage.resume != nil {
             plan = plan.merged(over: earlier)
-            if let wider = plan.wider(than: earlier), !quiet {
+            if let wider = plan.wider(than: earlier), !reporting.quiet {
                 Terminal.printError(
-                    "mocra: \(wider) counts for what is found from now on; to try again what was refused"
-                        + " before, begin anew with --fresh")
+                    "mocra: \(wider) applies only to URLs found from now on; to fetch URLs skipped"
+                        + " earlier, start again with --fresh")
             }
             return (plan, state, true)
         }
         guard earlier.isFinished else {
             throw Ending(
                 Ending.wrongUse,
-                "\(path) holds a crawl that is not finished: go on with `mocra crawl --resume \(path)`, begin"
-                    + " anew with --fresh, or give another place with --state DIR")
+                "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"
+                    + " again with --fresh, or choose another directory with --state DIR")
         }
-        if let count = earlier.deadLetters, !quiet {
+        if let count = earlier.deadLetters, !reporting.quiet {
             Terminal.printError(
-                "mocra: \(path) is begun anew, without what the last crawl kept; it ended with dead letters:"
+                "mocra: replacing the finished crawl in \(path) and discarding its dead letters:"
                     + " \(count)")
         }
         state.isReplaced = true
@@ -301,19 +166,19 @@ struct CrawlCommand: AsyncParsableCommand {
     }
 
     private func checkNoState(_ plan: CrawlPlan) throws {
-        guard state == nil, resume == nil, !fresh else {
+        guard storage.state == nil, storage.resume == nil, !storage.fresh else {
             throw Ending(
-                Ending.wrongUse, "--no-state keeps nothing: it goes without --state, --resume and --fresh")
+                Ending.wrongUse, "--no-state cannot be combined with --state, --resume or --fresh")
         }
         guard try plan.declaredModules()?.contains(where: \.asksPersons) != true else {
-            throw Ending(Ending.wrongUse, "what waits for a person has to be kept: leave --no-state out")
+            throw Ending(Ending.wrongUse, "approvals need a persistent crawl: omit --no-state")
         }
     }
 
     private func run(
         _ engine: Engine, _ options: RunOptions, _ plan: CrawlPlan, _ state: CrawlState?
     ) async throws {
-        let isQuiet = quiet
+        let isQuiet = reporting.quiet
         let signals = Signals { count in
             switch count {
             case 1:
@@ -324,8 +189,8 @@ struct CrawlCommand: AsyncParsableCommand {
                 }
                 if !isQuiet {
                     Terminal.printError(
-                        "\nstopping: what runs is finished, for \(Self.drainSeconds) s at most;"
-                            + " again to stop at once"
+                        "\nstopping: waiting up to \(Self.drainSeconds) s for requests in flight;"
+                            + " press Ctrl-C again to stop at once"
                     )
                 }
             case 2: Self.breakOff(engine)
@@ -337,7 +202,7 @@ struct CrawlCommand: AsyncParsableCommand {
         let progress =
             ProgressReport(
                 engine, options,
-                quiet
+                reporting.quiet
                     ? .faults : Terminal.isInteractive && !itemsGoToTerminal(plan) ? .live : .lines)
         let summary: RunSummary
         do throws(EngineError) {
@@ -361,7 +226,7 @@ struct CrawlCommand: AsyncParsableCommand {
             try state.write(plan)
             // One of a schedule's runs is kept for as long as something waits there.
             if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
-            if !quiet { Self.showWaysOn(summary, plan, state.path) }
+            if !reporting.quiet { Self.showWaysOn(summary, plan, state.path) }
         }
         let code = summary.exitCode
         if code != Ending.done { throw Ending(code) }
@@ -378,14 +243,14 @@ struct CrawlCommand: AsyncParsableCommand {
                 let limit = plan.maxPages.flatMap { Int($0) } ?? (try? plan.settings())?.frontier.maxPages
                 more = " --max-pages \(limit.map { "\($0 * 2)" } ?? "-")"
             }
-            Terminal.printError("go on with: mocra crawl --resume \(path)\(more)")
+            Terminal.printError("resume with: mocra crawl --resume \(path)\(more)")
         } else if summary.requests == 0, summary.ledger.dead == 0 {
-            Terminal.printError("nothing was left to do: name the URLs and --fresh to begin anew")
+            Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
         }
         if summary.ledger.dead > 0 {
-            Terminal.printError("what was given up: mocra dlq --state \(path)")
+            Terminal.printError("list dead letters: mocra dlq --state \(path)")
             Terminal.printError(
-                "try it again: mocra dlq requeue --all --state \(path) && mocra crawl --resume \(path)")
+                "retry them: mocra dlq requeue --all --state \(path) && mocra crawl --resume \(path)")
         }
     }
 
@@ -401,9 +266,9 @@ struct CrawlCommand: AsyncParsableCommand {
     private static func wayOn(_ error: EngineError, _ state: CrawlState?) -> String {
         guard let state, CrawlState.exists(state.path) else { return "" }
         return switch error {
-        case .store(.corrupt): ", or begin anew with --fresh"
+        case .store(.corrupt): ", or start again with --fresh"
         case .store(.locked), .store(.format), .store(.foreign): ""
-        default: "; what was done is kept, go on with `mocra crawl --resume \(state.path)`"
+        default: "; progress is saved, resume with `mocra crawl --resume \(state.path)`"
         }
     }
 
@@ -416,8 +281,8 @@ struct CrawlCommand: AsyncParsableCommand {
         for index in shown.progress.notices.indices where shown.progress.notices[index].kind == "blocked" {
             shown.progress.notices[index].message += "; --allow-private permits it"
         }
-        if json { print(shown.json()) }
-        guard quiet else { return Terminal.printError(shown.text()) }
+        if reporting.json { print(shown.json()) }
+        guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
         if shown.exitCode == Ending.failed {
             for notice in shown.notices {
@@ -431,9 +296,9 @@ struct CrawlCommand: AsyncParsableCommand {
 
     /// Refuses what cannot be crawled, before anything is opened or dropped.
     func check(_ plan: CrawlPlan) throws {
-        if json && plan.outputs.contains("-") {
+        if reporting.json && plan.outputs.contains("-") {
             throw Ending(
-                Ending.wrongUse, "--json prints on standard output, where the items go: give -o FILE")
+                Ending.wrongUse, "--json and the items cannot share standard output: add -o FILE")
         }
         _ = try CrawlOutputs(plan)
         _ = try engineConfiguration(plan, nil)
@@ -489,10 +354,10 @@ struct CrawlCommand: AsyncParsableCommand {
     private func set(_ text: String, in configuration: inout EngineConfiguration) throws {
         let (key, value) = CrawlPlan.setting(text)
         guard let value else {
-            throw Ending(Ending.wrongUse, "--set: found \(text.debugDescription), accepted: KEY=VALUE")
+            throw Ending(Ending.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
         }
         if let flag = Self.keysOfFlags[key] {
-            throw Ending(Ending.wrongUse, "--set \(key): give it with \(flag)")
+            throw Ending(Ending.wrongUse, "--set \(key): use \(flag) instead")
         }
         do throws(ConfigurationError) {
             try configuration.set(key, value)
@@ -501,7 +366,9 @@ struct CrawlCommand: AsyncParsableCommand {
         }
     }
 
-    func maxTimeMs() throws -> Int? { try maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") } }
+    func maxTimeMs() throws -> Int? {
+        try scope.maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") }
+    }
 }
 
 extension RunSummary {

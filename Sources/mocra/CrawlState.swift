@@ -194,21 +194,21 @@ final class CrawlState {
         guard failure == 0 else {
             throw Ending(
                 Ending.disk,
-                "\(path) cannot be made (\(unsafe String(cString: strerror(failure)))): give a place with"
-                    + " --state DIR, or --no-state to keep nothing")
+                "\(path) cannot be created (\(unsafe String(cString: strerror(failure)))): choose another"
+                    + " with --state DIR, or use --no-state")
         }
         lock = unsafe open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard lock >= 0 else {
             throw Ending(
                 Ending.disk,
-                "\(path) cannot be written (\(unsafe String(cString: strerror(errno)))): give another place"
-                    + " with --state DIR, or --no-state to keep nothing")
+                "\(path) cannot be written (\(unsafe String(cString: strerror(errno)))): choose another"
+                    + " with --state DIR, or use --no-state")
         }
         guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
             close(lock)
             throw Ending(
                 Ending.wrongUse,
-                "\(path) is in use by another mocra process: stop that one first, or give another place with"
+                "\(path) is in use by another mocra process: stop that one first, or choose another with"
                     + " --state DIR")
         }
     }
@@ -223,7 +223,7 @@ final class CrawlState {
             guard plan.format == CrawlPlan().format else {
                 throw Ending(
                     Ending.wrongUse,
-                    "\(planPath) has format \(plan.format), this mocra knows"
+                    "\(planPath) has format \(plan.format), this version supports"
                         + " \(CrawlPlan().format): use the version that wrote it, or another directory")
             }
             if let checksum = plan.checksum {
@@ -231,7 +231,7 @@ final class CrawlState {
                 guard checksum == Self.checksum(of: try Self.encoded(plan)) else {
                     throw Ending(
                         Ending.disk,
-                        "\(planPath) is damaged, or was changed by hand: restore it, or begin anew with"
+                        "\(planPath) is damaged, or was changed by hand: restore it, or start again with"
                             + " --fresh")
                 }
             }
@@ -241,7 +241,7 @@ final class CrawlState {
         } catch {
             throw Ending(
                 Ending.disk,
-                "\(planPath) cannot be read (\(Self.reason(error))): restore it, or begin anew with --fresh")
+                "\(planPath) cannot be read (\(Self.reason(error))): restore it, or start again with --fresh")
         }
     }
 
@@ -274,7 +274,7 @@ final class CrawlState {
             throw Ending(
                 Ending.disk,
                 "\(planPath) cannot be written (\(Self.reason(error))): check its disk's free space and its"
-                    + " mode, then start again; what was done is kept")
+                    + " permissions, then resume; progress is saved")
         }
     }
 

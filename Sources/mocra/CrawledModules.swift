@@ -32,7 +32,7 @@ extension CrawlCommand {
             ("--sitemap", plan.sitemap), ("--cookies", plan.cookies != nil),
         ]
         if let (flag, _) = given.first(where: \.1) {
-            throw Ending(Ending.wrongUse, "the file of --module says what is crawled: leave \(flag) out")
+            throw Ending(Ending.wrongUse, "the --module file defines the crawl: omit \(flag)")
         }
         _ = try plan.declaredModules()
     }
@@ -54,7 +54,7 @@ extension CrawlCommand {
             guard names.insert(name).inserted else {
                 throw Ending(
                     Ending.wrongUse,
-                    "--select: \(name) is there twice; give all of one in a group:"
+                    "--select: \(name) is defined twice; combine the selectors:"
                         + " \(name)[]=css:ONE, OTHER")
             }
             do throws(SiteField.Fault) {
@@ -72,7 +72,7 @@ extension CrawlCommand {
                 if field.name.lowercased() == "user-agent" {
                     // Its first word decides which rules of robots.txt count, so there is one way to give it.
                     throw FetchError(
-                        kind: .config, code: "ARGUMENT", message: "\(line): give it with --user-agent",
+                        kind: .config, code: "ARGUMENT", message: "\(line): use --user-agent instead",
                         isRetryable: false)
                 }
                 return field
@@ -107,7 +107,7 @@ extension CrawlPlan {
                     + (module == nil
                         ? "name its file with --module"
                         : times == [nil]
-                            ? "the file has no `cron`: give one, or say when with --every"
+                            ? "the file has no `cron`: add one, or pass a schedule to --every"
                             : "the modules of the file need the same `cron`"))
         }
         return cron

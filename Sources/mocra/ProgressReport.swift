@@ -61,7 +61,7 @@ final class ProgressReport: Sendable {
     /// A line of its own when a pause begins, and when it ends, so that both can be found afterwards.
     private static func tell(_ pause: IntakePause?, _ form: Form) {
         if form == .live { Terminal.clearLive() }
-        let text = pause?.description ?? "there is room on the disk again: the crawl goes on"
+        let text = pause?.description ?? "the disk has free space again: resuming the crawl"
         Terminal.printError("mocra: " + text)
     }
 

@@ -42,10 +42,12 @@ actor ScheduledCrawl {
         do {
             try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
                 var one = command
-                (one.every, one.timeZone) = (nil, nil)
+                (one.schedule.every, one.schedule.timeZone) = (nil, nil)
                 // Begins a crawl where there is none, and goes on with one that was broken off.
-                (one.state, one.resume) = (nil, run.directory)
-                one.output = command.output.map { $0.replacing(Self.placeholder, with: run.timeText) }
+                (one.storage.state, one.storage.resume) = (nil, run.directory)
+                one.items.output = command.items.output.map {
+                    $0.replacing(Self.placeholder, with: run.timeText)
+                }
                 return try await self.prepare(run, one)
             }
         } catch {
@@ -53,7 +55,9 @@ actor ScheduledCrawl {
         }
         let signals = signals(scheduler)
         defer { withExtendedLifetime(signals) {} }
-        if !command.quiet { Terminal.printError("mocra: the crawl is kept in \(path); Ctrl-C ends it") }
+        if !command.reporting.quiet {
+            Terminal.printError("mocra: state is stored in \(path); press Ctrl-C to stop")
+        }
         tellNext(scheduler)
         let telling = Task { for await event in events { await tell(event, scheduler) } }
         var failure: SchedulerError?
@@ -71,15 +75,17 @@ actor ScheduledCrawl {
     // MARK: Before the first run
 
     private func expression() throws -> CronExpression {
-        guard var every = command.every else {
-            throw Ending(Ending.wrongUse, "--time-zone is that of --every: give a cron expression with it")
+        guard var every = command.schedule.every else {
+            throw Ending(Ending.wrongUse, "--time-zone requires --every with a cron expression")
         }
         if every == "module" {
-            every = try CrawlPlan(module: command.module ?? command.config).cron()
+            every = try CrawlPlan(module: command.seeds.module ?? command.settings.config).cron()
         }
         let zone: TimeZoneRules?
         do throws(TimeZoneError) {
-            zone = try command.timeZone.map { name throws(TimeZoneError) in try TimeZoneRules(named: name) }
+            zone = try command.schedule.timeZone.map { name throws(TimeZoneError) in
+                try TimeZoneRules(named: name)
+            }
         } catch {
             throw Ending(Ending.wrongUse, "--time-zone: \(error)")
         }
@@ -92,23 +98,23 @@ actor ScheduledCrawl {
 
     /// Where state goes. What cannot be crawled is refused now, not at night.
     private func checked() throws -> String {
-        guard !command.noState, !command.fresh else {
+        guard !command.storage.noState, !command.storage.fresh else {
             throw Ending(
                 Ending.wrongUse,
-                "--every keeps each run and begins the next one anew: leave --no-state and --fresh out")
+                "--every stores each run as a new crawl: omit --no-state and --fresh")
         }
-        guard command.from != "-" else {
+        guard command.seeds.from != "-" else {
             throw Ending(
-                Ending.wrongUse, "--every reads the list again for each run: give it as a file, --from FILE")
+                Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }
-        let named = try StartList.read(urls: command.urls, from: command.from)
+        let named = try StartList.read(urls: command.urls, from: command.seeds.from)
         var probe = command
-        (probe.noState, probe.state, probe.resume) = (true, nil, nil)
+        (probe.storage.noState, probe.storage.state, probe.storage.resume) = (true, nil, nil)
         let plan = try probe.openState(named).0
-        guard let path = try command.state ?? command.resume ?? plan.defaultState(),
+        guard let path = try command.storage.state ?? command.storage.resume ?? plan.defaultState(),
             !named.isEmpty || plan.module != nil
         else {
-            throw Ending(Ending.wrongUse, "no URL to crawl: name one, or a list with --from FILE")
+            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
         }
         try probe.check(plan)
         return path
@@ -120,7 +126,8 @@ actor ScheduledCrawl {
     private func prepare(_ run: ScheduledRun, _ one: CrawlCommand) throws -> Engine {
         // Those that are the same for each run.
         let continued =
-            command.output.isEmpty ? ["-"] : command.output.filter { !$0.contains(Self.placeholder) }
+            command.items.output.isEmpty
+            ? ["-"] : command.items.output.filter { !$0.contains(Self.placeholder) }
         let (engine, _, plan, state) = try one.prepare(continued: continued)
         runs[run] = Held(plan: plan, state: state)
         return engine
@@ -129,13 +136,13 @@ actor ScheduledCrawl {
     private func tell(_ event: SchedulerEvent, _ scheduler: Scheduler) async {
         switch event {
         case .began(let run, let engine):
-            if !command.quiet {
-                let how = run.goesOn ? "goes on" : "begins"
+            if !command.reporting.quiet {
+                let how = run.goesOn ? "resumes" : "begins"
                 Terminal.printError("mocra: the run of \(run.timeText) \(how)")
             }
             let goesToTerminal = runs[run].map { command.itemsGoToTerminal($0.plan) } ?? true
             let form: ProgressReport.Form =
-                command.quiet ? .faults : Terminal.isInteractive && !goesToTerminal ? .live : .lines
+                command.reporting.quiet ? .faults : Terminal.isInteractive && !goesToTerminal ? .live : .lines
             runs[run]?.progress = ProgressReport(engine, RunOptions(), form)
         case .ended(let run, let summary):
             let held = runs.removeValue(forKey: run)
@@ -149,7 +156,7 @@ actor ScheduledCrawl {
             Terminal.printError("mocra: the run of \(run.timeText) failed: \(reason)")
             if FileManager.default.fileExists(atPath: run.directory) {
                 Terminal.printError(
-                    "what it did not come to is kept: mocra crawl --resume \(run.directory)")
+                    "resume it with: mocra crawl --resume \(run.directory)")
             }
             tellNext(scheduler)
         case .missed(_, let time, let miss):
@@ -168,17 +175,19 @@ actor ScheduledCrawl {
                 Terminal.printError("mocra: \((error as? Ending)?.message ?? "\(error)")")
             }
         }
-        if summary.outcome == .suspended, let path = held?.state?.path, !command.quiet {
+        if summary.outcome == .suspended, let path = held?.state?.path, !command.reporting.quiet {
             Terminal.printError(
                 "mocra: decide with: mocra suspensions --state \(path); then mocra crawl --resume \(path)")
         }
         guard summary.outcome == .stopped || summary.outcome == .cancelled else { return }
         isInterrupted = true
-        if !command.quiet { Terminal.printError("mocra: the same command goes on with this run") }
+        if !command.reporting.quiet { Terminal.printError("mocra: the same command resumes this run") }
     }
 
     private func tellNext(_ scheduler: Scheduler) {
-        guard !command.quiet, let status = scheduler.status().first, status.running.isEmpty else { return }
+        guard !command.reporting.quiet, let status = scheduler.status().first, status.running.isEmpty else {
+            return
+        }
         Terminal.printError("mocra: \(status.nextText(at: .now()))")
     }
 

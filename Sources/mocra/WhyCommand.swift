@@ -7,9 +7,10 @@ internal import MocraFastPath
 struct WhyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "why",
-        abstract: "Says what became of a URL in a kept crawl: found where, fetched when, refused why.",
+        abstract: "Explain what happened to a URL in a crawl.",
         discussion: """
-            Reads the crawl's directory, also beside the crawl that runs, or asks a node.
+            Shows where the URL was found, when it was fetched, or why it was skipped. Reads the state \
+            directory, even while the crawl runs, or queries a node.
 
             Example: mocra why https://docs.example.org/private/ --state .mocra/docs.example.org
             Example: mocra why https://docs.example.org/private/ --api http://127.0.0.1:8080
@@ -22,7 +23,7 @@ struct WhyCommand: AsyncParsableCommand {
             "The crawl's directory (default: .mocra/HOST of the URL).", valueName: "directory"))
     var state: String?
     @OptionGroup var node: NodeAddress
-    @Flag(help: "Print JSON, one object a module that found the URL.")
+    @Flag(help: "Print JSON, one object per module that found the URL.")
     var json = false
 
     func run() async throws {
@@ -44,7 +45,7 @@ struct WhyCommand: AsyncParsableCommand {
         }
         guard !histories.isEmpty else {
             throw Ending(
-                Ending.failed, "\(url.href): never found by the crawl in \(path), under this spelling")
+                Ending.failed, "\(url.href): never found by the crawl in \(path) in this exact form")
         }
         for history in histories {
             if json {
@@ -83,7 +84,7 @@ enum StatePath {
     static func find(_ named: String?, near urls: [WebURL] = []) throws -> String {
         if let named {
             if let path = CrawlState.newest(in: named) { return path }
-            throw Ending(Ending.wrongUse, "no crawl is kept in \(named): \(known)")
+            throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(known)")
         }
         if let path = CrawlState.defaultPath(urls).flatMap(CrawlState.newest) { return path }
         let all = CrawlState.all()
@@ -94,6 +95,6 @@ enum StatePath {
     /// What there is to choose from.
     static var known: String {
         let all = CrawlState.all()
-        return all.isEmpty ? "there is none in .mocra" : "in .mocra are \(all.joined(separator: ", "))"
+        return all.isEmpty ? "there is none in .mocra" : ".mocra contains \(all.joined(separator: ", "))"
     }
 }

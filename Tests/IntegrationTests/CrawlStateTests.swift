@@ -69,7 +69,7 @@ struct CrawlStateTests {
         let first = try await Mocra.run(crawl.begin([origin.url()], flags).filter { $0 != "--quiet" })
         expectEnded(first, ExitCode.limited)
         #expect(
-            first.standardError.contains("go on with: mocra crawl --resume \(crawl.state) --max-pages 40\n")
+            first.standardError.contains("resume with: mocra crawl --resume \(crawl.state) --max-pages 40\n")
         )
         #expect(try crawl.items().count == 20)
         // A limit that is reached stays reached, as long as it is not raised.
@@ -107,7 +107,7 @@ struct CrawlStateTests {
         }
         let nothing = try await Mocra.run(["crawl", "--resume", crawl.directory.file("other")])
         expectEnded(nothing, ExitCode.wrongUse)
-        expectOneClearLine(nothing, mentions: ["no crawl is kept in"])
+        expectOneClearLine(nothing, mentions: ["no crawl is stored in"])
         #expect(!FileManager.default.fileExists(atPath: crawl.directory.file("other")))
     }
 
@@ -296,6 +296,6 @@ struct CrawlStateTests {
         let same = try await Mocra.run(["crawl", "--resume", crawl.state])
         #expect(!same.standardError.contains("--fresh"))
         let wider = try await Mocra.run(["crawl", "--resume", crawl.state, "--depth", "3"])
-        #expect(wider.standardError.contains("--depth counts for what is found from now on"))
+        #expect(wider.standardError.contains("--depth applies only to URLs found from now on"))
     }
 }

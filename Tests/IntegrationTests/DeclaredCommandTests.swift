@@ -88,7 +88,7 @@ struct DeclaredCommandTests {
         let first = try await Mocra.run(
             ["crawl", "--module", path, "--state", state, "-o", directory.file("items.jsonl")] + flags)
         expectEnded(first, ExitCode.limited)
-        #expect(first.standardError.contains("waiting  11 for a person's decision"))
+        #expect(first.standardError.contains("waiting  11 for approval"))
         #expect(first.standardError.contains("mocra suspensions --state \(state)"))
 
         let listed = try await Mocra.run(["suspensions", "--state", state, "--json"])
@@ -143,7 +143,7 @@ struct DeclaredCommandTests {
 
         let both = try await Mocra.run(["crawl", origin.url("/"), "--module", path])
         expectEnded(both, ExitCode.wrongUse)
-        expectOneClearLine(both, mentions: ["--module", "leave a URL out"])
+        expectOneClearLine(both, mentions: ["--module", "omit a URL"])
     }
 
     @Test("The shell answers what it is asked")

@@ -62,7 +62,7 @@ struct ScheduledCrawlTests {
         _ = try await first.ended(withinMs: 10_000)
         isSlow.set(false)
         let second = try Mocra.start(arguments)
-        #expect(try await eventually(withinMs: 60_000) { second.standardError.contains(" goes on\n") })
+        #expect(try await eventually(withinMs: 60_000) { second.standardError.contains(" resumes\n") })
         let runs = { @Sendable in
             second.standardError.split(separator: "\n").count { $0.hasSuffix(" begins") }
         }

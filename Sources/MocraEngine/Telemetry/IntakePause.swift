@@ -20,7 +20,7 @@ public struct IntakePause: Sendable, Equatable {
 extension IntakePause: CustomStringConvertible {
     /// One line: what happened, and what to do.
     public var description: String {
-        "the disk of \(path) has only \(HumanText.bytes(freeBytes)) free: no new page is begun until there"
-            + " are \(HumanText.bytes(neededBytes)); make room, and the crawl goes on by itself"
+        "the disk of \(path) has only \(HumanText.bytes(freeBytes)) free: the crawl is paused until there"
+            + " are \(HumanText.bytes(neededBytes)); free some space and it resumes automatically"
     }
 }

@@ -55,7 +55,7 @@ public enum ProgressLine {
             parts.append("next fetch in \(wait)\(reason)")
         }
         if progress.suspended > 0 {
-            parts.append("\(HumanText.count(progress.suspended)) wait for a person")
+            parts.append("\(HumanText.count(progress.suspended)) awaiting approval")
         }
         if let forecast { parts.append("\(forecast)") }
         parts += [

@@ -22,7 +22,7 @@ extension RunSummary {
         progress.notices.insert(
             RunNotice(
                 url: "", kind: ErrorKind.sink.rawValue,
-                message: "an output has not taken all items: they are kept, and go there at the next start"),
+                message: "an output has not accepted all items: they are stored and will be sent on resume"),
             at: 0)
     }
 
@@ -60,10 +60,10 @@ extension RunSummary {
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
         if progress.suspended > 0 {
-            lines.append("waiting  \(HumanText.count(progress.suspended)) for a person's decision")
+            lines.append("waiting  \(HumanText.count(progress.suspended)) for approval")
         }
         if !slowestHosts.isEmpty {
-            let hosts = slowestHosts.map { "\($0.host) \($0.meanMs) ms (most \($0.maxMs))" }
+            let hosts = slowestHosts.map { "\($0.host) \($0.meanMs) ms (max \($0.maxMs))" }
             lines.append("slowest  " + hosts.joined(separator: ", "))
         }
         if !errors.isEmpty { lines.append("errors   " + Self.list(sortedErrors)) }

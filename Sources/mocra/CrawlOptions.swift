@@ -1,0 +1,211 @@
+// The options of `mocra crawl`, grouped by topic as in its help.
+import ArgumentParser
+
+extension CrawlCommand {
+    struct SeedOptions: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                """
+                Read more seed URLs from a text, CSV or TSV list of URLs or domains. Use - for standard \
+                input.
+                """, valueName: "file"))
+        var from: String?
+        @Flag(
+            help: """
+                Also crawl the URLs in the sitemaps that robots.txt names, or else in /sitemap.xml. A seed \
+                URL may itself be a sitemap.
+                """)
+        var sitemap = false
+        @Option(
+            help: ArgumentHelp(
+                "Run the modules declared in this TOML or YAML file instead of crawling a URL.",
+                valueName: "file"))
+        var module: String?
+    }
+
+    struct ScopeOptions: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                "Also crawl this host, or all subdomains with *.example.org. Repeatable.",
+                valueName: "pattern"))
+        var allowHost: [String] = []
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp(
+                "Follow only links whose URL matches this regular expression (no spaces). Repeatable.",
+                valueName: "regex"))
+        var include: [String] = []
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp(
+                "Skip links whose URL matches this regular expression. Repeatable.", valueName: "regex"))
+        var exclude: [String] = []
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("Maximum number of links to follow from a seed URL.", valueName: "steps"))
+        var depth: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                "Maximum URLs to fetch, including redirects. The count carries over on resume.",
+                valueName: "count"))
+        var maxPages: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("Start no new requests after this time: 90, 90s, 5m, 2h.", valueName: "time"))
+        var maxTime: String?
+    }
+
+    struct ItemOptions: ParsableArguments {
+        @Option(
+            name: .shortAndLong,
+            help: ArgumentHelp(
+                """
+                Where to write items (default: - for standard output). A .jsonl or .csv file may end in \
+                .gz or .zst for compression; a new crawl overwrites it. A .warc.gz file archives the \
+                responses, a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
+                After a crash, standard output and pipes may repeat an item with the same _mocra_id. \
+                Repeatable.
+                """, valueName: "file"))
+        var output: [String] = []
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp(
+                """
+                Extract a field from each page: NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH \
+                or NAME=regex:PATTERN for the first match, NAME[]=… for all matches. Repeatable.
+                """, valueName: "field"))
+        var select: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "Columns of .csv files, such as url,status,title (default: all fields).", valueName: "names"))
+        var fields: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                "Start a new file at this size: items-00001.jsonl, items-00002.jsonl and so on.",
+                valueName: "bytes"))
+        var rotate: String?
+        @Option(
+            help: ArgumentHelp(
+                """
+                For -o URL, a file of headers to send, such as 'Authorization: Bearer …'. For -o \
+                postgres:TABLE, a file with the connection string: \
+                postgresql://user:password@host/database.
+                """, valueName: "file"))
+        var outputSecret: String?
+        @Flag(help: "For -o URL, send one JSON array per request instead of JSON Lines.")
+        var outputArray = false
+    }
+
+    struct StorageOptions: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                "Store the crawl's state in this directory (default: .mocra/HOST of the first URL).",
+                valueName: "directory"))
+        var state: String?
+        @Option(
+            help: ArgumentHelp(
+                """
+                Resume the crawl in this directory with its seed URLs and flags, or start one there if it \
+                has none.
+                """, valueName: "directory"))
+        var resume: String?
+        @Flag(
+            help: """
+                Discard the stored crawl and start again. A finished crawl is replaced without this flag.
+                """)
+        var fresh = false
+        @Flag(help: "Run in memory. The crawl cannot be resumed after a crash.")
+        var noState = false
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp(
+                """
+                Pause while the disk has less free space than this, and continue automatically (default: \
+                1Gi).
+                """, valueName: "bytes"))
+        var diskReserve: String?
+    }
+
+    struct PolitenessOptions: ParsableArguments {
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("Milliseconds between requests to one host (default: 1000).", valueName: "ms"))
+        var delay: String?
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("Maximum concurrent requests to one host (default: 1).", valueName: "count"))
+        var concurrency: String?
+        @Option(
+            help: ArgumentHelp("Whether to obey or ignore robots.txt (default: obey).", valueName: "mode"))
+        var robots: String?
+    }
+
+    struct NetworkOptions: ParsableArguments {
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
+        var header: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "The User-Agent header. Its first word selects the rules in robots.txt.", valueName: "text"))
+        var userAgent: String?
+        @Option(
+            help: ArgumentHelp(
+                """
+                Use this proxy: [http|socks5|socks5h://][user:password@]host[:port]. Repeat it to spread \
+                requests over the working proxies. By default, http_proxy and related variables apply.
+                """, valueName: "proxy"))
+        var proxy: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "PEM file with the certificate authorities to trust instead of the system's.",
+                valueName: "file"))
+        var caFile: String?
+        @Flag(help: "Allow connections to loopback, private and other non-public addresses.")
+        var allowPrivate = false
+    }
+
+    struct ScheduleOptions: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                """
+                Keep running and repeat the crawl on a schedule: '0 3 * * *' is daily at 03:00, '@every \
+                6h' is an interval, and 'module' uses `cron` from the --module file. {time} in -o gives \
+                each run its own file; otherwise runs append.
+                """, valueName: "cron"))
+        var every: String?
+        @Option(
+            help: ArgumentHelp(
+                "Time zone for --every, such as Europe/Berlin (default: the system's).", valueName: "zone"))
+        var timeZone: String?
+    }
+
+    struct SettingOptions: ParsableArguments {
+        @Option(
+            help: ArgumentHelp(
+                """
+                Read settings from this TOML or YAML file (see mocra config show). Command-line flags \
+                override it. Its modules run if no URL is given.
+                """, valueName: "file"))
+        var config: String?
+        @Option(
+            parsing: .unconditionalSingleValue,
+            help: ArgumentHelp(
+                "Set any configuration key, such as frontier.max_bytes=10GB. Repeatable.",
+                valueName: "key=value"))
+        var set: [String] = []
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("Number of I/O threads (default: one per core).", valueName: "count"))
+        var loops: String?
+    }
+
+    struct ReportOptions: ParsableArguments {
+        @Flag(help: "Print only warnings and errors.")
+        var quiet = false
+        @Flag(help: "Print the summary as one JSON object on standard output. Requires -o FILE.")
+        var json = false
+    }
+}
