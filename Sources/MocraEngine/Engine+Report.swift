@@ -18,6 +18,13 @@ extension Engine {
         for case let source as any WarningSource in context.sinks {
             progress.counters.warnings.add(contentsOf: source.warnings)
         }
+        if let warning = CrawlWarning.outOfScope(progress.outOfScope, count: progress.skips[.scope] ?? 0) {
+            progress.counters.warnings.add(warning)
+        }
+        // The pages of a blocked host have been requeued.
+        if context.durable != nil, progress.ledger.dead == 0 {
+            progress.counters.warnings.remove(code: CrawlWarning.hostBlockedCode)
+        }
         progress.missingFields = context.fieldWatch.report()
         progress.suspended = context.suspensions.waiting
         let rejected = context.suspensions.rejected

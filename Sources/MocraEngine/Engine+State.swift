@@ -24,6 +24,8 @@ struct RunState: Sendable {
     let retention: Task<Void, Never>?
     /// Nil where no module has sessions.
     let sessions: SessionCookies?
+    /// Nil for a run with legacy defaults.
+    let seedScope: SeedScope?
 
     /// Since when no host was asked: what passed before this start counts as waited. Nil for a new run.
     var hostsLeftAt: LoopInstant? {
@@ -123,6 +125,7 @@ extension Engine {
             ordersByDepth: configuration.frontier.strategy == .breadth)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         frontier.trace = options.trace
+        frontier.maxURLLength = configuration.frontier.maxURLLength
         if !opening.isNew {
             // Sinks may have got items of commits that this store lacks: they were not synced, or it is a
             // backup. Items are known by their numbers, so none of those is given out again. No run commits a
@@ -137,17 +140,23 @@ extension Engine {
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {
             try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
+            if !configuration.frontier.trapGuard {
+                try await DeferredURLs(frontier: frontier).requeue(writer)
+            }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs) = try await board(opening, writer, frontier, laneCount)
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
+            let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
+            try seedScope?.restore(from: store)
             // Nobody else changes them before the lanes begin.
             return RunState(
                 store: store, names: names, opening: opening, writer: writer, frontier: frontier,
                 ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
                 restedMs: restedMs,
                 intake: intake,
-                retention: Retention.begin(writer, frontier, configuration.store), sessions: sessions)
+                retention: Retention.begin(writer, frontier, configuration.store), sessions: sessions,
+                seedScope: seedScope)
         } catch {
             await writer.stop()
             throw error

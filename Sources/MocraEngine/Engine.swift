@@ -341,8 +341,7 @@ public final class Engine: Sendable {
         let errorPolicy = ErrorPolicy(
             requestMaxRetries: configuration.crawler.requestMaxRetries,
             overrides: configuration.policy.overrides)
-        let frontier = configuration.frontier
-        let politeness = configuration.politeness
+        let (frontier, politeness) = (configuration.frontier, configuration.politeness)
         // A page counts once it is dealt with: what the last process had begun is begun again.
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
         let coordinator = RunCoordinator(
@@ -376,8 +375,7 @@ public final class Engine: Sendable {
             coordinator: coordinator, errorWatch: ErrorWatch(configuration.crawler, modules),
             parserPool: ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             moduleTurnMs: configuration.crawler.moduleTurnMs, fetchTimeoutMs: fetch.timeoutMs,
-            workersMax: workersMax,
-            seed: options.seed ?? system.next(),
+            workersMax: workersMax, seed: options.seed ?? system.next(),
             heldMax: (frontier.memoryBudgetMb << 20) / RunContext.heldBytes / laneCount,
             durable: state.map { state in
                 DurableRun(
@@ -398,7 +396,9 @@ public final class Engine: Sendable {
             hasPaces: modules.contains { $0.pace != nil },
             waitsForDecisions: options.waitsForDecisions,
             isMetered: configuration.telemetry.metricsEnabled, events: bus, fieldWatch: FieldWatch(bus),
-            archive: RunArchive(sinks, configuration, isDurable: state != nil))
+            archive: RunArchive(sinks, configuration, isDurable: state != nil),
+            seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
+            review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false))
     }
 
     /// Makes the lanes known to one another, then gives each module its start.

@@ -20,13 +20,13 @@ struct CookieCrawlTests {
         }
     }
 
-    @Test("--cookies passes a gate; without it nothing is found", arguments: [true, false])
+    @Test("A gate is passed with or without --cookies", arguments: [true, false])
     func gate(hasCookies: Bool) async throws {
         let origin = try guardedSite(10)
         let run = try await Mocra.crawl(
             [origin.url("/")], ["--quiet", "--robots", "ignore"] + (hasCookies ? ["--cookies"] : []))
-        #expect(run.pages.count == (hasCookies ? 11 : 0))
-        expectEnded(run.process, hasCookies ? ExitCode.done : ExitCode.failed)
+        #expect(run.pages.count == 11)
+        expectEnded(run.process, ExitCode.done)
     }
 
     @Test("--cookie and --cookie-file are what the first request has")

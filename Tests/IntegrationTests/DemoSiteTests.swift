@@ -13,7 +13,7 @@ struct DemoSiteTests {
         let run = try await Mocra.crawl(
             truth.startUrls, ["--loops", "\(loops)", "--quiet"], withinMs: 240_000)
         expectEnded(run.process, ExitCode.done)
-        #expect(run.process.standardError == "")
+        #expect(linesOtherThanWarnings(run.process.standardError) == [])
         expectSame(run.pages, Set(truth.reachable), "pages")
         expectItems(run, truth)
         expectLog(try await site.log(), truth)

@@ -45,7 +45,7 @@ struct DocumentationTests {
         let run = try await Mocra.crawl(
             [start], ["--quiet", "--loops", "2"] + (isSecure ? ["--ca-file", caPath] : []), withinMs: 300_000)
         expectEnded(run.process, ExitCode.done)
-        #expect(run.process.standardError == "")
+        #expect(linesOtherThanWarnings(run.process.standardError) == [])
         expectSame(run.pages, wanted, "pages")
         #expect(Set(run.items.map(\.url)).count == run.items.count, "one item a URL")
         #expect(run.items.allSatisfy { $0.error == nil }, "\(run.items.filter { $0.error != nil }.prefix(3))")

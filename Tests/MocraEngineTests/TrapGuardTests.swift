@@ -5,7 +5,8 @@ import Testing
 
 @testable import MocraEngine
 
-/// A host whose pages are fetched one after the other, as long as the guard lets them.
+/// A host whose pages are fetched as long as the guard lets them. Each is found on a page of its own
+/// pattern, and links to a new URL.
 private struct GuardedHost {
     var guardMachine = TrapGuardMachine()
     var fetched = 0
@@ -17,12 +18,16 @@ private struct GuardedHost {
     @discardableResult
     mutating func visit(_ target: String, _ html: String) throws -> Bool {
         let url = try WebURL("http://a.test" + target)
-        guard !guardMachine.refuses(url) else { return false }
+        guard !guardMachine.refuses(url, parent: url) else { return false }
         fetched += 1
         finding = nil
-        guard guardMachine.started(url) else { return true }
+        guard guardMachine.started(url, depth: fetched) else { return true }
         read += 1
-        finding = guardMachine.read(url, PageText(Array(html.utf8).span, of: url))
+        let reading = guardMachine.read(url, PageText(Array(html.utf8).span, of: url))
+        finding = reading.finding
+        if let repetition = reading.repetition {
+            finding = guardMachine.generated(by: url, repetition, parent: url, depth: fetched)
+        }
         return true
     }
 }
@@ -140,6 +145,14 @@ struct TrapGuardTests {
         #expect((1_050...1_150).contains(host.fetched), "\(host.fetched) pages")
     }
 
+    @Test func `a trap with a clock on its pages ends later, and spares what an index lists`() throws {
+        var host = GuardedHost()
+        for page in 0..<2_000 { try host.visit("/list?page=\(page)", filler + "took \(9_000 + page) ms") }
+        #expect((1_500...1_700).contains(host.fetched))
+        let (url, index) = (try WebURL("http://a.test/list?page=5000"), try WebURL("http://a.test/"))
+        #expect(!host.guardMachine.refuses(url, parent: index))
+    }
+
     @Test func `traps side by side leave what is beside them open`() throws {
         var host = GuardedHost()
         for number in 0..<1_000 {
@@ -211,7 +224,13 @@ struct TrapGuardTests {
 
     @Test func `what waits of a closed shape is skipped, but not what a person named`() throws {
         var frontier = VirtualFrontier { $0.delayMs = 0 }
-        for number in 0..<300 { try frontier.discover("http://a.test/list?page=\(number)", depth: 1) }
+        for number in 0..<300 {
+            let url = try WebURL("http://a.test/list?page=\(number + 1)")
+            _ = frontier.machine.discover(
+                FrontierCandidate(
+                    url: url, identity: url.fingerprint, depth: number + 1, priority: 0, scope: .any,
+                    parent: try WebURL("http://a.test/list?page=\(number)"), payload: url.href))
+        }
         var skipped = 0
         while case let action = frontier.next(), action != .idle {
             switch action {
@@ -220,6 +239,7 @@ struct TrapGuardTests {
                 let entry = frontier.machine.entry(id)
                 if entry.isTextWanted {
                     _ = frontier.machine.pageRead(id, PageText(Array(filler.utf8).span, of: entry.url))
+                    _ = frontier.machine.pageGenerated(id)
                 }
                 frontier.machine.finish(id)
             case .skip(let id, .trap):
@@ -287,7 +307,7 @@ struct TrapGuardPartsTests {
         ("<a href=/1>next</a>", "<a href=/2>Next</a>"), ("<p>token ab12cd34ef", "<p>token 99zz00"),
         ("<img src=/a/logo.png>", "<IMG alt='' src='/b/logo.png?77'>"),
     ]) func `numbers, tokens, tags and links are left out`(one: String, other: String) throws {
-        #expect(try text(one) == text(other))
+        #expect(try text(one).pieces == text(other).pieces)
     }
 
     @Test(arguments: [

@@ -50,6 +50,10 @@ extension CrawlLane {
             start(generation)
         }
         for (task, place) in commit.started { begin(task, at: place) }
+        if entry.repetition != nil {
+            showTrapGuard(id, discovered: commit.queued.filter { !$0.isMoved }.map(\.candidate.url))
+        }
+        if record.status == 403 { committedForbidden(entry, record) }
         frontier.finish(id)
         forget(pending, in: durable)
         context.coordinator.removeOutstanding(1)

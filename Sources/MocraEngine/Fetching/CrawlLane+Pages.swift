@@ -147,7 +147,7 @@ extension CrawlLane {
         var verdict = answers.answered(
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
-        verdict.step = withInputs(verdict.step, id, record)
+        verdict.step = watchForBlock(withInputs(verdict.step, id, record), id, status: record.status, at: now)
         if verdict.isAlert { alert(verdict.step, record, response.url) }
         if context.archive != nil {
             file(id, response, verdict.step)
@@ -179,6 +179,7 @@ extension CrawlLane {
                 frontier.entry(id).payload, asked: response.request, status: response.status, to: target)
             await process(id, response, .handleStatus, record, redirect: next)
         case .fail(let failure, let isDeadLetter):
+            counters.warnings.add(.tooManyRedirects(response.url, limit: answers.maxRedirects))
             let failed = FetchRecord(failure, of: record)
             if isDeadLetter, context.durable != nil { return bury(id, failed) }
             count(record)
@@ -283,6 +284,7 @@ extension CrawlLane {
         count(kind)
         weigh(kind, module: pending.moduleIndex)
         if pending.isStart { note(url: pending.request.url.href, kind: kind.rawValue, record.message) }
+        reviewFailure(id, record, isRecorded: true)
         settle(id, .dead(kind), record, in: durable)
     }
 
@@ -311,6 +313,7 @@ extension CrawlLane {
     func skip(_ id: RequestID, _ reason: SkipReason) {
         let entry = frontier.entry(id)
         if entry.payload.isStart { note(entry.url, skipped: reason) }
+        if reason == .trap { counters.warnings.add(.trap(entry.url, isPersistent: context.durable != nil)) }
         if context.durable != nil, entry.payload.fallsBackFor > 0 {
             let failure = FetchFailure(kind: .generate, message: reason.explanation, isRetryable: false)
             return bury(id, FetchRecord(failure, fetchMs: 0, at: .now()))
@@ -329,14 +332,13 @@ extension CrawlLane {
         redirect: PendingRequest?
     ) async {
         let pending = frontier.entry(id).payload
-        let node = context.modules[pending.moduleIndex].nodes[pending.nodeIndex]
         let parseContext = parseContext(id, at: response.fetchedAt, fetchMs: response.fetchMs)
         let output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
         beginTurn(.page(id, record, mark: mark(pending.place.map { .request($0.key) }), turn: turn))
         let begunAt = meter.parseStart()
         do {
-            output = try await run(node, work, response, parseContext, turn)
+            output = try await run(pending, work, response, parseContext, turn)
             meter.parsed(pending, since: begunAt)
             guard endTurn() else { return }
             if isBrokenOff { return frontier.putBack(id) }
@@ -352,9 +354,11 @@ extension CrawlLane {
     }
 
     private func run(
-        _ node: ErasedNode, _ work: Work, _ response: consuming Response, _ parseContext: ParseContext,
+        _ pending: PendingRequest, _ work: Work, _ response: consuming Response, _ parseContext: ParseContext,
         _ turn: ParserTurn?
     ) async throws -> NodeOutput {
+        let (module, index) = (pending.moduleIndex, pending.nodeIndex)
+        let node = context.modules[module].nodes[index]
         let body =
             switch work {
             case .parse: node.parse
@@ -362,8 +366,9 @@ extension CrawlLane {
             }
         /// A selector that was wrong or too slow gave nothing: the page is not to pass for one without it.
         @Sendable func parse(_ response: borrowing Response) async throws -> NodeOutput {
-            let output = try await body(response, parseContext)
+            var output = try await body(response, parseContext)
             if let fault = response.extractionFault { throw fault }
+            review(&output, of: response, module: module, node: index)
             return output
         }
         guard let turn else { return try await parse(response) }
@@ -476,6 +481,7 @@ extension CrawlLane {
         _ output: NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?
     ) async {
         if context.archive != nil, await !isFiled(id) { return }
+        reviewFailure(id, record, isRecorded: !output.items.isEmpty)
         if let durable = context.durable {
             return await commit(output, id, record, redirect: redirect, in: durable)
         }
@@ -497,9 +503,12 @@ extension CrawlLane {
         if output.stopsRun { stopRun() }
         if let redirect { route(redirect, depth: entry.depth) }
         if !output.isFinished {
-            route(
+            let found = route(
                 output.requests, module: pending.moduleIndex, node: pending.nodeIndex, depth: entry.depth + 1,
                 stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps)
+            if entry.repetition != nil {
+                showTrapGuard(id, discovered: found.filter { frontier.refusal(of: $0) == nil }.map(\.url))
+            }
         }
         goOn(onward(from: entry, with: output, record, isRedirected: redirect != nil))
         frontier.finish(id)

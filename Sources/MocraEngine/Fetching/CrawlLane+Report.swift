@@ -21,6 +21,7 @@ extension CrawlLane {
         meter.report(to: &progress, context)
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
         progress.trouble = trouble
+        progress.outOfScope = outOfScope
         progress.hosts = frontier.hosts.count
         surveyHosts()
         progress.longestHostMs = survey.longestMs

@@ -127,20 +127,25 @@ extension CrawlLane {
     }
 
     /// Sends each request to the lane of its host, as one message a lane. `stayDepth`: of those that are no
-    /// step deeper than their page.
+    /// step deeper than their page. Returns those that this lane did not know.
+    @discardableResult
     func route(
         _ requests: [Request], module: Int, node: Int, depth: Int, stayDepth: Int? = nil, parent: WebURL?,
         laps: UInt16
-    ) {
+    ) -> [FrontierCandidate<PendingRequest>] {
         let candidates = candidates(
             requests, module: module, node: node, depth: depth, stayDepth: stayDepth, parent: parent,
             laps: laps)
-        guard !candidates.found.isEmpty else { return }
-        guard peers.count > 1 else { return dispatch(candidates.found, to: self) }
+        guard !candidates.found.isEmpty else { return [] }
+        guard peers.count > 1 else {
+            dispatch(candidates.found, to: self)
+            return candidates.found
+        }
         let batches = Dictionary(grouping: candidates.found) {
             RunContext.lane(of: $0.url, count: peers.count)
         }
         for (lane, batch) in batches { dispatch(batch, to: peers[lane]) }
+        return candidates.found
     }
 
     /// What a module asks for, ready for a frontier, without what is `known`: most links lead where the crawl
@@ -223,10 +228,14 @@ extension CrawlLane {
         _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int
     ) -> FrontierCandidate<PendingRequest> {
         let module = context.modules[pending.moduleIndex]
+        let isInScope =
+            module.scope.allows(pending.request.url.host)
+            || context.seedScope?.allows(pending.request.url, module: pending.moduleIndex) == true
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
-            priority: Self.sum(pending.request.priority, module.priority), scope: module.scope,
-            obeysRobots: context.obeysRobots(pending.moduleIndex), payload: pending)
+            priority: Self.sum(pending.request.priority, module.priority),
+            scope: isInScope ? .any : module.scope,
+            obeysRobots: context.obeysRobots(pending.moduleIndex), parent: pending.parent, payload: pending)
         // A list of pages, as a sitemap is, is none itself.
         let isList = module.nodes[pending.nodeIndex].bodyBytesMax != nil
         candidate.isLink = pending.parent != nil && !isList
@@ -246,6 +255,11 @@ extension CrawlLane {
             case .queued: queued += 1
             case .duplicate: break
             case .filtered(let reason):
+                if reason == .scope { outOfScope.count(candidate.url.host) }
+                if reason == .trap {
+                    counters.warnings.add(
+                        .urlTooLong(candidate.url, limit: context.frontierLimits.maxURLLength))
+                }
                 if candidate.payload.isStart { note(candidate, filtered: reason) }
             }
         }

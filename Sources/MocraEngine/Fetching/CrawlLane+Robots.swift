@@ -33,6 +33,7 @@ extension CrawlLane {
             step = machine.step(ticket, answer, random: random.next())
             found.freshMs = freshMs(download)
             if step == .readRules { found.rules = readRules(download) }
+            warn(of: step, ticket, reason: "status \(download.status)")
         } catch {
             inFlight -= 1
             frontier.robotsFetchEnded(ticket, sentAt: .now())
@@ -40,9 +41,29 @@ extension CrawlLane {
             if error.kind == .cancelled { return }
             if error.kind == .dns { meter.count(.lookupFailure) }
             step = machine.step(ticket, .failed(FetchFailure(error)), random: random.next())
+            warn(of: step, ticket, reason: error.message)
         }
         perform(step, ticket, found)
         pump()
+    }
+
+    /// Reports a failure of robots.txt that keeps the crawl from an origin.
+    private func warn(
+        of step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, reason: @autoclosure () -> String
+    ) {
+        // The earlier rules stay in force.
+        guard !ticket.isRefresh else { return }
+        switch step {
+        case .readRules, .allowAll, .fetch: return
+        case .disallowAll: break
+        case .failed(let failure):
+            // The pages would fail in the same way, and their errors say so.
+            let unreachable: [ErrorKind] = [
+                .dns, .connect, .timeoutConnect, .tls, .proxy, .blocked, .config, .internal,
+            ]
+            if ticket.url.origin == ticket.home.origin, unreachable.contains(failure.kind) { return }
+        }
+        counters.warnings.add(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
     private func robotsRequest(_ url: WebURL) -> FetchRequest {

@@ -7,7 +7,8 @@ extension CrawlLane {
     /// Adds the session's cookies to the header fields of a request. One of the same name that the request
     /// or its module brings wins.
     func addCookies(to headers: inout [HeaderField], of pending: PendingRequest) {
-        guard let sessions = context.sessions, sessions.isUsed[pending.moduleIndex],
+        guard let sessions = context.sessions,
+            sessions.applies(to: pending.request.url, module: pending.moduleIndex),
             let cookies = sessions.field(
                 for: pending.request.url, of: Self.session(of: pending.request, pending.moduleIndex),
                 at: .now())
@@ -24,7 +25,13 @@ extension CrawlLane {
 
     /// Takes the cookies that an answer sets; nil when it changes none.
     func takeCookies(_ response: borrowing Response, module: Int) -> CookieChanges? {
-        guard let sessions = context.sessions, sessions.isUsed[module], response.header("set-cookie") != nil
+        guard let sessions = context.sessions else { return nil }
+        if let target = response.redirectTarget, let gates = sessions.gates[module] {
+            gates.redirected(
+                response.url, after: response.redirectChain, to: target,
+                setsCookie: response.header("set-cookie") != nil)
+        }
+        guard sessions.applies(to: response.url, module: module), response.header("set-cookie") != nil
         else { return nil }
         var fields: [String] = []
         response.forEachHeader { name, value in
@@ -92,9 +99,18 @@ extension CrawlLane {
         var pending = pending
         pending.request = request
         var next = Redirects.follow(pending, status: status, to: target)
-        if context.sessions?.isUsed[pending.moduleIndex] == true, next.redirectChain.contains(target) {
-            next.request.dontFilter = true
+        let module = pending.moduleIndex
+        if context.sessions?.applies(to: target, module: module) == true {
+            if next.redirectChain.contains(target) { next.request.dontFilter = true }
+        } else if next.redirectChain.contains(target) {
+            // After a POST the same URL is another request.
+            if request.method == next.request.method { counters.warnings.add(.redirectLoop(target)) }
+        } else if PageReview.isCookieNotice(target),
+            context.sessions?.gates[module]?.setCookie(next.redirectChain) == true
+        {
+            counters.warnings.add(.cookieGate(next.redirectChain[0]))
         }
+        if pending.isStart { followSeed(next.redirectChain[0], to: target, module: module) }
         // What inputs wait for is wherever the page is now, also where the crawl has been.
         if pending.fallsBackFor > 0 { next.request.dontFilter = true }
         return next

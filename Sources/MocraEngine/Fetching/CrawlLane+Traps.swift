@@ -17,8 +17,20 @@ extension CrawlLane {
                 }
             }
         }
-        guard let finding = frontier.pageRead(id, text) else { return }
-        noteHost(String(response.url.host)) { host in
+        if let finding = frontier.pageRead(id, text) { persist(finding, of: response.url) }
+    }
+
+    /// Tells the trap guard which URLs a page without new text has discovered.
+    func showTrapGuard(_ id: RequestID, discovered: [WebURL]) {
+        let url = frontier.entry(id).url
+        let shape = URLShape(url)
+        // A trap may alternate between the names of one site.
+        guard discovered.contains(where: { $0.host == url.host || URLShape($0) == shape }) else { return }
+        if let finding = frontier.pageGenerated(id) { persist(finding, of: url) }
+    }
+
+    private func persist(_ finding: TrapGuardMachine.Finding, of url: WebURL) {
+        noteHost(String(url.host)) { host in
             switch finding {
             case .closed(let shape):
                 host.closedShapes.append(shape)

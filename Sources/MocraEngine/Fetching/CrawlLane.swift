@@ -90,6 +90,10 @@ actor CrawlLane<Lane: DownloadLane> {
     let startedAt = LoopInstant.now()
     var notices: [RunNotice] = []
     var noticesLeftOut = 0
+    /// Empty in a persistent run, whose store counts them.
+    var outOfScope = OutOfScopeHosts()
+    /// Hosts that recently returned 403, by the frontier's host index.
+    var forbidden: [Int: HostBlockMachine<ForbiddenPage>] = [:]
     /// As `RunProgress.trouble`.
     var trouble: String?
     /// Answers by the frontier's host index.

@@ -43,8 +43,10 @@ final class DurableRun: Sendable {
         var delta = RunCounters()
     }
 
-    /// What a commit made of what a page led to, beside the URLs that went to their lanes.
+    /// What a commit made of what a page led to.
     struct Commit: Sendable {
+        /// Already delivered to their lanes.
+        var queued: [FrontierStore.Queued] = []
         var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
         /// The rows of `tasks`, in order.
         var tasks: [StoredTask.Place] = []
@@ -127,6 +129,7 @@ final class DurableRun: Sendable {
             let admitted = try frontier.admit(
                 completion.found, known: completion.known, parentLog: log, &batch)
             commit.refusedStarts = admitted.refusedStarts
+            commit.queued = admitted.queued
             admission.value = admitted
             for task in completion.tasks {
                 commit.tasks.append(frontier.putTask(task, parentLog: log, &batch))
@@ -391,7 +394,8 @@ final class DurableRun: Sendable {
         if let failure { throw failure }
     }
 
-    private func submit(
+    /// Commits a change without waiting for it.
+    func submit(
         _ apply: @escaping @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> Void,
         then: @escaping @Sendable () -> Void = {}
     ) {
@@ -432,7 +436,11 @@ final class DurableRun: Sendable {
         let end: LogRow.End
         switch completion.settlement {
         case .done: end = .done
-        case .filtered: end = .filtered
+        case .filtered(let reason):
+            end = .filtered
+            if reason == .trap {
+                DeferredURLs(frontier: frontier).add(completion.candidate, at: place.key, &batch)
+            }
         case .dead(let kind):
             end = .dead
             try frontier.addLetter(

@@ -66,6 +66,9 @@ struct RunContext: Sendable {
     let fieldWatch: FieldWatch
     /// Where answers are kept as they came; nil in most runs.
     let archive: RunArchive?
+    /// Nil for a run with legacy defaults.
+    let seedScope: SeedScope?
+    let review: PageReview
 
     /// What waits for a person.
     var suspensions: SuspensionMeter { durable?.suspensions ?? workflow.suspensions }

@@ -1,6 +1,7 @@
 // What the lanes of a run share: how much is outstanding, and how the run ends.
 // Must not know of hosts or pages; a lane tells it numbers.
 
+import MocraFastPath
 import Synchronization
 
 /// The few numbers that all lanes of a run touch, and the gate that its end opens.
@@ -32,6 +33,8 @@ final class RunCoordinator: Sendable {
         var waiter: CheckedContinuation<End, Never>?
         var stopCause: StopCause?
         var startOrigins: [Set<String>]
+        /// The hosts of all start origins, as hashed by `FrontierKey.host`.
+        var seedHosts: Set<UInt64> = []
         var lastLook: (@Sendable () -> Bool)?
         /// Nodes that wait until less is outstanding.
         var waitsForRoom: [(outstandingMax: Int, continuation: CheckedContinuation<Void, Never>)] = []
@@ -239,7 +242,16 @@ final class RunCoordinator: Sendable {
     // MARK: Origins that a module's credentials are for
 
     func addStartOrigins(_ origins: Set<String>, module: Int) {
-        gate.withLock { $0.startOrigins[module].formUnion(origins) }
+        let hosts = origins.compactMap { origin in (try? WebURL(origin)).map { FrontierKey.host($0.host) } }
+        gate.withLock { gate in
+            gate.startOrigins[module].formUnion(origins)
+            gate.seedHosts.formUnion(hosts)
+        }
+    }
+
+    func isSeedHost(_ host: Substring) -> Bool {
+        let key = FrontierKey.host(host)
+        return gate.withLock { $0.seedHosts.contains(key) }
     }
 
     func isStartOrigin(_ origin: String, module: Int) -> Bool {

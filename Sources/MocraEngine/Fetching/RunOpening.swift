@@ -9,6 +9,8 @@ struct RunOpening {
     let run: RunIdentifier
     /// Nothing was there before.
     let isNew: Bool
+    /// Version 0.1.0 began the run. It keeps that version's scope and URL normalisation.
+    let hasLegacyDefaults: Bool
     let counts: StoredCounts
     let modules: ModuleNumbers
     /// How far the sinks are.
@@ -22,6 +24,7 @@ struct RunOpening {
     private let batch: StoreBatch
 
     private static let runKey = Array("run".utf8)
+    private static let defaultsKey = Array("defaults".utf8)
     private static let epochKey = Array("epoch".utf8)
     /// Processes that work may take down with it.
     static let deathsMax = 3
@@ -41,11 +44,14 @@ struct RunOpening {
         }
         isNew = known == nil
         run = known ?? newRun
+        let defaults = try store.value(.meta, Self.defaultsKey)
+        hasLegacyDefaults = known != nil && defaults == nil
         if isNew {
             var writer = RowWriter()
             writer.sortable(run.high)
             writer.sortable(run.low)
             batch.put(.meta, Self.runKey, writer.bytes)
+            batch.put(.meta, Self.defaultsKey, [1])
         }
         var stored =
             try Self.row(store, StoredModules.key, "modules") { bytes throws(RowError) in
@@ -62,6 +68,7 @@ struct RunOpening {
                 try StoredCounts(bytes)
             } ?? StoredCounts()
         counts.counters.warnings = try WarningRow.table(in: store)
+        counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
         var outbox =
             try Self.row(store, Outbox.key, "outbox") { bytes throws(RowError) in

@@ -28,13 +28,19 @@ final class SessionCookies: Sendable {
     let moduleNames: [String]
     /// By module, whether its requests have a session.
     let isUsed: [Bool]
+    /// For the modules that neither have a session nor rule one out.
+    let gates: [Int: CookieGates]
     private let limits: CookieJar.Limits
     private let parts: [Part]
 
     /// - Parameter limits: Of each jar.
-    init(moduleNames: [String], isUsed: [Bool], limits: CookieJar.Limits = CookieJar.Limits()) {
+    init(
+        moduleNames: [String], isUsed: [Bool], gates: [Int: CookieGates] = [:],
+        limits: CookieJar.Limits = CookieJar.Limits()
+    ) {
         self.moduleNames = moduleNames
         self.isUsed = isUsed
+        self.gates = gates
         var share = limits
         share.bytesMax = limits.bytesMax / Self.partCount
         self.limits = share
@@ -42,6 +48,11 @@ final class SessionCookies: Sendable {
     }
 
     // MARK: Requests and answers
+
+    /// Whether a module stores and sends cookies for a URL.
+    func applies(to url: WebURL, module: Int) -> Bool {
+        isUsed[module] || gates[module]?.contains(url) == true
+    }
 
     /// The Cookie field of a request; nil when the session has none for it.
     func field(for url: WebURL, of session: Session, at now: WallClockInstant) -> String? {
@@ -113,6 +124,7 @@ final class SessionCookies: Sendable {
 
     /// Takes a cookie of the store.
     func restore(_ row: CookieRow, module: Int) {
+        gates[module]?.insert(site: row.site)
         part(of: row.site).jars.withLock {
             $0[Session(module: module, name: row.session), default: CookieJar(limits: limits)]
                 .restore(row.entry, site: row.site)

@@ -6,13 +6,17 @@ import MocraFastPath
 extension SessionCookies {
     private static let givenKey = Array("cookies_given".utf8)
 
-    /// Empty jars for the modules that want sessions; nil when none does.
+    /// Empty jars for the modules that want sessions or may meet a cookie gate; nil without any.
     ///
     /// - Parameter isDefault: Whether a module that does not say has them.
     private convenience init?(_ modules: [CompiledModule], isDefault: Bool) {
         let isUsed = modules.map { $0.usesSession ?? isDefault }
-        guard isUsed.contains(true) else { return nil }
-        self.init(moduleNames: modules.map(\.name), isUsed: isUsed)
+        var gates: [Int: CookieGates] = [:]
+        for index in modules.indices where !isUsed[index] && modules[index].usesSession == nil {
+            gates[index] = CookieGates()
+        }
+        guard isUsed.contains(true) || !gates.isEmpty else { return nil }
+        self.init(moduleNames: modules.map(\.name), isUsed: isUsed, gates: gates)
     }
 
     /// The sessions of a run that keeps nothing; nil when no module has any.

@@ -7,9 +7,12 @@ import MocraFastPath
 /// Shape: an object, so that candidates and entries are small and their copies cost one reference.
 final class RequestSubject<Payload: Sendable>: Sendable {
     let url: WebURL
+    /// The page that linked to it.
+    let parent: WebURL?
     let payload: Payload
 
-    init(_ url: WebURL, _ payload: Payload) {
+    init(_ url: WebURL, parent: WebURL?, _ payload: Payload) {
+        self.parent = parent
         self.url = url
         self.payload = payload
     }
@@ -30,9 +33,9 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, scope: CrawlScope,
-        obeysRobots: Bool = true, payload: Payload
+        obeysRobots: Bool = true, parent: WebURL? = nil, payload: Payload
     ) {
-        subject = RequestSubject(url, payload)
+        subject = RequestSubject(url, parent: parent, payload)
         self.identity = identity
         self.depth = depth
         self.priority = priority
@@ -55,6 +58,6 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var url: WebURL { subject.url }
     var payload: Payload {
         get { subject.payload }
-        set { subject = RequestSubject(url, newValue) }
+        set { subject = RequestSubject(url, parent: subject.parent, newValue) }
     }
 }

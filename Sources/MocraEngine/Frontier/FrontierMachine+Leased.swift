@@ -48,7 +48,17 @@ extension FrontierMachine {
     /// What the page of a leased request says, whose entry asks for it. Returns what that says of its host.
     mutating func pageRead(_ id: RequestID, _ text: PageText) -> TrapGuardMachine.Finding? {
         table[id].isTextWanted = false
-        return hosts[table[id].host].traps?.read(table[id].url, text)
+        let reading = hosts[table[id].host].traps?.read(table[id].url, text)
+        table[id].repetition = reading?.repetition
+        return reading?.finding
+    }
+
+    /// The page of a leased request was the first to link to some URL.
+    mutating func pageGenerated(_ id: RequestID) -> TrapGuardMachine.Finding? {
+        let entry = table[id]
+        guard let repetition = entry.repetition, let parent = entry.subject.parent else { return nil }
+        return hosts[entry.host].traps?.generated(
+            by: entry.url, repetition, parent: parent, depth: entry.depth)
     }
 
     /// Everything about a leased request is done.

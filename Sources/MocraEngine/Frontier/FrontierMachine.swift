@@ -208,10 +208,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// Why a URL is not to be taken in, whether or not it is known.
     func refusal(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
-        if candidate.url.href.utf8.count > limits.maxURLLength { return .trap }
         if !candidate.scope.allows(candidate.url.host) { return .scope }
         if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
         if candidate.isLink, !limits.filter.isEmpty, !limits.filter.allows(candidate.url) { return .filter }
+        if candidate.url.href.utf8.count > limits.maxURLLength { return .trap }
         if let domains, domains.budget(ofHost: candidate.url.host).isUsed { return .budget }
         return closedFor
     }
@@ -276,7 +276,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             switch step {
             case .fetch(let id):
                 if table[id].isJudged {
-                    table[id].isTextWanted = hosts[host].traps?.started(table[id].url) ?? false
+                    table[id].isTextWanted =
+                        hosts[host].traps?.started(table[id].url, depth: table[id].depth) ?? false
                 }
                 table[id].starts += 1
                 table[id].startedAt = now

@@ -48,6 +48,22 @@ extension FrontierStore {
         DeadLetterStore.add(try letters.row(letter), to: &batch)
     }
 
+    /// Turns a URL that was settled as done into a dead letter.
+    func deadLetter(
+        done candidate: Candidate, _ kind: ErrorKind, _ record: FetchRecord, tries: RequestTries,
+        _ batch: inout StoreBatch
+    ) throws(StoreError) {
+        if let identity = candidate.identity {
+            guard var seen = try seenRow(identity), seen.fate == .done else { return }
+            seen.fate = .dead(kind)
+            putSeen(identity, seen, &batch)
+        }
+        try addLetter(candidate, kind, record, tries: tries, &batch)
+        counts.ledger.done -= 1
+        counts.ledger.dead += 1
+        counts.counters.errors[kind, default: 0] += 1
+    }
+
     /// Gives up a queued URL whose node is registered no more.
     func buryLost(_ row: FrontierRow, _ key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
         guard let names = modules.names(row.node) else {

@@ -34,6 +34,8 @@ final class FrontierStore: @unchecked Sendable {
     let letters: DeadLetterStore
     /// As `RunOptions.trace`. Before the first change.
     var trace: TraceContext?
+    /// `frontier.max_url_length`, for warnings. Before the first change.
+    var maxURLLength = FrontierConfiguration().maxURLLength
     var workflow: StoredWorkflow
     let identifiers = UUIDv7Generator()
     var counts: StoredCounts
@@ -128,6 +130,7 @@ final class FrontierStore: @unchecked Sendable {
         case .filtered(let reason) where refusal == nil && [.depth, .filter, .scope].contains(reason):
             counts.ledger.filtered -= 1
             counts.skips[reason, default: 0] -= 1
+            if reason == .scope { counts.outOfScope.remove(candidate.url.host, &batch) }
             enqueue(candidate, parentLog, &batch, &admission)
         case .queued(let order, let keyDepth, let sequence)
         where refusal == nil && maxDepth != nil && candidate.depth < known.depth:
@@ -181,6 +184,8 @@ final class FrontierStore: @unchecked Sendable {
         _ admission: inout Admission
     ) {
         counts.skip(reason)
+        if reason == .scope { counts.outOfScope.count(candidate.url.host, &batch) }
+        if reason == .trap { warn(.urlTooLong(candidate.url, limit: maxURLLength), &batch) }
         if candidate.payload.isStart { admission.refusedStarts.append((candidate, reason)) }
         guard let identity = candidate.identity else { return }
         putSeen(
@@ -330,7 +335,7 @@ final class FrontierStore: @unchecked Sendable {
         }
         return Candidate(
             url: row.request.url, identity: row.identity, depth: row.depth, priority: row.priority,
-            scope: .any, payload: pending)
+            scope: .any, parent: row.parent, payload: pending)
     }
 
     /// The origins that a module's credentials are for.

@@ -72,6 +72,12 @@ struct HostBreakerMachine: Sendable, Equatable {
         loss?.message = "the host was abandoned after an hour of only 429 or 503: \(failure.message)"
     }
 
+    /// Fails everything that waits for the host.
+    mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) {
+        restedAt = now
+        loss = failure
+    }
+
     /// A fetch that began at `startedAt` got none. Returns until when the host is to rest now, if it is.
     ///
     /// - Parameter isFirst: The URL was not tried before. A few bad pages that are tried again and again are

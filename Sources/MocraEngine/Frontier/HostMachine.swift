@@ -132,7 +132,7 @@ struct HostMachine: Sendable {
         _ entry: RequestEntry<Payload>, _ id: RequestID, origin: Int, at now: LoopInstant
     ) -> Step? {
         // Judged when its turn comes, since what its host's pages are like is known then and here alone.
-        if entry.isJudged, traps?.refuses(entry.url) == true {
+        if entry.isJudged, traps?.refuses(entry.url, parent: entry.subject.parent) == true {
             _ = origins[origin].queue.removeFirst()
             return .skip(id, .trap)
         }

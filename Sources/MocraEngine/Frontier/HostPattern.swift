@@ -69,6 +69,8 @@ public struct CrawlScope: Sendable, Equatable {
     private var hosts: Set<Substring> = []
     private var wildcards: [HostPattern] = []
     private var allowsAll: Bool
+    /// The hosts of the seed URLs in a default scope, which `SeedScope` extends. Empty in an explicit one.
+    private(set) var seedHosts: Set<Substring> = []
 
     /// Every host.
     public static let any = CrawlScope(allowsAll: true)
@@ -89,8 +91,18 @@ public struct CrawlScope: Sendable, Equatable {
         }
     }
 
+    /// The default scope of a crawl that starts at `seeds`.
+    ///
+    /// A run also visits each seed's `www.` or bare twin, and the hosts to which a seed redirects within its
+    /// registrable domain.
+    public init(seeds: [WebURL], allowing patterns: [HostPattern] = []) {
+        self.init(patterns)
+        seedHosts = Set(seeds.lazy.map { String($0.host)[...] })
+    }
+
     /// Complexity: O(1), and O(number of wildcards) for a host that is not listed.
     public func allows(_ host: Substring) -> Bool {
-        allowsAll || hosts.contains(host) || wildcards.contains { $0.matches(host) }
+        allowsAll || seedHosts.contains(host) || hosts.contains(host)
+            || wildcards.contains { $0.matches(host) }
     }
 }

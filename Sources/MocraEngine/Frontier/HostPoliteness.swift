@@ -154,6 +154,9 @@ struct HostPoliteness: Sendable, Equatable {
         if let rest { block(until: rest) }
     }
 
+    /// Fails everything that waits for the host.
+    mutating func abandon(_ failure: FetchFailure, at now: LoopInstant) { breaker.abandon(failure, at: now) }
+
     /// Whether the host may have been given up; `loss(at:)` knows.
     var isLost: Bool { breaker.isLost }
 

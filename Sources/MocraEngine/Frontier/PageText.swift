@@ -25,6 +25,8 @@ struct PageText: Sendable, Equatable {
 
     private(set) var pieces: [Piece] = []
     private(set) var words = 0
+    /// One hash of the numbers and short codes that are not in the page's URL.
+    private(set) var figures: UInt32 = 0
 
     /// A page that says nothing.
     init() {}
@@ -36,6 +38,7 @@ struct PageText: Sendable, Equatable {
         var scan = TextScan(leavingOut: Self.words(of: url))
         scan.read(body)
         words = scan.words
+        figures = UInt32(truncatingIfNeeded: scan.figures >> 32)
         pieces = Self.condensed(scan.pieces)
     }
 
@@ -54,12 +57,10 @@ struct PageText: Sendable, Equatable {
                 byte = high << 4 | low
                 index += 2
             }
-            if !word.take(byte) {
-                if let hash = word.end() { set.insert(hash) }
-            }
+            if !word.take(byte) { set.insert(word.end()) }
             index += 1
         }
-        if let hash = word.end() { set.insert(hash) }
+        set.insert(word.end())
         return set
     }
 
@@ -91,34 +92,61 @@ struct PageText: Sendable, Equatable {
 
 /// A word as it is read.
 private struct TextWord {
-    /// A longer word is a token.
+    struct Hashes {
+        /// Nil for a number or a token.
+        var text: UInt64?
+        /// Nil for a token, and without digits.
+        var figure: UInt64?
+        /// The number of words that it counts as.
+        var count = 1
+    }
+
+    /// A longer ASCII word is a token.
     private static let bytesMax = 20
+    /// A longer mix of ASCII letters and digits is a token rather than a part number.
+    private static let codeBytesMax = 7
+    /// A word in a script without spaces: two characters in UTF-8.
+    private static let unspacedWordBytes = 6
 
     private var hash: UInt64 = 0
-    private var bytes = 0
-    private var hasDigit = false
+    private var number: UInt64 = 0
+    private var letters = 0
+    private var digits = 0
+    private var letterBits: UInt8 = 0
+
+    var isEmpty: Bool { letters == 0 && digits == 0 }
 
     /// False for a byte that ends a word. Letters count without their case, those outside ASCII as they are.
     @inline(__always)
     mutating func take(_ byte: UInt8) -> Bool {
         if ASCII.isLetter(byte) || byte >= 0x80 {
             // No multiplication here: this is done for nearly each byte of a page's text.
-            hash = (hash << 5 | hash >> 59) ^ UInt64(byte | 0x20)
+            hash = (hash << 5 | hash >> 59) ^ UInt64(byte >= 0x80 ? byte : byte | 0x20)
+            letterBits |= byte
+            letters += 1
         } else if ASCII.isDigit(byte) {
-            hasDigit = true
+            number = number &* 10 &+ UInt64(byte - 0x30)
+            digits += 1
         } else {
             return false
         }
-        bytes += 1
         return true
     }
 
-    /// The hash of the word that ends here; nil when there was none, or a number or a token.
+    /// Ends the word. Tokens are ASCII: Chinese, Japanese and Thai put whole clauses between two spaces.
     @inline(__always)
-    mutating func end() -> UInt64? {
-        guard bytes > 0 else { return nil }
+    mutating func end() -> Hashes {
         defer { self = TextWord() }
-        return hasDigit || bytes > Self.bytesMax ? nil : Self.joined(UInt64(bytes), hash)
+        var hashes = Hashes()
+        let isASCII = letterBits < 0x80
+        if letters > 0, !isASCII || digits == 0 && letters <= Self.bytesMax {
+            hashes.text = Self.joined(UInt64(letters), hash)
+            if letters > Self.bytesMax { hashes.count = letters / Self.unspacedWordBytes }
+        }
+        if digits > 0, !isASCII || letters == 0 || letters + digits <= Self.codeBytesMax {
+            hashes.figure = Self.joined(~number, hash)
+        }
+        return hashes
     }
 
     @inline(__always)
@@ -145,7 +173,12 @@ private struct WordSet {
     private var mask: UInt64 = 0
     private var hashes: [UInt64] = []
 
-    mutating func insert(_ hash: UInt64) {
+    mutating func insert(_ word: TextWord.Hashes) {
+        if let text = word.text { insert(text) }
+        if let figure = word.figure { insert(figure) }
+    }
+
+    private mutating func insert(_ hash: UInt64) {
         mask |= 1 << (hash >> 58)
         hashes.append(hash)
     }
@@ -160,6 +193,7 @@ private struct WordSet {
 private struct TextScan {
     private(set) var pieces: [TextPiece] = []
     private(set) var words = 0
+    private(set) var figures: UInt64 = 0
     private let leftOut: WordSet
     private var word = TextWord()
     private var piece = TextPiece()
@@ -192,10 +226,15 @@ private struct TextScan {
     }
 
     private mutating func endWord() {
-        guard let hash = word.end() else { return }
+        guard !word.isEmpty else { return }
+        let hashes = word.end()
+        if let figure = hashes.figure, !leftOut.contains(figure) {
+            figures = TextWord.joined(figures, figure)
+        }
+        guard let hash = hashes.text else { return }
         let isLeftOut = leftOut.contains(hash)
         piece.take(whole: hash, bare: isLeftOut ? nil : hash)
-        if !isLeftOut { words += 1 }
+        if !isLeftOut { words += hashes.count }
     }
 
     private mutating func endPiece() {

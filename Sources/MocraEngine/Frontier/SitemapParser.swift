@@ -46,6 +46,8 @@ struct SitemapParser: ~Copyable {
     private var report = SitemapReport()
     /// After a bound or an error: nothing more is read.
     private var isOver = false
+    /// Whether one of `SitemapLimits` ended the reading.
+    private(set) var isLimited = false
 
     init(_ limits: SitemapLimits = SitemapLimits()) {
         self.limits = limits
@@ -160,6 +162,7 @@ struct SitemapParser: ~Copyable {
 
     /// A bound is reached: what was found counts, the rest is not read.
     private mutating func cut() {
+        isLimited = true
         isOver = true
         report.isTruncated = true
     }

@@ -25,6 +25,8 @@ struct StoredCounts: Sendable, Equatable {
     var fetched = 0
     /// On the wire, with pages and with what was tried again or given up.
     var receivedBytes = 0
+    /// Stored in rows of its own, like the warnings in `counters`.
+    var outOfScope = OutOfScopeHosts()
 
     init() {}
 

@@ -5,10 +5,15 @@ import MocraFastPath
 
 /// The trap guard of one host.
 ///
-/// A trap shows in two ways. The path itself may be proof (`URLShape.isEndless`). Else the pages are: once a
-/// shape of URLs has a crowd of pages, some of them are read, and when nearly each says nothing that others
-/// did not say before, numbers, dates and tokens aside, the shape is closed. A shape whose pages differ is
-/// never closed, however many there are.
+/// A trap is a URL pattern (a shape) that keeps generating URLs. Either the path alone shows that
+/// (`URLShape.isEndless`), or enough pages count against the shape to close it. A page counts only if
+/// - it has no new text, numbers and tokens aside,
+/// - it is the first to link to some URL,
+/// - it was found on a page whose shape also has pages with both properties, and
+/// - its shape already occurred at a smaller depth.
+///
+/// Leaf pages and hierarchies of fixed depth therefore never count, in whatever order they are fetched. A
+/// closed shape affects only URLs that were found on a page of a closed shape, not those that an index lists.
 ///
 /// What a page says is held against the finest of its shapes that has a crowd: a calendar is closed with its
 /// own URLs and not with the folder that it is in, while a folder of random names, each a shape of its own,
@@ -22,13 +27,25 @@ struct TrapGuardMachine: Sendable {
         case suspected([UInt64: UInt8])
     }
 
+    /// How a page without new text differs from earlier pages.
+    enum Repetition: Sendable, Equatable {
+        case exact
+        /// Its numbers are new. They may be data, or only a clock.
+        case newFigures
+    }
+
     /// What is known of a shape.
     private struct Crowd: Sendable {
         var pages: UInt32 = 0
-        /// Pages read that brought nothing new, less those that did, which count eight times.
+        /// Pages that counted against it, less eight for each page with new text.
         var repeats: UInt8 = 0
         /// So many pages more are read without a gap.
         var watched: UInt8 = 0
+        /// Pages with new figures since the last of them that counted.
+        var figurePages: UInt8 = 0
+        /// Whether a page without new text led to a new URL.
+        var generates = false
+        var depthMin = UInt32.max
     }
 
     /// Pages of a host before its shapes are counted: most hosts of a large crawl stay below, and cost
@@ -44,6 +61,8 @@ struct TrapGuardMachine: Sendable {
     static let watchedMax: UInt8 = 8
     /// Repeats at which a shape is closed.
     static let repeatsMax: UInt8 = 48
+    /// Pages with new figures that count as one repeat.
+    static let figurePagesPerRepeat: UInt8 = 32
     /// A finding comes after so many repeats more: a crawl that is killed often must get on with a trap.
     static let findingGap: UInt8 = 8
     /// What a page with something new counts against them.
@@ -75,12 +94,12 @@ struct TrapGuardMachine: Sendable {
         for (key, repeats) in shapes where crowds.count < Self.crowdsMax {
             crowds[key] = Crowd(
                 pages: UInt32(Self.crowdMin), repeats: min(repeats, Self.repeatsMax - 1),
-                watched: Self.watchedMax)
+                watched: Self.watchedMax, generates: true, depthMin: 0)
         }
     }
 
     /// A page is fetched for the first time. Returns whether `read` is to be told what it says.
-    mutating func started(_ url: WebURL) -> Bool {
+    mutating func started(_ url: WebURL, depth: Int) -> Bool {
         pagesStarted += 1
         guard pagesStarted > Self.hostPagesMin else { return false }
         if crowds.count > Self.crowdsMax - URLShape.levels { forgetSmallCrowds() }
@@ -91,6 +110,7 @@ struct TrapGuardMachine: Sendable {
             if level > 0, key == shape.keys[level - 1] { continue }
             var crowd = crowds[key] ?? Crowd()
             crowd.pages += 1
+            crowd.depthMin = min(crowd.depthMin, UInt32(clamping: depth))
             if crowd.pages == Self.crowdMin { crowd.watched = Self.watchedMax }
             crowds[key] = crowd
         }
@@ -98,11 +118,13 @@ struct TrapGuardMachine: Sendable {
         return crowd.watched > 0 || crowd.pages % Self.readingGap == 0
     }
 
-    /// A page was read. Returns what is to be remembered beyond this process.
-    mutating func read(_ url: WebURL, _ text: PageText) -> Finding? {
+    /// A page was read. Returns whether it repeats earlier pages, and what to persist.
+    mutating func read(_ url: WebURL, _ text: PageText) -> (repetition: Repetition?, finding: Finding?) {
         let shape = URLShape(url)
         // A page that was on its way when its shape was closed says nothing against the wider ones.
-        guard !isClosed(shape), let key = bearer(of: shape), var crowd = crowds[key] else { return nil }
+        guard !isClosed(shape), let key = bearer(of: shape), var crowd = crowds[key] else {
+            return (nil, nil)
+        }
         if !text.saysEnough || learn(text, in: shape.area) {
             crowd.watched -= min(crowd.watched, 1)
             crowds[key] = crowd
@@ -115,9 +137,26 @@ struct TrapGuardMachine: Sendable {
                 // Less is not remembered.
                 if repeats >= Self.findingGap { lowered[key] = left }
             }
-            return lowered.isEmpty ? nil : .suspected(lowered)
+            return (nil, lowered.isEmpty ? nil : .suspected(lowered))
         }
-        crowd.watched = Self.watchedMax
+        crowds[key]?.watched = Self.watchedMax
+        return (learn(text.figures) ? .exact : .newFigures, nil)
+    }
+
+    /// A page that repeats earlier ones was the first to link to some URL. Returns what to persist.
+    mutating func generated(by url: WebURL, _ repetition: Repetition, parent: WebURL, depth: Int) -> Finding?
+    {
+        let (shape, source) = (URLShape(url), URLShape(parent))
+        guard !isClosed(shape), let key = bearer(of: shape) else { return nil }
+        crowds[key]?.generates = true
+        guard var crowd = crowds[key], depth > crowd.depthMin,
+            isClosed(source) || bearer(of: source).flatMap({ crowds[$0] })?.generates == true
+        else { return nil }
+        if repetition == .newFigures {
+            crowd.figurePages = (crowd.figurePages + 1) % Self.figurePagesPerRepeat
+            crowds[key] = crowd
+            guard crowd.figurePages == 0 else { return nil }
+        }
         crowd.repeats = min(crowd.repeats + 1, Self.repeatsMax)
         crowds[key] = crowd
         guard crowd.repeats == Self.repeatsMax else {
@@ -134,9 +173,11 @@ struct TrapGuardMachine: Sendable {
     /// Shapes that are counted.
     var crowdCount: Int { crowds.count }
 
-    /// Whether a URL is not to be fetched, since it is one of a trap's.
-    func refuses(_ url: WebURL) -> Bool {
-        URLShape.isEndless(url) || !closed.isEmpty && isClosed(URLShape(url))
+    /// Whether a trap generated this URL, which was found on `parent`.
+    func refuses(_ url: WebURL, parent: WebURL?) -> Bool {
+        if URLShape.isEndless(url) { return true }
+        guard !closed.isEmpty, let parent else { return false }
+        return isClosed(URLShape(url)) && isClosed(URLShape(parent))
     }
 
     private func isClosed(_ shape: URLShape) -> Bool {

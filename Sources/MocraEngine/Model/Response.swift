@@ -99,20 +99,36 @@ extension Response {
         return Redirects.target(of: location, from: url)
     }
 
-    /// Title, links and base of an HTML page; without links for any other.
+    /// Title, links and base of an HTML page. A `Refresh` header adds a link to a response of any type.
     ///
     /// Complexity: one pass over the body, the first time; then O(1).
     public var page: PageFacts {
         facts.value {
-            let type = contentType
-            guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
-                return PageFacts(baseURL: url)
+            var page = bodyFacts
+            if let target = refreshTarget {
+                page.links.insert(PageLink(url: target, kind: .metaRefresh), at: 0)
             }
-            return withBody { body in
-                HTMLExtractor.facts(
-                    of: body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
-            }
+            return page
         }
+    }
+
+    private var bodyFacts: PageFacts {
+        let type = contentType
+        guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
+            return PageFacts(baseURL: url)
+        }
+        return withBody { body in
+            HTMLExtractor.facts(
+                of: body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
+        }
+    }
+
+    /// The URL in a `Refresh` header, which has the syntax of the `meta` element.
+    private var refreshTarget: WebURL? {
+        guard let field = header("refresh") else { return nil }
+        let bytes = Array(field.utf8)
+        guard let range = RefreshDirective.urlRange(in: bytes.span) else { return nil }
+        return Redirects.target(of: String(decoding: bytes[range], as: UTF8.self), from: url)
     }
 
     /// What the page asks of this crawler by X-Robots-Tag and meta elements; nothing when

@@ -109,6 +109,8 @@ struct CompiledModule: Sendable {
     let responseCache: CacheUse?
     let robots: RobotsMode?
     let maxErrors: Int?
+    let media: MediaUse
+    let listsPages: Bool
     let login: (any Login)?
     let preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
@@ -180,12 +182,12 @@ struct CompiledModule: Sendable {
         headers = module.headers
         cookies = module.cookies
         login = module.login
-        preProcess = module.preProcess
-        postProcess = module.postProcess
+        (preProcess, postProcess) = (module.preProcess, module.postProcess)
         sessionPool = options.sessionPool
         proxyPool = options.proxyPool
         responseCache = options.responseCache
         robots = options.robots
+        (media, listsPages) = (options.media, options.listsPages)
         maxErrors = options.maxErrors
         if let maxErrors, maxErrors < 0 { throw .maxErrors(module: module.name, found: maxErrors) }
         let wantsSession = !cookies.isEmpty || login != nil || sessionPool != nil

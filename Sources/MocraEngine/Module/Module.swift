@@ -46,6 +46,15 @@ extension Module {
     public func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {}
 }
 
+/// Whether a module needs the bodies of images, videos, archives and similar responses.
+enum MediaUse: Sendable {
+    case read
+    /// It reads text, which a server may have labelled as binary. Bodies over the size limit are skipped.
+    case text
+    /// Large bodies are skipped.
+    case unread
+}
+
 /// What a module asks of the engine for all its requests.
 public struct ModuleOptions: Sendable {
     /// The hosts that the module may visit. Nil: a spider stays on the hosts that it starts on, a module's
@@ -73,6 +82,9 @@ public struct ModuleOptions: Sendable {
     /// So many failures of its code in a row put it aside, or end the run where there is no other module; 0:
     /// none do; nil for what is configured.
     public var maxErrors: Int?
+    var media = MediaUse.read
+    /// Whether each response gives an item, so that an item is no sign that a page had content.
+    var listsPages = false
 
     /// Everything has a default.
     public init(

@@ -16,7 +16,7 @@ public struct SiteModule: Module {
     private let followsCookies: Bool
 
     /// - Parameters:
-    ///   - starts: Where to begin. Their hosts are in scope.
+    ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
     ///   - allowedHosts: More hosts in scope.
     ///   - headers: Header fields for every request. Credentials among them go to the starts' origins alone.
     ///   - sitemaps: Also crawl what the sitemaps list that the robots.txt of the starts' hosts name; a start
@@ -34,7 +34,7 @@ public struct SiteModule: Module {
         self.starts = starts
         usesSitemaps = sitemaps
         self.headers = headers
-        scope = CrawlScope(starts.map(HostPattern.init(hostOf:)) + allowedHosts)
+        scope = CrawlScope(seeds: starts, allowing: allowedHosts)
     }
 
     /// What its items may have, in the order in which they have it, beside the fields that are asked for.
@@ -45,7 +45,10 @@ public struct SiteModule: Module {
 
     public var options: ModuleOptions {
         // What is configured counts where nothing is asked for.
-        ModuleOptions(scope: scope, session: followsCookies ? true : nil)
+        var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
+        options.media = fields.isEmpty ? .unread : .text
+        options.listsPages = true
+        return options
     }
     public var workflow: Workflow {
         Workflow {
@@ -69,11 +72,19 @@ struct SitePage: Node {
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        if usesSitemaps, response.parent == nil, !response.isHTML {
+        var output = NodeOutput()
+        if usesSitemaps, SiteSitemap.mayBeSitemap(response) {
+            // Sitemaps have a larger size limit than pages.
+            if response.isTruncated { return .requests([SiteSitemap.refetch(response.url)]) }
             let sitemap = SiteSitemap.read(response)
             if sitemap.listsAnything { return sitemap.output }
+            for warning in sitemap.output.warnings { output.warn(warning) }
         }
-        var output = NodeOutput()
+        if usesSitemaps, response.parent == nil, let seed = response.redirectChain.first,
+            seed.host != response.url.host
+        {
+            output.follow(contentsOf: SiteRobots.requests(for: [response.url]))
+        }
         let page = response.page
         if response.robots.forbidsIndexing(at: response.fetchedAt) {
             output.skip(for: .noindex)
@@ -84,6 +95,7 @@ struct SitePage: Node {
                     response, title: page.title, links: page.links.count,
                     failure: fault ?? (page.isTruncated ? Self.tooManyLinks : nil), fields: fields))
         }
+        if page.isTruncated { output.warn(.tooManyLinks(response.url)) }
         let links = response.followableLinks
         output.skip(page.links.count - links.count, for: .nofollow)
         output.follow(contentsOf: links.lazy.map { Request($0.url) })

@@ -3,12 +3,14 @@
 
 import MocraFastPath
 
-/// Reads the robots.txt of a start's host for the sitemaps that it names.
+/// Reads the robots.txt of a start's host for the sitemaps that it names. Without any, tries /sitemap.xml.
 ///
 /// A page like any other, fetched beside the one that the rules come from: so it works with robots ignored,
 /// and what it leads to is kept and counted as everything else. No item is made of it.
 struct SiteRobots: Node {
     static let key: NodeKey = "robots"
+    /// Marks the request for an origin whose seed URL looks like a sitemap, so that none has to be guessed.
+    private static let seededKey = "sitemap_seeded"
 
     /// Its pages are asked for by others.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
@@ -20,6 +22,8 @@ struct SiteRobots: Node {
             guard seen.insert(start.origin).inserted else { return nil }
             var request = Request(RobotsTicket(origin: start.origin).home)
             request.node = key
+            request.isStep = false
+            if SiteSitemap.isNamedLikeSitemap(start) { request.meta[seededKey] = "true" }
             return request
         }
     }
@@ -30,7 +34,27 @@ struct SiteRobots: Node {
                 unsafe RobotsRules.parse(bytes.bindMemory(to: UInt8.self).span, productToken: "")
             }
         }
-        return .requests(rules.sitemapURLs(of: response.url).map { SiteSitemap.request($0, level: 0) })
+        let named = rules.sitemapURLs(of: response.url).map { SiteSitemap.request($0, level: 0) }
+        guard named.isEmpty else { return .requests(named) }
+        return .requests(guess(response.request) + SiteSitemap.displacedPage(response))
+    }
+
+    func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        response.redirectTarget?.path == "/robots.txt" ? NodeOutput() : .requests(guess(response.request))
+    }
+
+    func handleFailure(
+        _ failure: FetchFailure, of request: Request, _ context: ParseContext
+    ) async throws -> NodeOutput {
+        .requests(guess(request))
+    }
+
+    private func guess(_ request: Request) -> [Request] {
+        guard request.meta[Self.seededKey] == nil, let url = try? WebURL("/sitemap.xml", base: request.url)
+        else { return [] }
+        var guess = SiteSitemap.request(url, level: 0)
+        guess.meta[SiteSitemap.guessKey] = "true"
+        return [guess]
     }
 }
 
@@ -44,6 +68,8 @@ struct SiteSitemap: Node {
     private static let levelKey = "sitemap_level"
     /// Where a request keeps the node that gets the pages.
     private static let pagesKey = "sitemap_pages"
+    /// Marks the request for /sitemap.xml, which nothing has named.
+    fileprivate static let guessKey = "sitemap_guess"
 
     /// Its pages are asked for by others.
     func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
@@ -58,17 +84,78 @@ struct SiteSitemap: Node {
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        Self.read(response).output
+        let sitemap = Self.read(response)
+        guard !sitemap.listsAnything, response.isHTML else { return sitemap.output }
+        var output = response.meta[Self.guessKey] == nil ? sitemap.output : Self.missing(response.url)
+        output.follow(contentsOf: Self.displacedPage(response))
+        return output
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        .items([SiteItem(response, title: nil, location: response.redirectTarget?.href)])
+        if response.meta[Self.guessKey] != nil, [404, 410].contains(response.status) { return NodeOutput() }
+        return .items([SiteItem(response, title: nil, location: response.redirectTarget?.href)])
     }
 
     func handleFailure(
         _ failure: FetchFailure, of request: Request, _ context: ParseContext
     ) async throws -> NodeOutput {
         .items([SiteItem(failure, of: request, context)])
+    }
+
+    private static func missing(_ url: WebURL) -> NodeOutput {
+        var output = NodeOutput()
+        output.warn(.sitemapMissing(url))
+        return output
+    }
+
+    /// The warning for a request of this node that ended with an error; nil for other nodes.
+    static func warning(for request: Request, _ record: FetchRecord) -> CrawlWarning? {
+        guard request.meta[levelKey] != nil else { return nil }
+        if request.meta[guessKey] != nil, [404, 410].contains(record.status) {
+            return .sitemapMissing(request.url)
+        }
+        return .sitemapUnreadable(
+            request.url, reason: record.message.isEmpty ? "status \(record.status)" : record.message)
+    }
+
+    /// Fetches a URL again as a sitemap.
+    static func refetch(_ url: WebURL) -> Request {
+        var request = request(url, level: 0)
+        request.dontFilter = true
+        return request
+    }
+
+    /// Sites redirect missing files to an ordinary page. Its URL then counts as seen, although the page node
+    /// never got it.
+    fileprivate static func displacedPage(_ response: borrowing Response) -> [Request] {
+        guard let first = response.redirectChain.first, first.path != response.url.path, response.isHTML
+        else { return [] }
+        var request = Request(response.url)
+        (request.node, request.isStep, request.dontFilter) = (SitePage.key, false, true)
+        return [request]
+    }
+
+    fileprivate static func isNamedLikeSitemap(_ url: WebURL) -> Bool {
+        let target = url.requestTarget.lowercased()
+        return target.contains("sitemap")
+            || [".xml", ".gz", ".txt", ".rss", ".atom"].contains { target.hasSuffix($0) }
+    }
+
+    /// Whether a page is worth reading as a sitemap, whatever its media type. Feeds and lists of URLs count
+    /// only as seed URLs.
+    static func mayBeSitemap(_ response: borrowing Response) -> Bool {
+        let head = response.withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0.prefix(1_024)) }
+        }
+        let bytes = head.span
+        if bytes.contains(ignoringCase: "<html") { return false }
+        if bytes.contains(ignoringCase: "<urlset") || bytes.contains(ignoringCase: "<sitemapindex") {
+            return true
+        }
+        guard response.parent == nil else { return false }
+        guard response.isHTML else { return true }
+        return head.starts(with: [0x1F, 0x8B]) || bytes.contains(ignoringCase: "<rss")
+            || bytes.contains(ignoringCase: "<feed")
+            || bytes.hasPrefix(ignoringCase: "http", at: bytes.skippingWhitespace(from: 0))
     }
 
     /// One item for the sitemap, and requests for what it lists. What cannot be read on is told by the item's
@@ -98,13 +185,16 @@ struct SiteSitemap: Node {
             }
         }
         var failure: FetchFailure?
+        var isSitemap = true
         do throws(SitemapError) {
             try response.withBody { body throws(SitemapError) in
                 try unsafe body.withUnsafeBytes { bytes throws(SitemapError) in
                     try unsafe parser.feed(Span(_unsafeBytes: bytes), take)
                 }
             }
-            if try parser.finish(isWhole: !response.isTruncated, take).isTruncated {
+            let report = try parser.finish(isWhole: !response.isTruncated, take)
+            isSitemap = !requests.isEmpty || report.format != .unknown && report.skipped == 0
+            if report.isTruncated {
                 failure = FetchFailure(
                     kind: .tooLarge,
                     message: "the sitemap breaks off, or is larger than \(limits.entriesMax) entries or"
@@ -120,6 +210,12 @@ struct SiteSitemap: Node {
         output.emit(SiteItem(response, title: nil, links: requests.count, failure: failure))
         output.follow(contentsOf: requests)
         output.skip(tooDeep, for: .depth)
+        if [parser.isLimited, response.isTruncated, tooDeep > 0].contains(true) {
+            output.warn(.sitemapLimit(url, limits))
+        } else if let reason = failure?.message ?? (isSitemap ? nil : "it is not a sitemap, feed or URL list")
+        {
+            output.warn(.sitemapUnreadable(url, reason: reason))
+        }
         return (output, !requests.isEmpty || failure.map { $0.kind != .tooLarge } ?? false)
     }
 }

@@ -22,7 +22,7 @@ public protocol Spider: Sendable {
     /// 1 to 63 of `a-z`, `0-9`, `_` and `-`.
     static var name: String { get }
     static var version: Int { get }
-    /// Unless its `scope` says otherwise, pages are fetched from the hosts of `start` only.
+    /// Unless its `scope` says otherwise, the scope is `CrawlScope(seeds:)` of `start`.
     var options: ModuleOptions { get }
     /// Header fields for every request, beside those of the request itself.
     var headers: [HeaderField] { get }
@@ -93,7 +93,7 @@ struct SpiderModule<S: Spider>: Module {
     var options: ModuleOptions {
         var options = spider.options
         // Pages link to the whole web; a spider goes there only if it says so.
-        options.scope = options.scope ?? CrawlScope(spider.start.map { HostPattern(hostOf: $0.url) })
+        options.scope = options.scope ?? CrawlScope(seeds: spider.start.map(\.url))
         return options
     }
     var headers: [HeaderField] { spider.headers }

@@ -150,6 +150,7 @@ public struct RunProgress: Sendable, Equatable {
     package var sinks: [SinkProgress] = []
     /// Queued URLs in memory whose hosts rest, or were told to wait beyond their delay.
     package var blocked = 0
+    var outOfScope = OutOfScopeHosts()
 
     /// The most hosts that `slowestHosts` lists.
     static let slowestHostsMax = 5
@@ -174,6 +175,7 @@ public struct RunProgress: Sendable, Equatable {
         parses.merge(other.parses) { $0 + $1 }
         tallies.merge(other.tallies) { $0 + $1 }
         blocked += other.blocked
+        outOfScope.add(other.outOfScope)
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
         trouble = trouble ?? other.trouble
         hosts += other.hosts
@@ -191,6 +193,7 @@ public struct RunProgress: Sendable, Equatable {
         ledger.leased = min(leased, ledger.queued)
         ledger.queued -= ledger.leased
         counters = counters + counts.counters
+        outOfScope = counts.outOfScope
         skips = counts.skips.merging(counters.skips) { $0 + $1 }
     }
 

@@ -49,6 +49,10 @@ struct WarningTable: Sendable, Equatable {
         for warning in warnings { add(warning) }
     }
 
+    /// Removes and returns the warnings of a problem that has been resolved.
+    @discardableResult
+    mutating func remove(code: String) -> [CrawlWarning] { byCode.removeValue(forKey: code) ?? [] }
+
     private static func shortened(_ text: String) -> String {
         text.utf8.count <= textMax ? text : String(text.unicodeScalars.prefix(textMax))
     }

@@ -1,0 +1,74 @@
+import MocraFastPath
+
+/// Looks at a parsed response for signs that the crawl does not see what a browser would.
+struct PageReview: Sendable {
+    /// What a page requires before it shows its content.
+    enum Need: Sendable, Equatable {
+        case javaScript
+        case cookies
+    }
+
+    /// A media body up to this size is cheaper to receive than a new connection. Units: bytes.
+    private static let unreadBytesMax = 1 << 20
+
+    private let stripsSessionIDs: Bool
+    private let bodyBytesMax: Int
+
+    init(_ configuration: EngineConfiguration, hasLegacyDefaults: Bool) {
+        stripsSessionIDs = configuration.frontier.stripSessionIDs && !hasLegacyDefaults
+        bodyBytesMax = configuration.download.fetch.maxResponseSizeBytes
+    }
+
+    /// The size above which a media body is not downloaded; nil if the module may read it.
+    func mediaBytesMax(for module: CompiledModule) -> Int? {
+        guard module.middleware == nil else { return nil }
+        return switch module.media {
+        case .read: nil
+        case .text: bodyBytesMax
+        case .unread: min(Self.unreadBytesMax, bodyBytesMax)
+        }
+    }
+
+    /// Warns about a body that was cut at the size limit, unless nothing would have read the rest.
+    func reportTruncation(_ output: inout NodeOutput, of response: borrowing Response, readsAllTypes: Bool) {
+        let isHTML = response.isHTML
+        guard response.isSuccess, readsAllTypes || isHTML else { return }
+        output.warn(.responseTooLarge(response.url, limit: bodyBytesMax))
+    }
+
+    /// Removes session ids from the links of an HTML page. URLs from API responses stay as they are.
+    func removeSessionIDs(_ output: inout NodeOutput, of response: borrowing Response) {
+        guard stripsSessionIDs, let removal = SessionIDs.removal(from: output.requests, on: response.url),
+            response.isHTML
+        else { return }
+        output = output.replacing(requests: removal.requests, items: output.items)
+        output.warn(.sessionIDs(named: removal.name, count: removal.count, on: response.url))
+    }
+
+    /// Why an almost empty page is a dead end; nil for an ordinary page.
+    static func need(of response: borrowing Response, requests: [Request]) -> Need? {
+        let (url, status) = (response.url, response.status)
+        guard status == 200 || status == 202 || status == 403 else { return nil }
+        let leadsOn = requests.contains {
+            $0.url.host == url.host && $0.url.requestTarget != url.requestTarget
+        }
+        let isSeed = response.parent == nil
+        guard !leadsOn || isSeed else { return nil }
+        let stub = response.withBody { body in
+            unsafe body.withUnsafeBytes { bytes in unsafe StubPage(bytes.bindMemory(to: UInt8.self).span) }
+        }
+        guard let stub else { return nil }
+        if stub.hasScript, stub.mentionsJavaScript || stub.isBlank && !leadsOn {
+            return response.isHTML ? .javaScript : nil
+        }
+        guard !leadsOn, response.header("set-cookie") != nil, response.isHTML else { return nil }
+        let reloads = response.header("refresh") != nil
+        return stub.mentionsCookies || stub.hasRefresh || reloads ? .cookies : nil
+    }
+
+    /// Whether a redirect target looks like the page for visitors without cookies.
+    static func isCookieNotice(_ url: WebURL) -> Bool {
+        let bytes = Array(url.href.utf8)
+        return bytes.span.contains(ignoringCase: "cookie") || bytes.span.contains(ignoringCase: "consent")
+    }
+}

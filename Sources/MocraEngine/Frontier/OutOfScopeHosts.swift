@@ -1,0 +1,57 @@
+/// The hosts with the most out-of-scope URLs, in bounded memory.
+///
+/// A full table drops its rarer half, so counts are lower bounds.
+///
+/// ```
+/// meta row "out_of_scope/" | host: count
+/// ```
+struct OutOfScopeHosts: Sendable, Equatable {
+    private static let hostsMax = 512
+    private static let prefix = "out_of_scope"
+
+    private var counts: [String: Int] = [:]
+
+    init() {}
+
+    init(_ store: any Store) throws(StoreError) {
+        var stored: [String: Int] = [:]
+        try store.scanMeta(Self.prefix) { key, value throws(RowError) in
+            var reader = RowReader(value)
+            let host = String(decoding: key.dropFirst(Self.prefix.utf8.count + 1), as: UTF8.self)
+            stored[host] = try reader.count()
+            return true
+        }
+        counts = stored
+    }
+
+    /// The most frequent first.
+    var ranked: [(key: String, value: Int)] {
+        counts.sorted { $0.value != $1.value ? $0.value > $1.value : $0.key < $1.key }
+    }
+
+    /// Counts one URL. Returns the hosts that were dropped to make space.
+    @discardableResult
+    mutating func count(_ host: Substring) -> [String] {
+        let dropped = counts.count < Self.hostsMax ? [] : ranked.dropFirst(Self.hostsMax / 2).map(\.key)
+        for name in dropped { counts[name] = nil }
+        counts[String(host), default: 0] += 1
+        return dropped
+    }
+
+    /// Counts one URL of a persistent run.
+    mutating func count(_ host: Substring, _ batch: inout StoreBatch) {
+        for name in count(host) { batch.delete(.meta, Self.key(name[...])) }
+        var row = RowWriter()
+        row.number(counts[String(host), default: 0])
+        batch.put(.meta, Self.key(host), row.bytes)
+    }
+
+    /// Forgets a host that has come into scope.
+    mutating func remove(_ host: Substring, _ batch: inout StoreBatch) {
+        if counts.removeValue(forKey: String(host)) != nil { batch.delete(.meta, Self.key(host)) }
+    }
+
+    mutating func add(_ other: OutOfScopeHosts) { counts.merge(other.counts) { $0 + $1 } }
+
+    private static func key(_ host: Substring) -> [UInt8] { Array("\(prefix)/\(host)".utf8) }
+}
