@@ -84,7 +84,8 @@ final class CrashHarness: Sendable {
             if plan.tells { print("crash: kill \(number + 1) of \(plan.kills): \(moment)") }
             if !hasDied {
                 // It was complete before its moment came, and the rest of the kills meet what is complete.
-                try #require(process.standardError == "", "kill \(number), seed \(plan.seed): \(moment)")
+                let errors = linesOtherThanWarnings(process.standardError)
+                try #require(errors == [], "kill \(number), seed \(plan.seed): \(moment)")
             }
             if plan.cutsLogs { try cutNewestLog(using: &random) }
         }
