@@ -17,7 +17,8 @@ struct DashboardTests {
                 let links = (1...9).map { "<a href=\(request.target)/\($0)>x</a>" }.joined()
                 return Script([.pause(ms: 5)] + Script.html("<h1>Shop</h1>" + links).steps)
             }
-            let links = (1...60).map { "<a href=/\($0)>x</a>" }.joined()
+            let outOfScope = "<a href=http://127.0.0.2:1/catalogue>x</a>"
+            let links = (1...60).map { "<a href=/\($0)>x</a>" }.joined() + outOfScope
             return .html("<h1>Page \(request.target)</h1>" + (request.target == "/" ? links : ""))
         }
         let folder = try TemporaryDirectory(prefix: "mocra-dashboard")
@@ -25,12 +26,17 @@ struct DashboardTests {
             "mocra.toml",
             NodeProcess.file(
                 data: folder.file("data"),
-                NodeProcess.givesUp + NodeProcess.module(origin.url(), isRequired: true)
+                "[frontier]\ntrap_guard = false\n" + NodeProcess.givesUp
+                    + NodeProcess.module(origin.url(), isRequired: true)
                     + NodeProcess.module(origin.url("/shop"), name: "shop")))
         let node = try await NodeProcess(file, key: folder.write("key", "lab-key\n"))
         let run = try await node.dispatch("titles")
         #expect(try await node.completes(run), "\(node.process.standardError)")
-        #expect(try await node.mocra("runs", run).standardOutput.contains("1 dead letter"))
+        let summary = try await node.mocra("runs", run).standardOutput
+        for text in ["1 dead letter, 1 warning", "warning  out_of_scope (1)"] {
+            #expect(summary.contains(text), "\(summary)")
+        }
+        #expect(node.process.standardError.contains("warning run \(run): out_of_scope"))
         isBroken.set(false)
         // Without an end, so that there is something to look at.
         _ = try await node.dispatch("shop")
@@ -42,7 +48,7 @@ struct DashboardTests {
         try #require(result.ending == .exited(0), "\(result.standardOutput)\(result.standardError)")
         #expect(
             try await eventually {
-                try await node.mocra("runs", run).standardOutput.contains("discovered 61, done 61, queued 0")
+                try await node.mocra("runs", run).standardOutput.contains("done 61, queued 0")
             })
         try await node.stop()
     }

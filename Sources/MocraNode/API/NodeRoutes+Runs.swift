@@ -47,6 +47,11 @@ extension NodeRoutes {
     }
 
     private static let counts: APISchema = .map(.integer(nil))
+    private static let warning: APISchema = .object([
+        .init("code", .string), .init("subject", .string),
+        .init("severity", .choice(["warning", "limit", "refused"])), .init("count", .integer(nil)),
+        .init("example", .string), .init("cause", .string), .init("remedy", .string),
+    ])
     private static let run: APISchema = .object([
         .init("id", .string), .init("modules", .array(.string)),
         .init("origin", .choice(["api", "schedule", "start"])), .init("account", .string),
@@ -68,7 +73,7 @@ extension NodeRoutes {
                 .init("items", .integer(nil)), .init("bytes", .integer(nil)),
                 .init("status_classes", counts), .init("errors", counts), .init("skipped", counts),
                 .init("ledger", counts), .init("suspended", .integer(nil)),
-                .init("notices", .array(.string)),
+                .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
             ])),
     ])
 

@@ -392,6 +392,7 @@ actor RunOffice {
             let (figures, letters) = (
                 table.runs[id]?.figures ?? RunFigures(), table.runs[id]?.deadLetters ?? 0
             )
+            for warning in figures.warnings ?? [] { log.warning("run \(id): \(warning)") }
             var line = "run \(id): \(outcome), \(figures.pages) pages, \(figures.items) items"
             if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
             // Nobody looks for the reason of something that says that it is well.

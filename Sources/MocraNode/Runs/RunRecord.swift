@@ -93,6 +93,8 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var suspended = 0
     /// What a person should know, a line each.
     public var notices: [String] = []
+    /// Why the result may be incomplete, totalled across resumes. Nil if there are no warnings.
+    public var warnings: [CrawlWarning]?
 
     /// Nothing happened yet.
     public init() {}
@@ -128,6 +130,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
             discovered: counts.discovered, done: counts.done, queued: counts.queued, leased: counts.leased,
             filtered: counts.filtered, dead: counts.dead)
         suspended = progress.suspended
+        warnings = progress.warnings.isEmpty ? nil : progress.warnings
         notices = progress.notices.map { notice in
             (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"
         }

@@ -34,6 +34,8 @@ TABLES = {
     "ledger": "balanced",
     "queues": "1,024",
     "events": "started",
+    "ended": "completed with warnings",
+    "warnings": "--allow-host 127.0.0.2",
 }
 READ_CHART = """name => {
   const all = selector => [...document.querySelectorAll(`#${name}-chart ${selector}`)];
@@ -235,7 +237,7 @@ async def main():
         arguments = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]
         arguments += ["--no-first-run", "--remote-debugging-port=0", f"--user-data-dir={profile}"]
         arguments += ["--hide-scrollbars", "--disable-background-networking", "--no-proxy-server"]
-        arguments += ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+        arguments += ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--window-size=1200,1000"]
         browser = subprocess.Popen(["chromium", *arguments], stderr=subprocess.PIPE, text=True)
         try:
             mark = "DevTools listening on "
