@@ -88,6 +88,13 @@ struct RunsCommand: AsyncParsableCommand {
         let columns = ["discovered", "done", "queued", "leased", "filtered", "dead"]
         print("  URLs     " + columns.map { "\($0) \(ledger[$0].count)" }.joined(separator: ", "))
         for notice in run["figures"]["notices"].texts { print("  note     \(notice)") }
+        for fields in run["figures"]["warnings"].list {
+            func text(_ name: String) -> String { fields[name].text ?? "" }
+            let warning = CrawlWarning(
+                code: text("code"), subject: text("subject"), count: fields["count"].count,
+                example: text("example"), cause: text("cause"), remedy: text("remedy"))
+            print("  warning  \(warning)")
+        }
     }
 
     private static func line(_ run: NodeAnswer) -> String {
@@ -99,6 +106,8 @@ struct RunsCommand: AsyncParsableCommand {
             + " \(figures["items"].count) items"
         let letters = run["dead_letters"].count
         if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
+        let warnings = figures["warnings"].list.count
+        if warnings > 0 { line += ", \(warnings) warning\(warnings == 1 ? "" : "s")" }
         let texts = [
             run["waits_for"].text.map { "waiting: " + $0 }, run["forecast"].text, run["reason"].text,
         ]
