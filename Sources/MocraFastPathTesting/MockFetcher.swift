@@ -197,7 +197,7 @@ public final class MockFetcher: HTTPFetching {
 extension FetchError {
     fileprivate init(content reason: String) {
         self.init(
-            kind: .internal, code: "CONTENT", message: "cannot produce the request body: \(reason)",
+            kind: .internal, code: "CONTENT", message: "the request body stream failed: \(reason)",
             isRetryable: false)
     }
 }
