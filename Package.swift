@@ -103,6 +103,10 @@ let package = Package(
         // The same for JSON.
         .target(name: "CMocraJSON", cSettings: cSettings),
 
+        // libxml2's XPath behind a header that does not include libxml2's: those pull in the system's ICU,
+        // which clashes with Foundation's.
+        .target(name: "CMocraXML", dependencies: ["CLibXML2"], cSettings: cSettings),
+
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
 
@@ -110,7 +114,7 @@ let package = Package(
         .target(
             name: "MocraEngine",
             dependencies: [
-                "MocraFastPath", "CMocraHTML", "CMocraJSON", "CPCRE2", "CLibXML2", "CRocksDB", "CLibPQ",
+                "MocraFastPath", "CMocraHTML", "CMocraJSON", "CPCRE2", "CMocraXML", "CRocksDB", "CLibPQ",
                 "CLibArchive", "CTOML", .product(name: "Yams", package: "Yams"),
             ],
             swiftSettings: swiftSettings),

@@ -37,7 +37,8 @@ enum ArrowChecks {
         ImportRule(
             module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Extraction"]),
         ImportRule(
-            module: "CLibXML2", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Extraction"]),
+            module: "CMocraXML", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Extraction"]),
+        ImportRule(module: "CLibXML2", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Store"]),
         ImportRule(
             module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Sinks/Postgres"]),
@@ -114,7 +115,7 @@ enum ArrowChecks {
         ("xxhash", ["Sources/CXXHash/shim.h"]),
         ("libpsl", ["Sources/CPSL/shim.h"]),
         ("pcre2", ["Sources/CPCRE2/shim.h"]),
-        ("libxml/", ["Sources/CLibXML2/shim.h", "perf/peers/libxml_links.c"]),
+        ("libxml/", ["Sources/CMocraXML/xpath.c", "perf/peers/libxml_links.c"]),
         ("libpq", ["Sources/CLibPQ/shim.h"]),
         ("archive", ["Sources/CLibArchive/shim.h"]),
     ]
