@@ -165,8 +165,7 @@ extension Response {
             let type = contentType
             return withBody {
                 HTMLDocument(
-                    $0, url: url, charset: type?.charset, isXHTML: type?.isXHTML ?? false,
-                    faults: facts.faults)
+                    $0, url: url, contentType: type, faults: facts.faults)
             }
         }
     }

@@ -55,10 +55,10 @@ public struct SiteField: Sendable {
     func value(in page: borrowing Response) -> SiteFieldValue {
         switch expression {
         case .css(let selector):
-            guard page.isHTML else { return nothing }
+            guard page.isMarkup else { return nothing }
             return value(page.document.css(selector))
         case .xpath(let expression):
-            guard page.isHTML else { return nothing }
+            guard page.isMarkup else { return nothing }
             return value(page.document.xpath(expression))
         case .json(let path):
             // One that is said to be JSON and is not has a fault; any other has nothing.
