@@ -29,4 +29,7 @@ void html_tree_move_children(mocra_html_tree *tree, uint32_t from, uint32_t to);
 // The element has a second tag, whose attributes count where it has none.
 void html_tree_add_attributes(mocra_html_tree *tree, uint32_t node, mocra_html_range attributes);
 
+// Fills an empty tree from XML.
+void html_tree_build_xml(mocra_html_tree *tree, size_t length);
+
 #endif

@@ -28,12 +28,38 @@ typedef enum test_kind {
     TEST_ROOT,
     TEST_NOT,
     TEST_IS,
+    TEST_HAS,
+    TEST_PLACE_AMONG,  // :nth-child(An+B of S)
+    TEST_PREFIXED,     // prefix|name
+    TEST_STATE,
 } test_kind;
+
+typedef enum element_state {
+    STATE_LINK,
+    STATE_CHECKED,
+    STATE_DEFAULT,
+    STATE_INDETERMINATE,
+    STATE_DISABLED,
+    STATE_ENABLED,
+    STATE_REQUIRED,
+    STATE_OPTIONAL,
+    STATE_READ_ONLY,
+    STATE_READ_WRITE,
+    STATE_PLACEHOLDER_SHOWN,
+    STATE_OPEN,
+    STATE_DEFINED,
+    STATE_SCOPE,
+    STATE_LANGUAGE,
+    STATE_LEFT_TO_RIGHT,
+    STATE_RIGHT_TO_LEFT,
+} element_state;
 
 typedef struct test {
     test_kind kind;
     mocra_html_element element;
+    element_state state;
     text name;
+    // Also the prefix of TEST_PREFIXED, and the ranges of :lang(), each followed by a comma.
     text value;
     bool ignores_case;
     bool is_from_end;
@@ -41,7 +67,7 @@ typedef struct test {
     // Place n matches where n = step * k + offset, k = 0, 1, …
     int32_t step;
     int32_t offset;
-    // The alternatives of :not() and :is().
+    // The alternatives of :not(), :is(), :has() and "of S".
     uint32_t chains_start;
     uint32_t chains_end;
     // The element's next test, behind those of the alternatives; 0: the one that follows.
@@ -72,6 +98,8 @@ typedef struct chain {
     mocra_html_element element;
     mocra_html_selects selects;
     text attribute;
+    // As in parsel, "p ::text" and "p ::attr(id)" include the text and attribute of p itself.
+    bool includes_ancestor;
 } chain;
 
 struct mocra_html_selector {
@@ -86,5 +114,35 @@ struct mocra_html_selector {
     char *texts;
     uint32_t texts_length;
 };
+
+// Whether the search may go on after so much more work.
+static inline bool spend(mocra_html_search *search, uint64_t steps) {
+    if (search->steps_left < steps) {
+        search->steps_left = 0;
+        search->is_failed = true;
+        return false;
+    }
+    search->steps_left -= steps;
+    return true;
+}
+
+// The next node inside `root`, without the content of templates; 0 at the end or when out of steps.
+static inline uint32_t next_within(mocra_html_search *search, uint32_t node, uint32_t root) {
+    const mocra_html_node *item = &search->tree->nodes[node];
+    if (!spend(search, 1)) return 0;
+    if (item->element == MOCRA_HTML_TEMPLATE && item->space == MOCRA_HTML_SPACE_HTML)
+        return mocra_html_tree_skip(search->tree, node, root);
+    return mocra_html_tree_next(search->tree, node, root);
+}
+
+// Decodes an attribute value into memory that the next call reuses.
+const uint8_t *selector_decode(mocra_html_search *search, mocra_html_range value, size_t *length);
+
+// A cache for the current search, which may forget any entry. selector_remember returns `value`.
+bool selector_recall(mocra_html_search *search, const test *test, uint32_t node, uint32_t *value);
+uint32_t selector_remember(mocra_html_search *search, const test *test, uint32_t node, uint32_t value);
+
+bool selector_has_state(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                        const test *test);
 
 #endif

@@ -133,7 +133,7 @@ static bool take_string(compiler *compiler, text *out) {
             put(compiler, compiler->text[compiler->at++]);
     }
     out->length = compiler->selector->texts_length - out->start;
-    return take(compiler, quote) || refuse(compiler, start, "a string without its end");
+    return take(compiler, quote) || refuse(compiler, start, "unterminated string");
 }
 
 // Tests
@@ -160,12 +160,25 @@ static bool ignores_case(const compiler *compiler, text name) {
     return false;
 }
 
+// "xlink|href" is stored as the document writes it, "xlink:href".
+static bool take_attribute_name(compiler *compiler, text *name) {
+    if (!take_name(compiler, name, "expected an attribute name")) return false;
+    bool has_more = compiler->at + 1 < compiler->length && compiler->text[compiler->at + 1] != '=';
+    if (has_more && take(compiler, '|')) {
+        text local;
+        put(compiler, ':');
+        if (!take_name(compiler, &local, "expected an attribute name")) return false;
+        name->length += 1 + local.length;
+    }
+    lower_text(compiler, *name);
+    return true;
+}
+
 static bool take_attribute(compiler *compiler) {
     size_t start = compiler->at - 1;
     test *test = add_test(compiler, TEST_ATTRIBUTE);
     skip_spaces(compiler);
-    if (!take_name(compiler, &test->name, "the name of an attribute is missing")) return false;
-    lower_text(compiler, test->name);
+    if (!take_attribute_name(compiler, &test->name)) return false;
     skip_spaces(compiler);
     if (take(compiler, ']')) return true;
     static const char operators[] = "~|^$*";
@@ -173,7 +186,7 @@ static bool take_attribute(compiler *compiler) {
     const char *operator= peek(compiler) > 0 ? strchr(operators, peek(compiler)) : NULL;
     test->kind = operator!= NULL ? kinds[operator- operators] : TEST_EQUAL;
     if (operator!= NULL) compiler->at++;
-    if (!take(compiler, '=')) return refuse(compiler, compiler->at, "= or ] is missing");
+    if (!take(compiler, '=')) return refuse(compiler, compiler->at, "expected = or ]");
     skip_spaces(compiler);
     bool is_string = peek(compiler) == '"' || peek(compiler) == '\'';
     if (peek(compiler) >= '0' && peek(compiler) <= '9')
@@ -187,14 +200,14 @@ static bool take_attribute(compiler *compiler) {
     else if (!take(compiler, 's') && !take(compiler, 'S'))
         test->ignores_case = ignores_case(compiler, test->name);
     skip_spaces(compiler);
-    return take(compiler, ']') || refuse(compiler, start, "a [ without its ]");
+    return take(compiler, ']') || refuse(compiler, start, "unclosed [");
 }
 
 static bool take_number(compiler *compiler, int32_t *out) {
     size_t start = compiler->at;
     int32_t value = 0;
     while (peek(compiler) >= '0' && peek(compiler) <= '9') {
-        if (value > 100000000) return refuse(compiler, start, "a number that is too large");
+        if (value > 100000000) return refuse(compiler, start, "the number is too large");
         value = value * 10 + (compiler->text[compiler->at++] - '0');
     }
     *out = value;
@@ -210,6 +223,18 @@ static bool take_word(compiler *compiler, const char *word) {
         return false;
     compiler->at += length;
     return true;
+}
+
+static bool take_chains(compiler *compiler, bool is_relative);
+
+static bool take_alternatives(compiler *compiler, test *test) {
+    if (++compiler->nested > NESTED_MAX) return refuse(compiler, compiler->at, "nested too deeply");
+    if (!take_chains(compiler, test->kind == TEST_HAS)) return false;
+    compiler->nested--;
+    test->chains_start = compiler->selector->chains_start;
+    test->chains_end = compiler->selector->chains_count;
+    test->next = compiler->selector->tests_count;
+    return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
 }
 
 // "odd", "even", "5", "2n+1" and their kind (CSS Syntax, section 6), up to the parenthesis.
@@ -231,32 +256,78 @@ static bool take_places(compiler *compiler, test *test) {
             if (take(compiler, '+') || take(compiler, '-')) {
                 skip_spaces(compiler);
                 if (!take_number(compiler, &value))
-                    return refuse(compiler, compiler->at, "a number is missing");
+                    return refuse(compiler, compiler->at, "expected a number");
                 test->offset = is_minus ? -value : value;
             }
         } else if (has_number) {
             test->offset = sign * value;
         } else {
-            return refuse(compiler, start, "a place like 2, odd or 3n+1 is missing");
+            return refuse(compiler, start, "expected a position such as 2, odd or 3n+1");
         }
     }
     skip_spaces(compiler);
-    return take(compiler, ')') || refuse(compiler, compiler->at, ") is missing");
+    if (!test->is_of_name && take_word(compiler, "of")) {
+        test->kind = TEST_PLACE_AMONG;
+        return take_alternatives(compiler, test);
+    }
+    return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
 }
 
-static bool take_chains(compiler *compiler, bool is_nested);
+static bool take_languages(compiler *compiler) {
+    test *test = add_test(compiler, TEST_STATE);
+    test->state = STATE_LANGUAGE;
+    test->value.start = compiler->selector->texts_length;
+    do {
+        text range;
+        skip_spaces(compiler);
+        bool is_string = peek(compiler) == '"' || peek(compiler) == '\'';
+        if (is_string ? !take_string(compiler, &range)
+                      : !take_name(compiler, &range, "expected a language tag"))
+            return false;
+        put(compiler, ',');
+        skip_spaces(compiler);
+    } while (take(compiler, ','));
+    test->value.length = compiler->selector->texts_length - test->value.start;
+    lower_text(compiler, test->value);
+    return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
+}
 
-static bool take_alternatives(compiler *compiler, test_kind kind) {
-    uint32_t place = compiler->selector->tests_count;
-    add_test(compiler, kind);
-    if (++compiler->nested > NESTED_MAX) return refuse(compiler, compiler->at, "nested too deeply");
-    if (!take_chains(compiler, true)) return false;
-    compiler->nested--;
-    test *test = &compiler->selector->tests[place];
-    test->chains_start = compiler->selector->chains_start;
-    test->chains_end = compiler->selector->chains_count;
-    test->next = compiler->selector->tests_count;
-    return take(compiler, ')') || refuse(compiler, compiler->at, ") is missing");
+static bool take_direction(compiler *compiler) {
+    skip_spaces(compiler);
+    bool is_ltr = take_word(compiler, "ltr");
+    if (!is_ltr && !take_word(compiler, "rtl")) return refuse(compiler, compiler->at, "expected ltr or rtl");
+    add_test(compiler, TEST_STATE)->state = is_ltr ? STATE_LEFT_TO_RIGHT : STATE_RIGHT_TO_LEFT;
+    skip_spaces(compiler);
+    return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
+}
+
+static bool add_state(compiler *compiler, text name) {
+    static const struct {
+        const char *name;
+        element_state state;
+    } states[] = {
+        {"any-link", STATE_LINK},
+        {"link", STATE_LINK},
+        {"checked", STATE_CHECKED},
+        {"default", STATE_DEFAULT},
+        {"indeterminate", STATE_INDETERMINATE},
+        {"disabled", STATE_DISABLED},
+        {"enabled", STATE_ENABLED},
+        {"required", STATE_REQUIRED},
+        {"optional", STATE_OPTIONAL},
+        {"read-only", STATE_READ_ONLY},
+        {"read-write", STATE_READ_WRITE},
+        {"placeholder-shown", STATE_PLACEHOLDER_SHOWN},
+        {"open", STATE_OPEN},
+        {"defined", STATE_DEFINED},
+        {"scope", STATE_SCOPE},
+    };
+    for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++) {
+        if (!is_text(compiler, name, states[i].name)) continue;
+        add_test(compiler, TEST_STATE)->state = states[i].state;
+        return true;
+    }
+    return false;
 }
 
 static bool take_pseudo_class(compiler *compiler) {
@@ -287,9 +358,14 @@ static bool take_pseudo_class(compiler *compiler) {
         return take_places(compiler, test);
     }
     if (has_argument) {
-        if (is_text(compiler, name, "not")) return take_alternatives(compiler, TEST_NOT);
+        if (is_text(compiler, name, "not")) return take_alternatives(compiler, add_test(compiler, TEST_NOT));
         if (is_text(compiler, name, "is") || is_text(compiler, name, "where"))
-            return take_alternatives(compiler, TEST_IS);
+            return take_alternatives(compiler, add_test(compiler, TEST_IS));
+        if (is_text(compiler, name, "has")) return take_alternatives(compiler, add_test(compiler, TEST_HAS));
+        if (is_text(compiler, name, "lang")) return take_languages(compiler);
+        if (is_text(compiler, name, "dir")) return take_direction(compiler);
+    } else if (add_state(compiler, name)) {
+        return true;
     } else if (is_text(compiler, name, "empty")) {
         add_test(compiler, TEST_EMPTY);
         return true;
@@ -300,7 +376,7 @@ static bool take_pseudo_class(compiler *compiler) {
         add_test(compiler, TEST_ONLY)->is_of_name = is_text(compiler, name, "only-of-type");
         return true;
     }
-    return refuse(compiler, start, "an unknown pseudo-class");
+    return refuse(compiler, start, "unknown or unsupported pseudo-class");
 }
 
 // Compounds and chains
@@ -308,7 +384,8 @@ static bool take_pseudo_class(compiler *compiler) {
 static bool take_pseudo_element(compiler *compiler, chain *chain) {
     size_t start = compiler->at;
     text name;
-    if (compiler->nested > 0) return refuse(compiler, start, "no pseudo-element can stand in there");
+    if (compiler->nested > 0)
+        return refuse(compiler, start, "a pseudo-element is not allowed inside a pseudo-class");
     if (!take_name(compiler, &name, "the name of a pseudo-element is missing")) return false;
     lower_text(compiler, name);
     if (is_text(compiler, name, "text")) {
@@ -316,19 +393,35 @@ static bool take_pseudo_element(compiler *compiler, chain *chain) {
         return true;
     }
     if (!is_text(compiler, name, "attr") || !take(compiler, '('))
-        return refuse(compiler, start, "an unknown pseudo-element: ::text and ::attr(NAME) are known");
+        return refuse(compiler, start, "unsupported pseudo-element: use ::text or ::attr(NAME)");
     skip_spaces(compiler);
     chain->selects = MOCRA_HTML_SELECTS_ATTRIBUTE;
-    if (!take_name(compiler, &chain->attribute, "the name of an attribute is missing")) return false;
-    lower_text(compiler, chain->attribute);
+    if (!take_attribute_name(compiler, &chain->attribute)) return false;
     skip_spaces(compiler);
-    return take(compiler, ')') || refuse(compiler, compiler->at, ") is missing");
+    return take(compiler, ')') || refuse(compiler, compiler->at, "expected )");
+}
+
+static bool take_name_or_star(compiler *compiler, text *name) {
+    if (take(compiler, '*')) {
+        *name = (text){compiler->selector->texts_length, 1};
+        put(compiler, '*');
+    } else if (!take_name(compiler, name, "expected a selector")) {
+        return false;
+    }
+    lower_text(compiler, *name);
+    return true;
 }
 
 static bool take_type(compiler *compiler) {
-    text name;
-    if (!take_name(compiler, &name, "an element is missing")) return false;
-    lower_text(compiler, name);
+    text name = {0};
+    bool is_universal = peek(compiler) == '*';
+    if (peek(compiler) != '|' && !take_name_or_star(compiler, &name)) return false;
+    if (take(compiler, '|')) {
+        test *test = add_test(compiler, TEST_PREFIXED);
+        test->value = name;
+        return take_name_or_star(compiler, &test->name);
+    }
+    if (is_universal) return true;
     const uint8_t *bytes = (const uint8_t *)compiler->selector->texts + name.start;
     mocra_html_element element = mocra_html_element_named(bytes, name.length);
     test *test = add_test(compiler, element == MOCRA_HTML_OTHER ? TEST_NAME : TEST_ELEMENT);
@@ -340,11 +433,9 @@ static bool take_type(compiler *compiler) {
 // What one element has to be; the chain's pseudo-element, if it ends with one.
 static bool take_compound(compiler *compiler, chain *chain) {
     size_t start = compiler->at;
-    if (is_name_byte(peek(compiler)) || peek(compiler) == '\\') {
-        if (!take_type(compiler)) return false;
-    } else {
-        take(compiler, '*');
-    }
+    int first = peek(compiler);
+    bool has_type = is_name_byte(first) || first == '\\' || first == '*' || first == '|';
+    if (has_type && !take_type(compiler)) return false;
     while (true) {
         text *name = NULL;
         if (take(compiler, '.')) {
@@ -359,10 +450,9 @@ static bool take_compound(compiler *compiler, chain *chain) {
         } else {
             break;
         }
-        if (name != NULL && !take_name(compiler, name, "a name is missing")) return false;
+        if (name != NULL && !take_name(compiler, name, "expected a name")) return false;
     }
-    if (peek(compiler) == '|') return refuse(compiler, compiler->at, "namespaces are not known here");
-    return compiler->at > start || refuse(compiler, start, "an element is missing");
+    return compiler->at > start || refuse(compiler, start, "expected a selector");
 }
 
 static combinator take_combinator(compiler *compiler) {
@@ -377,8 +467,10 @@ static combinator take_combinator(compiler *compiler) {
 }
 
 // Compounds of :not() and :is() are made while their element's is; so each waits until it is whole.
-static bool take_chain(compiler *compiler, chain *chain, compound *waiting, uint32_t *count) {
-    combinator left = COMBINATOR_NONE;
+static bool take_chain(compiler *compiler, chain *chain, compound *waiting, uint32_t *count,
+                       bool is_relative) {
+    combinator left = is_relative ? take_combinator(compiler) : COMBINATOR_NONE;
+    if (is_relative && left == COMBINATOR_NONE) left = COMBINATOR_WITHIN;
     do {
         skip_spaces(compiler);
         uint32_t tests_start = compiler->selector->tests_count;
@@ -386,12 +478,15 @@ static bool take_chain(compiler *compiler, chain *chain, compound *waiting, uint
             return refuse(compiler, compiler->at, "nothing can follow a pseudo-element");
         if (!take_compound(compiler, chain)) return false;
         waiting[(*count)++] = (compound){left, tests_start, compiler->selector->tests_count};
+        chain->includes_ancestor = chain->selects != MOCRA_HTML_SELECTS_ELEMENT &&
+                                   left == COMBINATOR_WITHIN &&
+                                   tests_start == compiler->selector->tests_count;
         left = take_combinator(compiler);
     } while (left != COMBINATOR_NONE);
     return true;
 }
 
-static bool take_chains(compiler *compiler, bool is_nested) {
+static bool take_chains(compiler *compiler, bool is_relative) {
     mocra_html_selector *selector = compiler->selector;
     // The chains of one list lie together, behind those that are nested in them.
     size_t room = compiler->length - compiler->at + 1;
@@ -402,7 +497,7 @@ static bool take_chains(compiler *compiler, bool is_nested) {
     if (!is_right) compiler->result = -ENOMEM;
     while (is_right) {
         uint32_t compounds = 0;
-        is_right = take_chain(compiler, &chains[count], waiting, &compounds);
+        is_right = take_chain(compiler, &chains[count], waiting, &compounds, is_relative);
         if (!is_right) break;
         chains[count].compounds_start = selector->compounds_count;
         // The rightmost first; each says how it lies to the next one, which is on its left.
@@ -414,8 +509,8 @@ static bool take_chains(compiler *compiler, bool is_nested) {
         skip_spaces(compiler);
         if (!take(compiler, ',')) break;
     }
-    if (is_right && !is_nested && compiler->at < compiler->length)
-        is_right = refuse(compiler, compiler->at, "this is no part of a selector");
+    if (is_right && compiler->nested == 0 && compiler->at < compiler->length)
+        is_right = refuse(compiler, compiler->at, "unexpected character");
     if (is_right) {
         selector->chains_start = selector->chains_count;
         memcpy(&selector->chains[selector->chains_count], chains, count * sizeof(*chains));

@@ -21,23 +21,42 @@ void mocra_html_search_begin(mocra_html_search *search) {
 
 void mocra_html_search_free(mocra_html_search *search) {
     for (size_t i = 0; i < 4; i++) free(search->places[i]);
+    free(search->memos);
     free(search->scratch);
     *search = (mocra_html_search){0};
 }
 
-// Whether the search may go on after so much more work.
-static bool spend(mocra_html_search *search, uint64_t steps) {
-    if (search->steps_left < steps) {
-        search->steps_left = 0;
-        search->is_failed = true;
+// A direct-mapped cache. Without it "table:has(th) td" would search the table once for each cell.
+enum { MEMOS_COUNT = 1024 };
+
+struct mocra_html_memo {
+    uint64_t generation;
+    const test *test;
+    uint32_t node;
+    uint32_t value;
+};
+
+static struct mocra_html_memo *memo_of(mocra_html_search *search, const test *test, uint32_t node) {
+    if (search->memos == NULL) search->memos = calloc(MEMOS_COUNT, sizeof(*search->memos));
+    if (search->memos == NULL) return NULL;
+    return &search->memos[(node + (uintptr_t)test / sizeof(*test) * 97) % MEMOS_COUNT];
+}
+
+bool selector_recall(mocra_html_search *search, const test *test, uint32_t node, uint32_t *value) {
+    const struct mocra_html_memo *memo = memo_of(search, test, node);
+    if (memo == NULL || memo->generation != search->generation || memo->test != test || memo->node != node)
         return false;
-    }
-    search->steps_left -= steps;
+    *value = memo->value;
     return true;
 }
 
-// What a value means, in memory that the next call takes.
-static const uint8_t *decoded(mocra_html_search *search, mocra_html_range value, size_t *length) {
+uint32_t selector_remember(mocra_html_search *search, const test *test, uint32_t node, uint32_t value) {
+    struct mocra_html_memo *memo = memo_of(search, test, node);
+    if (memo != NULL) *memo = (struct mocra_html_memo){search->generation, test, node, value};
+    return value;
+}
+
+const uint8_t *selector_decode(mocra_html_search *search, mocra_html_range value, size_t *length) {
     const uint8_t *data = search->tree->data + value.start;
     *length = value.end - value.start;
     if (mocra_html_text_is_plain(data, *length, MOCRA_HTML_FORM_ATTRIBUTE)) return data;
@@ -205,13 +224,13 @@ static bool passes_attribute(mocra_html_search *search, const mocra_html_selecto
         if (!mocra_html_tree_attribute(search->tree, node, is_class ? "class" : "id", is_class ? 5 : 2,
                                        &range))
             return false;
-        const uint8_t *value = decoded(search, range, &length);
+        const uint8_t *value = selector_decode(search, range, &length);
         if (is_class) return is_word_in(value, length, name, test->name.length);
         return length == test->name.length && memcmp(value, name, length) == 0;
     }
     if (!mocra_html_tree_attribute(search->tree, node, name, test->name.length, &range)) return false;
     if (test->kind == TEST_ATTRIBUTE) return true;
-    const uint8_t *value = decoded(search, range, &length);
+    const uint8_t *value = selector_decode(search, range, &length);
     return passes_value(test, value, length, selector->texts + test->value.start);
 }
 
@@ -231,6 +250,90 @@ static bool is_empty(const mocra_html_tree *tree, uint32_t node) {
 
 static bool matches_any(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
                         uint32_t chains_start, uint32_t chains_end, uint32_t *which);
+
+static bool is_compound(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                        const compound *compound);
+
+// Matches a relative selector from left to right, from compound `at` down to compound `last`.
+static bool fits_right(mocra_html_search *search, const mocra_html_selector *selector, uint32_t anchor,
+                       uint32_t at, uint32_t last) {
+    const mocra_html_node *nodes = search->tree->nodes;
+    combinator combinator = selector->compounds[at].combinator;
+    bool is_below = combinator == COMBINATOR_WITHIN || combinator == COMBINATOR_CHILD;
+    uint32_t node = is_below ? next_within(search, anchor, anchor) : nodes[anchor].next;
+    while (node != 0 && spend(search, 1)) {
+        if (!nodes[node].is_text) {
+            if (is_compound(search, selector, node, &selector->compounds[at]) &&
+                (at == last || fits_right(search, selector, node, at - 1, last)))
+                return true;
+            if (combinator == COMBINATOR_NEXT) break;
+        }
+        node = combinator == COMBINATOR_WITHIN ? next_within(search, node, anchor) : nodes[node].next;
+    }
+    return false;
+}
+
+static bool has_relative(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                         const test *test) {
+    uint32_t found = false;
+    if (selector_recall(search, test, node, &found)) return found;
+    for (uint32_t at = test->chains_start; at < test->chains_end && !found; at++) {
+        const chain *chain = &selector->chains[at];
+        found = fits_right(search, selector, node, chain->compounds_end - 1, chain->compounds_start);
+    }
+    return selector_remember(search, test, node, found);
+}
+
+static bool is_among(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                     const test *test) {
+    uint32_t which;
+    return !search->tree->nodes[node].is_text &&
+           matches_any(search, selector, node, test->chains_start, test->chains_end, &which);
+}
+
+// The position among the siblings that match "of S", or 0. Counting on from the nearest earlier sibling with
+// a cached position keeps a long list linear.
+static uint32_t place_among(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                            const test *test) {
+    const mocra_html_node *nodes = search->tree->nodes;
+    if (!is_among(search, selector, node, test)) return 0;
+    uint32_t count = 0;
+    for (uint32_t other = node, known; other != 0 && spend(search, 1); other = nodes[other].previous) {
+        if (selector_recall(search, test, other, &known))
+            return selector_remember(search, test, node, test->is_from_end ? known - count : known + count);
+        count += is_among(search, selector, other, test);
+    }
+    if (test->is_from_end) {
+        count = 0;
+        for (uint32_t other = node; other != 0 && spend(search, 1); other = nodes[other].next)
+            count += is_among(search, selector, other, test);
+    }
+    return selector_remember(search, test, node, count);
+}
+
+static bool is_part(const mocra_html_selector *selector, text wanted, const char *part, size_t length) {
+    const char *bytes = selector->texts + wanted.start;
+    return (wanted.length == 1 && *bytes == '*') ||
+           (wanted.length == length && equals_lower((const uint8_t *)part, bytes, length));
+}
+
+// The prefix is the one that the document writes; "svg" and "math" also name HTML's foreign elements.
+static bool passes_prefixed(const mocra_html_tree *tree, const mocra_html_selector *selector,
+                            const mocra_html_node *node, const test *test) {
+    bool is_known = node->element != MOCRA_HTML_OTHER;
+    const char *name =
+        is_known ? mocra_html_element_name(node->element) : (const char *)tree->data + node->content.start;
+    size_t length = is_known ? strlen(name) : node->content.end - node->content.start;
+    const char *colon = memchr(name, ':', length);
+    if (colon != NULL)
+        return is_part(selector, test->value, name, (size_t)(colon - name)) &&
+               is_part(selector, test->name, colon + 1, length - (size_t)(colon + 1 - name));
+    const char *prefix = node->space == MOCRA_HTML_SPACE_SVG      ? "svg"
+                         : node->space == MOCRA_HTML_SPACE_MATHML ? "math"
+                                                                  : "";
+    return is_part(selector, test->value, prefix, strlen(prefix)) &&
+           is_part(selector, test->name, name, length);
+}
 
 static bool passes(mocra_html_search *search, const mocra_html_selector *selector, uint32_t number,
                    const test *test) {
@@ -254,6 +357,15 @@ static bool passes(mocra_html_search *search, const mocra_html_selector *selecto
         return is_empty(tree, number);
     case TEST_ROOT:
         return node->parent == 0;
+    case TEST_HAS:
+        return has_relative(search, selector, number, test);
+    case TEST_PLACE_AMONG:
+        return passes_place(test, place_among(search, selector, number, test));
+    case TEST_PREFIXED:
+        return spend(search, (node->content.end - node->content.start) / 16) &&
+               passes_prefixed(tree, selector, node, test);
+    case TEST_STATE:
+        return selector_has_state(search, selector, number, test);
     case TEST_NOT:
         return !matches_any(search, selector, number, test->chains_start, test->chains_end, &which);
     case TEST_IS:
@@ -347,7 +459,12 @@ static bool selects(mocra_html_search *search, const mocra_html_selector *select
     if (!may_select(tree, chain, node)) return false;
     if (node == root && chain->selects == MOCRA_HTML_SELECTS_ELEMENT) return false;
     uint32_t element = item->is_text ? item->parent : node;
-    if (!matches_any(search, selector, element, alternative, alternative + 1, &which)) return false;
+    uint32_t left = chain->compounds_start + 1;
+    bool is_ancestor = chain->includes_ancestor && element != 0 &&
+                       is_compound(search, selector, element, &selector->compounds[left]) &&
+                       fits_left(search, selector, element, left, chain->compounds_end) == MATCHES;
+    if (!is_ancestor && !matches_any(search, selector, element, alternative, alternative + 1, &which))
+        return false;
     *out = (mocra_html_match){.node = node, .alternative = alternative, .selects = chain->selects};
     if (chain->selects != MOCRA_HTML_SELECTS_ATTRIBUTE) return true;
     // Elements that were opened again have the same attributes, of any length.
@@ -384,6 +501,8 @@ bool mocra_html_search_next(mocra_html_search *search, const mocra_html_selector
     uint32_t at = match->node != 0 ? match->alternative + 1 : selector->chains_start;
     uint32_t end = mocra_html_tree_skip(tree, root, 0);
     if (end == 0) end = tree->count;
+    if (match->node == 0) search->generation++;
+    search->scope = root;
     do {
         for (; at < selector->chains_count; at++)
             if (may_select(tree, &selector->chains[at], node) &&

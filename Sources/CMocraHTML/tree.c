@@ -122,7 +122,7 @@ void html_tree_add_attributes(mocra_html_tree *tree, uint32_t node, mocra_html_r
     if (node != 0 && !mocra_html_attribute_next(tree->data, &at, known->end, &first)) *known = attributes;
 }
 
-int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml) {
+static int init_empty(mocra_html_tree *tree, const uint8_t *data, size_t length) {
     // A node for each 32 bytes is what pages have, more or less.
     uint32_t count_max = (uint32_t)(length < UINT32_MAX ? length / 2 : UINT32_MAX / 2) + 4096;
     uint32_t capacity = (uint32_t)(length < UINT32_MAX ? length / 32 : 0) + 64;
@@ -137,8 +137,19 @@ int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t leng
     tree->nodes = malloc(capacity * sizeof(*tree->nodes));
     if (tree->nodes == NULL) return -ENOMEM;
     tree->nodes[0] = (mocra_html_node){0};
-    builder_build(tree, length, is_xml);
     return 0;
+}
+
+int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml) {
+    int result = init_empty(tree, data, length);
+    if (result == 0) builder_build(tree, length, is_xml);
+    return result;
+}
+
+int mocra_html_tree_init_xml(mocra_html_tree *tree, const uint8_t *data, size_t length) {
+    int result = init_empty(tree, data, length);
+    if (result == 0) html_tree_build_xml(tree, length);
+    return result;
 }
 
 void mocra_html_tree_free(mocra_html_tree *tree) {

@@ -184,11 +184,12 @@ import Testing
     }
 
     @Test(arguments: [
-        ("", 0, "an element is missing"), ("a >", 3, "an element is missing"), ("a[", 2, "the name of an"),
-        ("a[x", 3, "= or ]"), ("a[x=", 4, "the value is missing"), ("a[x='y]", 4, "a string without"),
-        ("a:hover", 2, "an unknown pseudo-class"), ("a::before", 3, "an unknown pseudo-element"),
-        ("li:nth-child(x)", 13, "a place like"), ("a::text b", 8, "nothing can follow"), ("a)", 1, "no part"),
-        (":not(a::text)", 8, "no pseudo-element"), ("svg|a", 3, "namespaces"),
+        ("", 0, "expected a selector"), ("a >", 3, "expected a selector"), ("a[", 2, "attribute name"),
+        ("a[x", 3, "= or ]"), ("a[x=", 4, "the value is missing"), ("a[x='y]", 4, "unterminated"),
+        ("a:hover", 2, "unsupported pseudo-class"), ("a::before", 3, "unsupported pseudo-element"),
+        ("li:nth-child(x)", 13, "a position"), ("a::text b", 8, "nothing can follow"),
+        ("a)", 1, "unexpected"),
+        (":not(a::text)", 8, "not allowed"), ("svg|", 4, "expected a selector"),
         (".1", 1, "begin with a digit"), ("[x=1]", 3, "in quotes"),
     ])
     func refuses(_ selector: String, _ offset: Int, _ reason: String) {

@@ -58,7 +58,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     memcpy(text, input, length);
     memcpy(data, input + start, size - start);
     mocra_html_tree tree;
-    REQUIRE(mocra_html_tree_init(&tree, data, size - start, start % 2 == 1) == 0);
+    mocra_html_range root = mocra_html_xml_root(data, size - start);
+    REQUIRE(root.start <= root.end && root.end <= size - start);
+    if (size - start >= 2 && memcmp(data, "<?", 2) == 0)
+        REQUIRE(mocra_html_tree_init_xml(&tree, data, size - start) == 0);
+    else
+        REQUIRE(mocra_html_tree_init(&tree, data, size - start, start % 2 == 1) == 0);
     uint32_t count = check_tree(&tree, size - start);
     check_collapsed(data, size - start);
     mocra_html_selector *selector;

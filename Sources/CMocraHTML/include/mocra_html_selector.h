@@ -1,7 +1,7 @@
 // CSS selectors over a tree, by Selectors Level 4: types, classes, ids, attributes with all operators, the
 // four combinators, :first-child and its kind, :nth-child() and its kind, :only-child, :only-of-type, :empty,
-// :root, :not(), :is() and :where(); at the end ::text or ::attr(NAME), as scrapers have them. Knows no other
-// ones.
+// :root, :not(), :is(), :where(), :has() and the pseudo-classes of selector_state.c; at the end ::text or
+// ::attr(NAME), as in parsel.
 #ifndef MOCRA_HTML_SELECTOR_H
 #define MOCRA_HTML_SELECTOR_H
 
@@ -36,6 +36,11 @@ typedef struct mocra_html_search {
     // By node, once something asks for it: its place among its parent's elements, from the first and from the
     // last, and the same among those of its name.
     uint32_t *places[4];
+    // Cached results of expensive tests, valid for one generation: one search with one selector.
+    struct mocra_html_memo *memos;
+    uint64_t generation;
+    // What :scope matches.
+    uint32_t scope;
     uint8_t *scratch;
     size_t scratch_bytes;
     // Elements that may still be looked at: with "a ~ b" a page can ask for the square of its length.

@@ -10,6 +10,8 @@ typedef enum mocra_html_space {
     MOCRA_HTML_SPACE_HTML = 0,
     MOCRA_HTML_SPACE_SVG,
     MOCRA_HTML_SPACE_MATHML,
+    // Any element of an XML document.
+    MOCRA_HTML_SPACE_XML,
 } mocra_html_space;
 
 // A number of 0 is no node: the document itself is nobody's child or neighbour.
@@ -46,12 +48,20 @@ typedef struct mocra_html_tree {
     bool is_cut;
     // Numbers follow the order of the document: no node was moved.
     bool is_ordered;
+    // XML only: tags were mismatched, left open or nested too deeply, and the parser recovered.
+    bool is_malformed;
 } mocra_html_tree;
 
 // Reads UTF-8 from `data`, which has to stay as long as the tree. 0, or -ENOMEM with nothing to free.
 //
 // - is_xml: XHTML, where any tag may close itself and CDATA sections stand anywhere.
 int mocra_html_tree_init(mocra_html_tree *tree, const uint8_t *data, size_t length, bool is_xml);
+
+// The same for an XML document: no element is implied, moved or read as raw text.
+int mocra_html_tree_init_xml(mocra_html_tree *tree, const uint8_t *data, size_t length);
+
+// The name of the element that follows the XML prolog; empty if something else does.
+mocra_html_range mocra_html_xml_root(const uint8_t *data, size_t length);
 
 void mocra_html_tree_free(mocra_html_tree *tree);
 
