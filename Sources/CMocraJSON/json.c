@@ -79,7 +79,8 @@ static bool take_escape(reader *reader) {
                 return refuse(reader, start, "\\u needs four hexadecimal digits");
         return true;
     }
-    return (kind != 0 && strchr("\"\\/bfnrt", kind) != NULL) || refuse(reader, start, "an unknown escape");
+    return (kind != 0 && strchr("\"\\/bfnrt", kind) != NULL) ||
+           refuse(reader, start, "unknown escape sequence");
 }
 
 // From the quote on.
@@ -88,7 +89,7 @@ static bool take_string(reader *reader, mocra_json_node *node) {
     bool has_escapes = false;
     while (true) {
         reader->at = find_string_end(reader, reader->at);
-        if (reader->at == reader->length) return refuse(reader, start, "a string without its end");
+        if (reader->at == reader->length) return refuse(reader, start, "unterminated string");
         if (reader->data[reader->at] == '"') break;
         if (reader->data[reader->at] != '\\')
             return refuse(reader, reader->at, "a control character in a string");
@@ -105,7 +106,7 @@ static bool take_string(reader *reader, mocra_json_node *node) {
 static bool take_digits(reader *reader) {
     uint32_t start = reader->at;
     while ((uint8_t)(peek(reader) - '0') < 10) reader->at++;
-    return reader->at > start || refuse(reader, start, "a digit is missing");
+    return reader->at > start || refuse(reader, start, "expected a digit");
 }
 
 static bool take_number(reader *reader, mocra_json_node *node) {
@@ -114,7 +115,7 @@ static bool take_number(reader *reader, mocra_json_node *node) {
     uint32_t first = reader->at;
     if (!take_digits(reader)) return false;
     if (reader->data[first] == '0' && reader->at > first + 1)
-        return refuse(reader, first, "a number begins with a needless 0");
+        return refuse(reader, first, "a number cannot have a leading zero");
     if (peek(reader) == '.') {
         reader->at++;
         if (!take_digits(reader)) return false;
@@ -131,7 +132,7 @@ static bool take_number(reader *reader, mocra_json_node *node) {
 static bool take_word(reader *reader, const char *word, mocra_json_kind kind, mocra_json_node *node) {
     uint32_t length = (uint32_t)strlen(word);
     if (reader->length - reader->at < length || memcmp(reader->data + reader->at, word, length) != 0)
-        return refuse(reader, reader->at, "a value is missing");
+        return refuse(reader, reader->at, "expected a value");
     *node = (mocra_json_node){.start = reader->at, .end = reader->at + length, .kind = (uint8_t)kind};
     reader->at += length;
     return true;
@@ -169,20 +170,20 @@ static bool take_scalar(reader *reader, mocra_json_node *node) {
     case '0' ... '9':
         return take_number(reader, node);
     default:
-        return refuse(reader, reader->at, "a value is missing");
+        return refuse(reader, reader->at, "expected a value");
     }
 }
 
 // A member's name and its colon.
 static bool take_name(reader *reader) {
     skip_spaces(reader);
-    if (peek(reader) != '"') return refuse(reader, reader->at, "a name in quotes is missing");
+    if (peek(reader) != '"') return refuse(reader, reader->at, "expected a quoted key");
     mocra_json_node *node = add(reader);
     if (node == NULL || !take_string(reader, node)) return false;
     node->is_name = true;
     node->next = reader->tree->count;
     skip_spaces(reader);
-    if (peek(reader) != ':') return refuse(reader, reader->at, ": is missing");
+    if (peek(reader) != ':') return refuse(reader, reader->at, "expected :");
     reader->at++;
     return true;
 }
@@ -199,7 +200,7 @@ static bool close_ended(reader *reader, const uint32_t *open, uint32_t *depth) {
             return !is_object || take_name(reader);
         }
         if (peek(reader) != (is_object ? '}' : ']'))
-            return refuse(reader, reader->at, is_object ? ", or } is missing" : ", or ] is missing");
+            return refuse(reader, reader->at, is_object ? "expected , or }" : "expected , or ]");
         parent->end = ++reader->at;
         parent->next = reader->tree->count;
         --*depth;
@@ -250,7 +251,7 @@ int mocra_json_tree_init(mocra_json_tree *tree, const uint8_t *data, size_t leng
     while (take_value(&reader, open, &depth)) continue;
     skip_spaces(&reader);
     if (reader.result == 0 && reader.at < reader.length)
-        refuse(&reader, reader.at, "something follows the value");
+        refuse(&reader, reader.at, "unexpected text after the value");
     if (reader.result != 0) mocra_json_tree_free(tree);
     return reader.result;
 }

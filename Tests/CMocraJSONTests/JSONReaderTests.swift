@@ -83,14 +83,16 @@ import Testing
     @Test(arguments: [
         ("", 0, "a value"), ("[", 1, "a value"), ("[1", 2, ", or ]"), ("[1,]", 3, "a value"),
         ("[1 2]", 3, ", or ]"),
-        ("{", 1, "a name"), ("{1:2}", 1, "a name"), (#"{"a" 1}"#, 5, ":"), (#"{"a":1,}"#, 7, "a name"),
-        (#"{"a":1]"#, 6, ", or }"), ("01", 0, "needless 0"), ("-", 1, "a digit"), ("1.", 2, "a digit"),
+        ("{", 1, "a quoted key"), ("{1:2}", 1, "a quoted key"), (#"{"a" 1}"#, 5, ":"),
+        (#"{"a":1,}"#, 7, "a quoted key"),
+        (#"{"a":1]"#, 6, ", or }"), ("01", 0, "leading zero"), ("-", 1, "a digit"), ("1.", 2, "a digit"),
         ("1e", 2, "a digit"),
-        ("+1", 0, "a value"), (".5", 0, "a value"), ("nul", 0, "a value"), ("truey", 4, "follows"),
-        ("1 2", 2, "follows"),
-        ("\"a", 0, "without its end"), ("\"\n\"", 1, "a control"), (#""\x""#, 1, "escape"),
+        ("+1", 0, "a value"), (".5", 0, "a value"), ("nul", 0, "a value"), ("truey", 4, "after the value"),
+        ("1 2", 2, "after the value"),
+        ("\"a", 0, "unterminated"), ("\"\n\"", 1, "a control"), (#""\x""#, 1, "escape"),
         (#""\u12g4""#, 1, "four"),
-        ("'a'", 0, "a value"), ("[1]\0", 3, "follows"), ("NaN", 0, "a value"), ("\u{FEFF}1", 0, "a value"),
+        ("'a'", 0, "a value"), ("[1]\0", 3, "after the value"), ("NaN", 0, "a value"),
+        ("\u{FEFF}1", 0, "a value"),
     ])
     func refuses(_ json: String, _ offset: Int, _ reason: String) {
         TestTree.with(json.utf8) { tree, fault in

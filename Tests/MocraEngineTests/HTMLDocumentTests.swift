@@ -76,7 +76,7 @@ import Testing
         }
         #expect(document.css(".quote:hover").isEmpty)
         let error = #expect(throws: ExtractionError.self) { try document.css(".quote:hover").first() }
-        #expect(error?.description.contains("is wrong at character 8: an unknown pseudo-class") == true)
+        #expect(error?.description.contains("is invalid at character 8: unknown or unsupported") == true)
         #expect(throws: ExtractionError.self) { try HTMLSelector("a >") }
     }
 

@@ -56,19 +56,19 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
     }
 
     @Test(arguments: [
-        ("", 0, "begins with $"), ("books", 0, "begins with $"), ("$.", 2, "a name, * or ["),
-        ("$.books ", 7, "no part"),
-        ("$[", 2, "a selector"), ("$['a]", 2, "without its end"), ("$[01]", 2, "needless 0"),
-        ("$[-0]", 2, "needless 0"),
-        ("$[9007199254740992]", 2, "too large"), ("$[1", 3, "] is missing"),
-        ("$[?@.a==]", 8, "begins with @"),
-        ("$[?1]", 3, "a value alone"), ("$[?@.*==1]", 3, "several values"),
+        ("", 0, "begin with $"), ("books", 0, "begin with $"), ("$.", 2, "a name, * or ["),
+        ("$.books ", 7, "unexpected"),
+        ("$[", 2, "a selector"), ("$['a]", 2, "unterminated"), ("$[01]", 2, "leading zero"),
+        ("$[-0]", 2, "leading zero"),
+        ("$[9007199254740992]", 2, "too large"), ("$[1", 3, "or ]"),
+        ("$[?@.a==]", 8, "begin with @"),
+        ("$[?1]", 3, "not a condition"), ("$[?@.*==1]", 3, "single value"),
         ("$[?match(@.a,'b')==true]", 3, "conditions"),
-        ("$[?lenght(@)==1]", 3, "unknown function"), ("$[?count(1)==1]", 9, "a query is missing"),
+        ("$[?lenght(@)==1]", 3, "unknown function"), ("$[?count(1)==1]", 9, "expected a query"),
         ("$[?@.a=='\\x']", 9, "unknown escape"),
-        ("$[?@.a==1.]", 10, "a digit"), ("$.é[?", 5, "begins with @"),
-        ("$[?length(@.a)]", 3, "a value alone"),
-        ("$[?(@.a]", 7, ") is missing"), ("$.1a", 2, "a name"), ("$[?@.a = 1]", 7, "] is missing"),
+        ("$[?@.a==1.]", 10, "a digit"), ("$.é[?", 5, "begin with @"),
+        ("$[?length(@.a)]", 3, "not a condition"),
+        ("$[?(@.a]", 7, "expected )"), ("$.1a", 2, "a name"), ("$[?@.a = 1]", 7, "or ]"),
     ])
     func refuses(_ path: String, _ offset: Int, _ reason: String) {
         let refusal = refusal { _ = try JSONPath(path) }
@@ -120,7 +120,7 @@ func refusal(_ make: () throws -> Void) -> (offset: Int, reason: String)? {
         #expect(throws: ExtractionError.missing(selector: "$.a")) { try document.json("$.a").first() }
         #expect(document.fault == nil)
         #expect(document.json("$[").isEmpty && document.fault != nil)
-        #expect(throws: ExtractionError.malformed(line: 2, column: 4, reason: "a value is missing")) {
+        #expect(throws: ExtractionError.malformed(line: 2, column: 4, reason: "expected a value")) {
             try JSONDocument("[\n 1,]")
         }
     }

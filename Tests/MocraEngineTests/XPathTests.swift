@@ -54,8 +54,8 @@ import Testing
 
     @Test(arguments: [
         ("//li[", 5, "invalid"), ("//li/@", 6, ""), ("//é[@class=]", 11, "invalid expression"),
-        ("//a[lenght(.)]", 4, "no function lenght"),
-        ("//a[$x]", 4, "no variables"), ("//svg:path", 2, "no namespaces"), ("", 0, ""),
+        ("//a[lenght(.)]", 4, "unknown function lenght"),
+        ("//a[$x]", 4, "variables"), ("//a[re:test(.)]", 4, "unknown function re:test"), ("", 0, ""),
         ("//a[contains(.)]", 4, ""),
     ])
     func refuses(_ expression: String, _ offset: Int, _ reason: String) throws {

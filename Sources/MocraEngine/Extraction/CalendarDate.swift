@@ -20,7 +20,7 @@ enum CalendarDate {
 
     /// `1997`, `1997-07`, `1997-07-16`, with `T19:20`, `:30`, `.45` and `Z` or `+01:00`. A space for the T
     /// and a missing colon in the offset are taken as well.
-    private static func w3c(_ text: Span<UInt8>) -> WallClockInstant? {
+    static func w3c(_ text: Span<UInt8>) -> WallClockInstant? {
         var reader = DigitReader(text)
         guard let year = reader.number(digits: 4) else { return nil }
         var month = 1
@@ -127,7 +127,7 @@ enum CalendarDate {
     }
 
     /// Midnight UTC of a day that exists.
-    private static func moment(_ year: Int, _ month: Int, _ day: Int) -> WallClockInstant? {
+    static func moment(_ year: Int, _ month: Int, _ day: Int) -> WallClockInstant? {
         guard (0...9_999).contains(year), (1...12).contains(month), (1...31).contains(day) else { return nil }
         let days = CivilDate(year: Int64(year), month: month, day: day).daysSince1970
         guard CivilDate(daysSince1970: days) == CivilDate(year: Int64(year), month: month, day: day) else {

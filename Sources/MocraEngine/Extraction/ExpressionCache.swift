@@ -25,6 +25,18 @@ final class ExpressionCache<Expression: Sendable>: Sendable {
 /// The first thing that went wrong while a page was searched; shared by all that is made of it.
 final class ExtractionFaults: Sendable {
     private let first = Mutex<ExtractionError?>(nil)
+    private let noted = Mutex<[CrawlWarning]>([])
+
+    /// Problems that do not fail the page. Each counts once per page.
+    var warnings: [CrawlWarning] { noted.withLock { $0 } }
+
+    func warn(_ warning: CrawlWarning) {
+        noted.withLock { noted in
+            if !noted.contains(where: { $0.code == warning.code && $0.subject == warning.subject }) {
+                noted.append(warning)
+            }
+        }
+    }
 
     var fault: ExtractionError? { first.withLock { $0 } }
 

@@ -17,11 +17,11 @@ public enum ExtractionError: Error, Sendable, Equatable, CustomStringConvertible
         switch self {
         case .missing(let selector): "nothing on the page matches \"\(selector)\""
         case .selector(let text, let offset, let reason):
-            "the selector \"\(text)\" is wrong at character \(offset + 1): \(reason)"
+            "the selector \"\(text)\" is invalid at character \(offset + 1): \(reason)"
         case .tooCostly(let selector): "the page takes too long to search for \"\(selector)\""
         case .malformed(let line, let column, let reason):
-            "the text is no JSON, at line \(line), column \(column): \(reason)"
-        case .value(let path, let reason): "the value at \(path) does not fit: \(reason)"
+            "invalid JSON at line \(line), column \(column): \(reason)"
+        case .value(let path, let reason): "the value at \(path) cannot be converted: \(reason)"
         }
     }
 }

@@ -3,7 +3,7 @@ internal import CMocraHTML
 public import MocraFastPath
 internal import Synchronization
 
-/// A page of HTML, with the elements that a browser without scripts would show.
+/// A page of HTML, with the elements that a browser without scripts would show, or an XML response.
 ///
 /// ```swift
 /// for row in document.css("table.prices tr") {
@@ -24,6 +24,8 @@ internal import Synchronization
     @safe private struct State {
         var search: mocra_html_search
         var baseURL: WebURL?
+        var htmlReading: HTMLReading?
+        var hasJSONScript: Bool?
     }
 
     /// The URL of the page, which relative links go by unless the page has a `base`.
@@ -35,44 +37,74 @@ internal import Synchronization
     let xpathTree = Mutex<XPathTree?>(nil)
     private let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
+    let isXML: Bool
 
     /// - Parameters:
     ///   - charset: As Content-Type names it.
     ///   - isXHTML: Whether any tag may close itself, as in `<script src="a.js"/>`.
     public convenience init(_ bytes: RawSpan, url: WebURL, charset: String? = nil, isXHTML: Bool = false) {
-        self.init(bytes, url: url, charset: charset, isXHTML: isXHTML, faults: ExtractionFaults())
+        let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: charset) {
+            unsafe (Self.copy($0), $1)
+        }
+        unsafe self.init(copy, url, queryEncoding, isXHTML ? .xhtml : .html, ExtractionFaults())
     }
 
-    convenience init(
-        _ bytes: RawSpan, url: WebURL, charset: String?, isXHTML: Bool, faults: ExtractionFaults
-    ) {
-        let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: charset) { text, queryEncoding in
-            let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, text.count))
-            _ = unsafe copy.initialize(from: text)
-            return unsafe (UnsafeMutableBufferPointer(rebasing: copy[..<text.count]), queryEncoding)
+    /// A response body, which may be HTML or XML.
+    convenience init(_ bytes: RawSpan, url: WebURL, contentType: ContentType?, faults: ExtractionFaults) {
+        var syntax = MarkupSyntax.html
+        var entities: XMLEntities?
+        let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: contentType?.charset) {
+            text, encoding in
+            syntax = unsafe MarkupSyntax(of: text, contentType: contentType)
+            if syntax == .xml { entities = unsafe XMLEntities(expanding: text) }
+            guard let entities else { return unsafe (Self.copy(text), encoding) }
+            return unsafe (Self.copy(entities.text), encoding)
         }
-        unsafe self.init(copy, url, queryEncoding, isXHTML: isXHTML, faults)
+        unsafe self.init(copy, url, queryEncoding, syntax, faults)
+        if entities?.isComplete == false {
+            faults.warn(
+                CrawlWarning(
+                    code: "xml_entity", example: url.href,
+                    cause: "an XML entity was not expanded because it is external, recursive or too large",
+                    remedy: "check the items for references such as &name;"))
+        }
+        if unsafe tree.pointee.is_malformed {
+            faults.warn(
+                CrawlWarning(
+                    code: "malformed_xml", example: url.href,
+                    cause:
+                        "the XML has mismatched, unclosed or too deeply nested tags",
+                    remedy:
+                        "check the items; if it was truncated, raise download_config.max_response_size"
+                ))
+        }
     }
 
     /// A page that is text already.
     public convenience init(_ text: String, url: WebURL) {
-        let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, text.utf8.count))
-        _ = unsafe copy.initialize(from: text.utf8)
-        unsafe self.init(
-            UnsafeMutableBufferPointer(rebasing: copy[..<text.utf8.count]), url, .utf8, isXHTML: false,
-            ExtractionFaults())
+        unsafe self.init(Self.copy(text.utf8), url, .utf8, .html, ExtractionFaults())
+    }
+
+    private static func copy(_ text: some Collection<UInt8>) -> UnsafeMutableBufferPointer<UInt8> {
+        let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, text.count))
+        _ = unsafe copy.initialize(from: text)
+        return unsafe UnsafeMutableBufferPointer(rebasing: copy[..<text.count])
     }
 
     private init(
         _ text: UnsafeMutableBufferPointer<UInt8>, _ url: WebURL, _ queryEncoding: URLQueryEncoding,
-        isXHTML: Bool, _ faults: ExtractionFaults
+        _ syntax: MarkupSyntax, _ faults: ExtractionFaults
     ) {
+        isXML = syntax == .xml
         self.url = url
         self.faults = faults
         unsafe self.text = text
         self.queryEncoding = queryEncoding
         unsafe tree = .allocate(capacity: 1)
-        let result = unsafe mocra_html_tree_init(tree, text.baseAddress, text.count, isXHTML)
+        let result =
+            unsafe syntax == .xml
+            ? mocra_html_tree_init_xml(tree, text.baseAddress, text.count)
+            : mocra_html_tree_init(tree, text.baseAddress, text.count, syntax == .xhtml)
         precondition(result == 0, "no memory for a page of \(text.count) bytes")
         var search = unsafe mocra_html_search()
         unsafe mocra_html_search_init(&search, tree)
@@ -143,7 +175,27 @@ internal import Synchronization
         guard isWhole else {
             return HTMLSelection(selector.description, .tooCostly(selector: selector.description), faults)
         }
-        return HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
+        let found = HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
+        guard isXML else { return found }
+        return HTMLReading.retry(found, from: HTMLNode(document: self, number: root)) { $0.css(selector) }
+    }
+
+    /// Of an XML document. Complexity: a second parse, the first time.
+    var htmlReading: HTMLReading {
+        if let known = state.withLock({ $0.htmlReading }) { return known }
+        let reading = HTMLReading(unsafe HTMLDocument(Self.copy(text), url, queryEncoding, .html, faults))
+        state.withLock { $0.htmlReading = reading }
+        return reading
+    }
+
+    /// Whether any script of the page is JSON.
+    var hasJSONScript: Bool {
+        if let known = state.withLock({ $0.hasJSONScript }) { return known }
+        let found = css("script").contains {
+            (try? EmbeddedJSON.document($0.writtenText, faults: faults)) != nil
+        }
+        state.withLock { $0.hasJSONScript = found }
+        return found
     }
 
     // MARK: Nodes

@@ -1,5 +1,7 @@
 // Other ways to ask what a selector found: XPath, regular expressions, and JSON in scripts. Must not know how
 // they are evaluated.
+internal import CMocraHTML
+internal import MocraFastPath
 internal import Synchronization
 
 extension HTMLSelection {
@@ -16,20 +18,35 @@ extension HTMLSelection {
     /// What a JSONPath query finds in the text of each of these:
     /// `page.css("script[type='application/ld+json']").json("$.offers.price")`.
     ///
-    /// What is no JSON is passed over where something else was found, and an error of the page where nothing
-    /// was.
+    /// Common mistakes, such as a raw line break in a string, are repaired. A block that is still invalid is
+    /// skipped with a warning. The page fails only if it has no valid block.
     public func json(_ path: String) -> JSONSelection {
         var found: [JSONNode] = []
-        var fault = fault
+        var invalid: [(node: HTMLNode, error: ExtractionError)] = []
         for node in nodes {
             do throws(ExtractionError) {
                 let query = try JSONPath.known(path)
-                found += try JSONDocument(Array(node.writtenText.utf8).span, faults: faults).json(query).nodes
+                found += try EmbeddedJSON.document(node.writtenText, faults: faults).json(query).nodes
             } catch {
-                fault = fault ?? error
+                guard case .malformed = error else { return JSONSelection(path, error, faults) }
+                invalid.append((node, error))
             }
         }
         if found.isEmpty, let fault { return JSONSelection(path, fault, faults) }
+        if invalid.count == nodes.count, let (node, error) = invalid.first,
+            node.script == nil || !node.document.hasJSONScript
+        {
+            return JSONSelection(path, error, faults)
+        }
+        // JavaScript that is selected together with JSON blocks is not worth a warning.
+        for (node, error) in invalid
+        where found.isEmpty || node.script.map({ $0["type"]?.contains("json") ?? false }) ?? true {
+            faults.warn(
+                CrawlWarning(
+                    code: "invalid_embedded_json", example: node.document.url.href,
+                    cause: "a block was skipped: \(error)",
+                    remedy: "narrow the selector, or read the block with a regular expression"))
+        }
         return JSONSelection(path: path, nodes: found, faults: faults)
     }
 }
@@ -37,6 +54,18 @@ extension HTMLSelection {
 extension HTMLNode {
     /// What an XPath expression finds from this element: `.//a/@href` within it, `//a` on the whole page.
     public func xpath(_ expression: String) -> HTMLSelection { document.xpath(expression, from: self) }
+
+    /// As above, with a compiled expression, which may bind namespace prefixes.
+    public func xpath(_ expression: XPathExpression) -> HTMLSelection {
+        document.xpath(expression, from: self)
+    }
+
+    /// The script element that this node is, or is the text of.
+    fileprivate var script: HTMLNode? {
+        let node = document.node(number)
+        let element = node.is_text ? HTMLNode(document: document, number: node.parent) : self
+        return element.name == "script" ? element : nil
+    }
 
     /// What a regular expression finds in the text.
     public func regex(_ pattern: String) -> TextMatches {
@@ -76,7 +105,7 @@ extension HTMLDocument {
         }
     }
 
-    private func xpath(_ expression: XPathExpression, from node: HTMLNode) -> HTMLSelection {
+    fileprivate func xpath(_ expression: XPathExpression, from node: HTMLNode) -> HTMLSelection {
         let text = expression.description
         // A value has nothing in it.
         guard node.value == nil, node.computed == nil else {
@@ -86,18 +115,14 @@ extension HTMLDocument {
             let found = try xpathTree.withLock { tree throws(ExtractionError) in
                 let known = tree ?? XPathTree(self)
                 tree = known
-                return try known.evaluate(expression, from: node.number)
+                return try known.evaluate(expression, from: node)
             }
-            return HTMLSelection(selector: text, nodes: found.map(self.node), faults: faults)
+            let selection = HTMLSelection(selector: text, nodes: found ?? [], faults: faults)
+            guard isXML else { return selection }
+            if found == nil { return htmlReading.node(for: node)?.xpath(expression) ?? selection }
+            return HTMLReading.retry(selection, from: node) { $0.xpath(expression) }
         } catch {
             return HTMLSelection(text, error, faults)
-        }
-    }
-
-    private func node(_ result: XPathTree.Result) -> HTMLNode {
-        switch result {
-        case .node(let number, let value): HTMLNode(document: self, number: number, value: value)
-        case .text(let text): HTMLNode(document: self, number: 0, computed: text)
         }
     }
 }

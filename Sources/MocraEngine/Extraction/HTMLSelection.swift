@@ -58,7 +58,7 @@ public struct HTMLSelection: Sequence, Sendable {
     }
 
     /// Where these lead to, absolute: texts and values of attributes as they are, of elements their `href` or
-    /// `src`. What is no http or https URL is left out.
+    /// `src` (in XML also their `url` or text). Other schemes than http(s) are left out.
     public var urls: [WebURL] {
         guard let document = nodes.first?.document else { return [] }
         let base = document.baseURL
@@ -70,7 +70,9 @@ public struct HTMLSelection: Sequence, Sendable {
         nodes.compactMap { node in
             let isElement =
                 node.value == nil && node.computed == nil && !node.document.node(node.number).is_text
-            return isElement ? node["href"] ?? node["src"] : node.text
+            let link = isElement ? node["href"] ?? node["src"] : node.text
+            guard node.document.isXML else { return link }
+            return (link ?? node["url"] ?? node.linkText).map(node.applyingXMLBase)
         }
     }
 
@@ -113,6 +115,8 @@ public struct HTMLNode: Sendable, Hashable {
     var value: Range<UInt32>?
     /// What XPath has made of the page: a number, a text, true or false.
     var computed: String?
+    /// Whether `computed` is a number, whose point is a decimal point in every locale.
+    var isNumber = false
 
     var place: Place { Place(number: number, value: value?.lowerBound) }
 
@@ -146,7 +150,7 @@ public struct HTMLNode: Sendable, Hashable {
             let node = document.node(at)
             if node.is_text {
                 document.collect(node, &text)
-            } else if !Self.isUnread(node) {
+            } else if !Self.isUnread(node) || isData(node) {
                 if Self.standsApart(node) { text.separate() }
                 if node.first_child != 0 {
                     at = node.first_child
@@ -199,6 +203,34 @@ public struct HTMLNode: Sendable, Hashable {
             child = node.next
         }
         return text
+    }
+
+    /// The text of an XML element such as `<link>` or `<loc>`, unless it is empty.
+    fileprivate var linkText: String? {
+        let text = writtenText[...].trimmed
+        return text.isEmpty ? nil : String(text)
+    }
+
+    /// Resolves a link against the `xml:base` attributes around this node, if there are any.
+    fileprivate func applyingXMLBase(to link: String) -> String {
+        var bases: [String] = []
+        var at = number
+        // The limit keeps the cost of a link constant on a page with huge tags.
+        var bytesLeft = 16 << 10
+        while at != 0 {
+            let node = document.node(at)
+            bytesLeft -= Int(node.attributes.end - node.attributes.start)
+            if bytesLeft >= 0, let base = document.attribute("xml:base", of: at) { bases.append(base) }
+            at = node.parent
+        }
+        guard !bases.isEmpty else { return link }
+        let base = bases.reversed().reduce(document.url) { document.resolve($1, against: $0) ?? $0 }
+        return document.resolve(link, against: base)?.href ?? link
+    }
+
+    /// In XML, `<style>` and `<script>` are ordinary elements, except inside embedded HTML.
+    private func isData(_ node: mocra_html_node) -> Bool {
+        document.isXML && document.node(node.parent).element == MOCRA_HTML_OTHER.rawValue
     }
 
     func isWithin(_ other: HTMLNode) -> Bool {

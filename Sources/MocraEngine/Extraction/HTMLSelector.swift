@@ -3,7 +3,8 @@ internal import CMocraHTML
 
 /// A CSS selector, by Selectors Level 4: types, classes, ids, attributes with all operators, the four
 /// combinators, `:first-child`, `:last-child`, `:only-child`, `:nth-child()`, `:nth-last-child()`, the same
-/// `-of-type`, `:empty`, `:root`, `:not()`, `:is()`, `:where()`; at its end `::text` or `::attr(NAME)`.
+/// `-of-type`, `:empty`, `:root`, `:not()`, `:is()`, `:where()`, `:has()`, `:scope`, `:lang()`, `:dir()`,
+/// and the link and form states such as `:any-link` and `:checked`; at its end `::text` or `::attr(NAME)`.
 public struct HTMLSelector: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
@@ -36,7 +37,7 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
             }
         }
         guard result == 0, let selector = unsafe selector else {
-            let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "there is no memory for it"
+            let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "out of memory"
             // People count characters.
             let offset = unsafe String(decoding: text.utf8.prefix(fault.offset), as: UTF8.self).count
             throw .selector(text, offset: offset, reason: reason)

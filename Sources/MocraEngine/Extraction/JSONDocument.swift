@@ -39,7 +39,7 @@ internal import CMocraJSON
                 unsafe pointer.deallocate()
                 unsafe copy.deallocate()
             }
-            let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "there is no memory for it"
+            let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "out of memory"
             let before = unsafe copy[..<min(fault.offset, utf8.count)]
             let line = unsafe before.split(separator: 0x0A, omittingEmptySubsequences: false)
             throw .malformed(

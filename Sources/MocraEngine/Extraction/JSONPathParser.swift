@@ -18,9 +18,9 @@ struct JSONPathParser {
         guard parser.text.count <= bytesMax else {
             throw JSONPathFault(offset: bytesMax, reason: "the query is too long")
         }
-        guard parser.take("$") else { throw parser.fault("a query begins with $") }
+        guard parser.take("$") else { throw parser.fault("a query must begin with $") }
         let query = try parser.query(isRelative: false)
-        guard parser.at == parser.text.count else { throw parser.fault("this is no part of a query") }
+        guard parser.at == parser.text.count else { throw parser.fault("unexpected character") }
         return query
     }
 
@@ -44,7 +44,7 @@ struct JSONPathParser {
     }
 
     private mutating func require(_ wanted: StaticString) throws(JSONPathFault) {
-        guard take(wanted) else { throw fault("\(wanted) is missing") }
+        guard take(wanted) else { throw fault("expected \(wanted)") }
     }
 
     private mutating func skipSpaces() {
@@ -84,7 +84,7 @@ struct JSONPathParser {
         if take("*") { return JSONPathSegment(isDescendant: isDescendant, selectors: [.wildcard]) }
         let start = at
         while Self.isNameByte(peek) || (at > start && ASCII.isDigit(peek)) { at += 1 }
-        guard at > start else { throw fault("a name, * or [ is missing") }
+        guard at > start else { throw fault("expected a name, * or [") }
         return JSONPathSegment(isDescendant: isDescendant, selectors: [.name(Array(text[start..<at]))])
     }
 
@@ -99,7 +99,7 @@ struct JSONPathParser {
             selectors.append(try selector())
             skipSpaces()
         } while take(",")
-        guard take("]") else { throw fault(", or ] is missing") }
+        guard take("]") else { throw fault("expected , or ]") }
         return selectors
     }
 
@@ -114,7 +114,7 @@ struct JSONPathParser {
             skipSpaces()
             return .filter(try nested { parser throws(JSONPathFault) in try parser.condition() })
         case UInt8(ascii: "-"), UInt8(ascii: ":"), 0x30...0x39: return try place()
-        default: throw fault("a selector is missing: a name in quotes, a number, *, a slice or ?")
+        default: throw fault("expected a selector: a quoted name, a number, *, a slice or ?")
         }
     }
 
@@ -123,7 +123,7 @@ struct JSONPathParser {
         let start = peek == UInt8(ascii: ":") ? nil : try integer()
         skipSpaces()
         guard take(":") else {
-            guard let start else { throw fault("a number is missing") }
+            guard let start else { throw fault("expected a number") }
             return .index(start)
         }
         skipSpaces()
@@ -143,9 +143,9 @@ struct JSONPathParser {
         let isNegative = take("-")
         let digits = at
         while ASCII.isDigit(peek) { at += 1 }
-        guard at > digits else { throw fault("a digit is missing") }
+        guard at > digits else { throw fault("expected a digit") }
         guard text[digits] != UInt8(ascii: "0") || (at == digits + 1 && !isNegative) else {
-            throw fault("a whole number has no needless 0 and is not -0", at: start)
+            throw fault("an integer cannot have a leading zero or be -0", at: start)
         }
         guard let value = Int(String(decoding: text[digits..<at], as: UTF8.self)), value <= Self.integerMax
         else { throw fault("the number is too large", at: start) }
@@ -233,7 +233,7 @@ struct JSONPathParser {
         switch expression {
         case .query(let query): return .exists(query)
         case .condition(let condition): return condition
-        case .operand: throw fault("a value alone is no condition: compare it", at: start)
+        case .operand: throw fault("a value is not a condition: add a comparison", at: start)
         }
     }
 
@@ -241,7 +241,7 @@ struct JSONPathParser {
         switch expression {
         case .operand(let operand): return operand
         case .query(let query) where query.isSingular: return .query(query)
-        case .query: throw fault("it may find several values: only one can be compared", at: start)
+        case .query: throw fault("only a query for a single value can be compared", at: start)
         case .condition: throw fault("match() and search() are conditions, not values", at: start)
         }
     }
@@ -268,7 +268,7 @@ struct JSONPathParser {
         case "true": return .operand(.bool(true))
         case "false": return .operand(.bool(false))
         case "null": return .operand(.null)
-        default: throw fault("a condition begins with @, $, a value or a function", at: start)
+        default: throw fault("a condition must begin with @, $, a value or a function", at: start)
         }
     }
 
@@ -289,7 +289,7 @@ struct JSONPathParser {
             }
             result = .condition(.matches(subject, pattern, isWhole: isWhole))
         default:
-            throw fault("an unknown function: there are length, count, match, search and value", at: start)
+            throw fault("unknown function: use length, count, match, search or value", at: start)
         }
         try require(")")
         return result
@@ -307,7 +307,7 @@ struct JSONPathParser {
         skipSpaces()
         let start = at
         guard case .query(let query) = try expression() else {
-            throw fault("a query is missing, like @.items[*]", at: start)
+            throw fault("expected a query such as @.items[*]", at: start)
         }
         skipSpaces()
         return query
@@ -323,7 +323,7 @@ extension JSONPathParser {
         let first = at
         try digits()
         guard text[first] != UInt8(ascii: "0") || at == first + 1 else {
-            throw fault("a number has no needless 0", at: start)
+            throw fault("a number cannot have a leading zero", at: start)
         }
         if take(".") { try digits() }
         if take("e") || take("E") {
@@ -334,7 +334,7 @@ extension JSONPathParser {
     }
 
     private mutating func digits() throws(JSONPathFault) {
-        guard ASCII.isDigit(peek) else { throw fault("a digit is missing") }
+        guard ASCII.isDigit(peek) else { throw fault("expected a digit") }
         while ASCII.isDigit(peek) { at += 1 }
     }
 
@@ -354,7 +354,7 @@ extension JSONPathParser {
             }
             try escape(in: quote, &meaning)
         }
-        guard at < text.count else { throw fault("a string without its end", at: start) }
+        guard at < text.count else { throw fault("unterminated string", at: start) }
         at += 1
         return meaning
     }
@@ -375,9 +375,9 @@ extension JSONPathParser {
             var units = [try hexadecimal()]
             if UTF16.isLeadSurrogate(units[0]), take("\\u") { units.append(try hexadecimal()) }
             let isWhole = units.count == 2 ? UTF16.isTrailSurrogate(units[1]) : !UTF16.isSurrogate(units[0])
-            guard isWhole else { throw fault("half a surrogate pair", at: start) }
+            guard isWhole else { throw fault("unpaired surrogate", at: start) }
             meaning += Array(String(decoding: units, as: UTF16.self).utf8)
-        default: throw fault("an unknown escape", at: start)
+        default: throw fault("unknown escape sequence", at: start)
         }
     }
 

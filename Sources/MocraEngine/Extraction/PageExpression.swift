@@ -13,10 +13,12 @@ enum PageExpression: Sendable {
     /// Nil for a language that there is not.
     ///
     /// Errors: `ExtractionError.selector`.
-    init?(_ language: some StringProtocol, _ text: String) throws(ExtractionError) {
+    init?(_ language: some StringProtocol, _ text: String, namespaces: [String: String] = [:])
+        throws(ExtractionError)
+    {
         switch language {
         case "css": self = .css(try HTMLSelector(text))
-        case "xpath": self = .xpath(try XPathExpression(text))
+        case "xpath": self = .xpath(try XPathExpression(text, namespaces: namespaces))
         case "json": self = .json(try JSONPath(text))
         case "regex": self = .regex(try TextPattern(text))
         default: return nil

@@ -58,7 +58,8 @@ public struct TextMatches: Sequence, Sendable {
     }
 
     /// The same, nil where there is none.
-    var firstValue: String? { find(max: 1).first?.value }
+    var firstValue: String? { firstMatch?.value }
+    var firstMatch: TextMatch? { find(max: 1).first }
 
     /// The value of each match.
     public var texts: [String] { map(\.value) }
@@ -130,4 +131,27 @@ public struct TextMatch: Sendable {
 
     /// A group by its name; nil for one that took no part, or that there is not.
     public subscript(group: String) -> String? { table.pattern.names[group].flatMap { self[$0] } }
+
+    /// The text on either side of `value`, and whether the whole match starts and ends where `value` does.
+    var context: (before: String, after: String, startsMatch: Bool, endsMatch: Bool) {
+        let whole = 2 * index * table.pattern.groupCount
+        let at = self[1] == nil ? whole : whole + 2
+        let (start, end) = (table.offsets[at], table.offsets[at + 1])
+        return (
+            String(decoding: table.text[..<Int(start)].suffix(48), as: UTF8.self),
+            String(decoding: table.text[Int(end)...].prefix(48), as: UTF8.self),
+            start == table.offsets[whole], end == table.offsets[whole + 1]
+        )
+    }
+}
+
+extension TextPattern {
+    /// A pattern in mocra's own source.
+    init(literal: String) {
+        do { try self.init(literal) } catch { preconditionFailure("\(error)") }
+    }
+
+    func firstMatch(in text: String, faults: ExtractionFaults = ExtractionFaults()) -> TextMatch? {
+        TextMatches(self, in: [Array(text.utf8)], faults: faults).firstMatch
+    }
 }

@@ -3,6 +3,16 @@
 
 /// Reads an expression whose grammar is known to be right.
 struct XPathNames {
+    /// The name of an element or attribute in a step.
+    struct Test {
+        /// In characters.
+        var range: Range<Int>
+        /// With its prefix.
+        var name: String
+        var prefix: String?
+        var isAttribute: Bool
+    }
+
     private struct Call {
         var name: String
         var start: Int
@@ -19,24 +29,26 @@ struct XPathNames {
         "ceiling": 1...1, "round": 1...1,
     ]
 
-    /// Operators and tests of nodes that a parenthesis may follow.
-    private static let others: Set = [
-        "and", "or", "div", "mod", "node", "text", "comment", "processing-instruction",
-    ]
+    /// Node tests that look like function calls.
+    private static let nodeTypes: Set = ["node", "text", "comment", "processing-instruction"]
 
+    private(set) var tests: [Test] = []
+    private(set) var literals: [String] = []
+    /// After an operand, `*` and names such as `div` are operators: XPath 1.0, section 3.7.
+    private var followsOperand = false
+    private var axis = ""
     private let characters: [Character]
     private var at = 0
     /// Open parentheses; nil for those that are no function's.
     private var calls: [Call?] = []
 
-    /// The first name that means nothing, or function that has other arguments; nil where all is well.
-    static func fault(in text: String) -> ExtractionError? {
-        var names = XPathNames(characters: Array(text))
-        guard let (offset, reason) = names.firstFault() else { return nil }
-        return .selector(text, offset: offset, reason: reason)
-    }
+    var hasPrefixes: Bool { tests.contains { $0.prefix != nil } }
 
-    private init(characters: [Character]) { self.characters = characters }
+    /// Errors: `ExtractionError.selector` for a variable, an unknown function or a wrong number of arguments.
+    init(_ text: String) throws(ExtractionError) {
+        characters = Array(text)
+        if let (offset, reason) = firstFault() { throw .selector(text, offset: offset, reason: reason) }
+    }
 
     private mutating func firstFault() -> (Int, String)? {
         while at < characters.count {
@@ -45,9 +57,12 @@ struct XPathNames {
                 calls[calls.count - 1]?.arguments = 1
             }
             switch character {
-            case "'", "\"": at = characters[(at + 1)...].firstIndex(of: character) ?? at
-            case "$": return (at, "there are no variables")
-            case ",": calls[calls.count - 1]?.arguments += 1
+            case "'", "\"":
+                let literal = characters[(at + 1)...].prefix { $0 != character }
+                literals.append(String(literal))
+                at = literal.endIndex
+            case "$": return (at, "variables are not supported")
+            case "," where !calls.isEmpty: calls[calls.count - 1]?.arguments += 1
             case "(": calls.append(nil)
             case ")":
                 if let call = calls.popLast() ?? nil, let accepted = Self.functions[call.name],
@@ -60,6 +75,11 @@ struct XPathNames {
                 continue
             default: break
             }
+            if !character.isWhitespace, character != ":" {
+                followsOperand =
+                    character == "*" ? !followsOperand : character.isNumber || ")].'\"".contains(character)
+                axis = character == "@" ? "attribute" : ""
+            }
             at += 1
         }
         return nil
@@ -68,11 +88,30 @@ struct XPathNames {
     private mutating func takeName() -> (Int, String)? {
         let start = at
         while at < characters.count, Self.isNamePart(characters[at]) { at += 1 }
+        if followsOperand {
+            followsOperand = false
+            return nil
+        }
+        var prefix: String?
+        if at + 1 < characters.count, characters[at] == ":", characters[at + 1] != ":" {
+            prefix = String(characters[start..<at])
+            at =
+                characters[at + 1] == "*"
+                ? at + 2 : characters[(at + 1)...].prefix(while: Self.isNamePart).endIndex
+        }
         let rest = characters[at...].drop(while: \.isWhitespace)
-        if rest.first == ":", rest.dropFirst().first != ":" { return (start, "there are no namespaces") }
         let name = String(characters[start..<at])
-        guard rest.first == "(", !Self.others.contains(name) else { return nil }
-        guard Self.functions[name] != nil else { return (start, "there is no function \(name)()") }
+        defer { axis = rest.first == ":" ? name : "" }
+        guard rest.first == "(" else {
+            followsOperand = rest.first != ":"
+            if followsOperand, axis != "namespace" {
+                tests.append(
+                    Test(range: start..<at, name: name, prefix: prefix, isAttribute: axis == "attribute"))
+            }
+            return nil
+        }
+        if Self.nodeTypes.contains(name) { return nil }
+        guard Self.functions[name] != nil else { return (start, "unknown function \(name)()") }
         calls.append(Call(name: name, start: start))
         at = rest.startIndex + 1
         return nil

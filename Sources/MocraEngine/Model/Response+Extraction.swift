@@ -62,7 +62,23 @@ extension Response {
     /// Why a search of the page found nothing, where nobody has dealt with that.
     var extractionFault: ExtractionError? { facts.searched.withLock { $0.faults }?.fault }
 
-    /// The same, for whoever deals with it: from now on the page has none.
+    /// Problems in searches of the page that did not fail it.
+    var extractionWarnings: [CrawlWarning] { facts.searched.withLock { $0.faults }?.warnings ?? [] }
+
+    /// Whether CSS and XPath apply: the body is HTML or XML.
+    var isMarkup: Bool {
+        if isHTML || contentType?.isXML == true { return true }
+        return withBody { body in
+            unsafe body.withUnsafeBytes { bytes in
+                let mark = unsafe bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
+                let text = unsafe UnsafeRawBufferPointer(rebasing: bytes[mark...]).assumingMemoryBound(
+                    to: UInt8.self)
+                return unsafe MarkupSyntax(of: text, contentType: nil) == .xml
+            }
+        }
+    }
+
+    /// `extractionFault`, for whoever deals with it: from now on the page has none.
     func takeExtractionFault() -> ExtractionError? { facts.searched.withLock { $0.faults }?.take() }
 
     /// As above, with queries that are known to be right.

@@ -29,7 +29,8 @@ extension Response {
         let fields = HTMLForm.fields(try form.entries(pressed), values)
         let target = pressed?["formaction"] ?? form.node["action"] ?? ""
         guard let action = target.isEmpty ? url : document.resolve(target) else {
-            throw .value(selector, reason: "the form leads to no page but to \(target.debugDescription)")
+            throw .value(
+                selector, reason: "the form's action is not an http or https URL: \(target.debugDescription)")
         }
         let method = pressed?["formmethod"] ?? form.node["method"] ?? ""
         if method.lowercased() != "post" {
