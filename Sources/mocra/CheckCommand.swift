@@ -6,14 +6,15 @@ struct CheckCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
         abstract:
-            "Prints the workflow of declared modules, or every error of their file and its other sections.",
+            "Validate module files and print their workflows.",
         discussion: """
-            Fetches nothing. Each error has file, line and key. Exit code 2: something is wrong.
+            Checks the modules and the configuration sections without fetching anything. Reports every \
+            error with its file, line and key, and exits with code 2 if there is one.
 
             Example: mocra check books.toml
             """)
 
-    @Argument(help: ArgumentHelp("TOML files, and YAML files by their suffix.", valueName: "file"))
+    @Argument(help: ArgumentHelp("TOML or YAML (.yaml, .yml) files.", valueName: "file"))
     var files: [String]
 
     func run() throws {
@@ -24,6 +25,7 @@ struct CheckCommand: ParsableCommand {
                 var layers = ConfigurationLayers()
                 layers.read(file: file)
                 _ = try layers.finish()
+                for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
                 for module in modules { print(module.graph) }
             } catch {
                 Terminal.printError(error.description)

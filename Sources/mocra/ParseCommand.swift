@@ -7,22 +7,23 @@ internal import MocraFastPath
 struct ParseCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "parse",
-        abstract: "Fetches one page and prints what a declared module makes of it.",
+        abstract: "Run a declared module on one page.",
         discussion: """
-            Items go to standard output, where the module would go on to standard error. The page is \
-            asked for as the module would; of several modules in the file the first counts.
+            Prints items to standard output, and follow-up requests and warnings to standard error. The \
+            page is fetched with the module's request settings. Only the file's first module is used.
 
             Example: mocra parse https://books.example/1 --module books.toml --node book
             """)
 
-    @Argument(help: ArgumentHelp("The page.", valueName: "url"))
+    @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
     var url: String
     @Option(help: ArgumentHelp("The TOML or YAML file with the module.", valueName: "file"))
     var module: String
-    @Option(help: ArgumentHelp("The node that reads the page (default: the first).", valueName: "key"))
+    @Option(
+        help: ArgumentHelp("The workflow step that parses the page (default: the first).", valueName: "key"))
     var node: String?
     @Option(
-        help: ArgumentHelp("Take the page from this file instead of the network.", valueName: "file"))
+        help: ArgumentHelp("Read the page from this file instead of fetching it.", valueName: "file"))
     var file: String?
     @OptionGroup var options: PageOptions
 
@@ -39,13 +40,14 @@ struct ParseCommand: AsyncParsableCommand {
         }
         if !(200..<300).contains(page.status) { Terminal.printError("status \(page.status)") }
         for item in output.items { print(item) }
+        for warning in output.warnings { Terminal.printError("warning: \(warning)") }
         for request in output.requests {
             Terminal.printError(
                 "→ \(request.node?.name ?? "the same node"): \(request.method) \(request.url.href)")
         }
         for (node, _) in output.inputs { Terminal.printError("→ \(node?.name ?? "the next nodes"): an item") }
         if output.items.isEmpty, output.requests.isEmpty, output.inputs.isEmpty {
-            throw Ending(Ending.failed, "the module finds nothing on this page")
+            throw Ending(Ending.failed, "the module found no items or links on this page")
         }
     }
 

@@ -7,27 +7,28 @@ internal import MocraFastPath
 struct ShellCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "shell",
-        abstract: "Fetches a page, then answers questions about it: selectors, links, robots.txt.",
+        abstract: "Try selectors on a page interactively.",
         discussion: """
-            Each line is a question; `help` lists them. Lines may come from a pipe.
+            Fetches the page, then reads one command per line from the terminal or a pipe. `help` lists \
+            the commands, which also show links, headers and robots.txt rules.
 
             Example: mocra shell https://docs.example.org/
             Example: echo 'css h1::text' | mocra shell https://docs.example.org/
             """)
 
-    @Argument(help: ArgumentHelp("The page.", valueName: "url"))
+    @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
     var url: String
     @Option(
-        help: ArgumentHelp("Whose rules of robots.txt count (default: mocra).", valueName: "name"))
+        help: ArgumentHelp("User agent for robots.txt rules (default: mocra).", valueName: "name"))
     var userAgent = "mocra"
     @OptionGroup var options: PageOptions
 
     private static let help = """
-        css SELECTOR     what a selector finds; ::text and ::attr(NAME) as its end
+        css SELECTOR     print the matches; the selector may end in ::text or ::attr(NAME)
         xpath EXPRESSION, json PATH, regex PATTERN
         title, text, links, headers, source
-        robots [URL]     whether robots.txt allows the page, or another one
-        fetch URL        the next page; relative URLs go by this one
+        robots [URL]     check whether robots.txt allows this page or the URL
+        fetch URL        load another page; the URL may be relative
         quit
         """
 
@@ -65,7 +66,7 @@ struct ShellCommand: AsyncParsableCommand {
                 case "robots": print(try await robots(rest, page, fetcher, home))
                 default:
                     guard let answer = try Self.answer(word, rest, page) else {
-                        Terminal.printError("no such question; these are there:\n" + Self.help)
+                        Terminal.printError("unknown command; available commands:\n" + Self.help)
                         isRight = false
                         continue
                     }
@@ -81,7 +82,7 @@ struct ShellCommand: AsyncParsableCommand {
     }
 
     private static func show(_ page: FixturePage) {
-        let type = Response(page).header("content-type") ?? "no type"
+        let type = Response(page).header("content-type") ?? "no content type"
         Terminal.printError("\(page.url.href): \(page.status), \(type), \(page.body.count) bytes")
     }
 
@@ -115,7 +116,7 @@ struct ShellCommand: AsyncParsableCommand {
         switch file.status {
         case 200..<300:
             let rules = RobotsRules.parse(file.body.span, productToken: userAgent)
-            let delay = rules.crawlDelay.map { "; it asks for \($0) between fetches" } ?? ""
+            let delay = rules.crawlDelay.map { "; Crawl-delay is \($0)" } ?? ""
             return "\(target.href): \(rules.allows(target.requestTarget) ? "allowed" : "disallowed")\(delay)"
         case 400..<500: return "\(target.href): allowed, since there is no robots.txt (\(file.status))"
         default: return "\(target.href): not allowed while robots.txt fails (\(file.status))"

@@ -66,7 +66,7 @@ struct DeclaredHostileTests {
         let page = String(repeating: "<div>", count: divs) + "<p>" + String(repeating: "long ", count: 20_000)
         await #expect(
             performing: { _ = try await parse(nested, "http://a.test/", page) },
-            throws: { "\($0)".contains("as long") })
+            throws: { "\($0)".contains("times the page size") })
     }
 
     @Test("A required field that goes missing is counted, and alarms once it does so often")
@@ -131,7 +131,7 @@ struct DeclaredHostileTests {
     func cron() throws {
         let node = "[[modules.nodes]]\nkey = \"page\"\n"
         let nightly = try module("cron = \"0 3 * * *\"\n" + node)
-        #expect(nightly.cron == "0 3 * * *" && nightly.graph.contains(", at 0 3 * * *: starts 1"))
+        #expect(nightly.cron == "0 3 * * *" && nightly.graph.contains(", at 0 3 * * *: seeds 1"))
         for (text, message) in [("\"61 * * * *\"", "minute"), ("5", "accepted: a cron expression")] {
             #expect(
                 performing: { _ = try module("cron = \(text)\n" + node) },
@@ -206,8 +206,8 @@ struct DeclaredHostileTests {
     @Test(
         "Ways on which everything would fail are refused",
         arguments: [
-            ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first node takes no items"),
-            ("[[modules.edges]]\nfrom = \"b\"\nto = \"b\"", "leads back"),
+            ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first node cannot receive items"),
+            ("[[modules.edges]]\nfrom = \"b\"\nto = \"b\"", "forms a cycle"),
             ("follow = { css = \"a\", to = \"b\" }", "a link has no {{input"),
             ("fields = { x = { css = \"a\", match = ['x'] } }", "accepted: a regular expression"),
         ])

@@ -299,7 +299,7 @@ struct DeclaredModuleTests {
             ),
             (
                 "[[modules]]\nname = 'a'\nstart = 'http://a.test'\nnodes = [{ key = 'x', wait = {} }]",
-                "say what a person is to decide"
+                "describe what needs approval"
             ),
         ])
     func noFiles(text: String, message: String) {

@@ -8,6 +8,19 @@ enum DeclaredPart {
     case page
     case element(HTMLNode)
     case value(JSONNode)
+
+    /// The text or JSON of a row, and the cost of reading it in bytes.
+    var content: (bytes: [UInt8], cost: Int) {
+        switch self {
+        case .page: return ([], 0)
+        case .element(let node):
+            let (text, cost) = node.readText()
+            return (Array(text.utf8), cost)
+        case .value(let node):
+            let json = node.json
+            return (json, json.count)
+        }
+    }
 }
 
 /// A field of an item.
@@ -34,55 +47,112 @@ struct DeclaredField: Sendable {
     var isTrimmed = true
     /// What of the text counts: the first group of this, or all that it matches.
     var match: TextPattern?
+    /// Decides between the readings of an ambiguous number or date.
+    var locale: ValueLocale?
+    var format: DateFormat?
+    /// Whether its pattern selects part of a number on purpose.
+    var splitsNumbers = false
+
+    /// A value before conversion, with the match that it came from, if any.
+    private struct Found {
+        var value: DeclaredValue
+        var match: TextMatch?
+    }
+
+    private var valueKind: Kind? { kind == .list ? elementKind : kind }
+    private var isNumeric: Bool { valueKind == .int || valueKind == .float }
 
     /// The value that is found; nil where there is none that fits.
     ///
     /// Errors: `DeclaredError` for a template whose input lacks something.
     func value(
-        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
+        _ problems: inout FieldProblems
     ) throws(DeclaredError) -> DeclaredValue? {
-        let found: [DeclaredValue]
+        var values: [DeclaredValue] = []
+        for found in try find(in: part, of: page, input) {
+            guard let found = narrowed(found, page) else { continue }
+            let conversion = convert(found, page)
+            if let value = conversion.value { values.append(value) }
+            // A list of links may well include mailto: and javascript: ones.
+            guard conversion.problem != nil, elementKind != .url else { continue }
+            let context = found.match?.context
+            let text =
+                "\(context?.before.suffix(12) ?? "")\(found.value.text)\(context?.after.prefix(12) ?? "")"
+            problems.record(conversion, of: self, text: text)
+        }
+        return kind == .list && !values.isEmpty ? .list(values) : values.first
+    }
+
+    private func find(
+        in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
+    ) throws(DeclaredError) -> [Found] {
+        let values: [DeclaredValue]
         let max = kind == .list ? Int.max : 1
         switch source {
         case .template(let template):
-            found = [try template.value(input, page: page.url.href)]
-        case .expression(let expression) where (elementKind ?? kind) == .url:
-            found = expression.links(in: part, of: page, max: max).map(DeclaredValue.text)
+            values = [try template.value(input, page: page.url.href)]
+        case .expression(.regex(let pattern)) where isNumeric:
+            let all = pattern.matches(in: part, of: page)
+            let matches = kind == .list ? Array(all) : all.firstMatch.map { [$0] } ?? []
+            return matches.map { Found(value: .text($0.value), match: splitsNumbers ? nil : $0) }
+        case .expression(let expression) where valueKind == .url:
+            values = expression.links(in: part, of: page, max: max).prefix(max).map(DeclaredValue.text)
         case .expression(let expression):
-            found = expression.values(in: part, of: page, max: max)
+            values = expression.values(in: part, of: page, max: max, keepsNumbers: isNumeric && match == nil)
         }
-        if kind == .list {
-            let values = found.flatMap(\.elements).compactMap { converted($0, to: elementKind, page) }
-            return values.isEmpty ? nil : .list(values)
-        }
-        return found.first.flatMap { converted($0, to: kind, page) }
+        return (kind == .list ? values.flatMap(\.elements) : values).map { Found(value: $0) }
     }
 
-    private func converted(
-        _ value: DeclaredValue, to kind: Kind?, _ page: borrowing Response
-    ) -> DeclaredValue? {
-        var value = value
-        if case .text(let text) = value, isTrimmed { value = .text(String(text[...].trimmed)) }
+    /// After `trim` and `match`; nil if nothing is left.
+    private func narrowed(_ found: Found, _ page: borrowing Response) -> Found? {
+        var found = found
+        if case .text(let text) = found.value, isTrimmed { found.value = .text(String(text[...].trimmed)) }
         if let match {
-            let found = TextMatches(match, in: [Array(value.text.utf8)], faults: page.facts.faults)
-            guard let text = found.firstValue else { return nil }
-            value = .text(text)
+            let faults = page.facts.faults
+            var first = match.firstMatch(in: found.value.text, faults: faults)
+            // Version 0.1.0 left the CDATA markers in a feed's titles, and patterns strip them.
+            if first == nil, match.description.contains("CDATA"), page.document.isXML {
+                first = match.firstMatch(in: "<![CDATA[\(found.value.text)]]>", faults: faults)
+            }
+            guard let first else { return nil }
+            found = Found(value: .text(first.value), match: isNumeric && !splitsNumbers ? first : nil)
         }
         // An element without a text says nothing.
-        guard value != .null, value != .text("") else { return nil }
-        switch kind {
-        case nil, .list: return value
-        case .string: return .text(value.text)
-        case .int:
-            // JSON may write 5 as 5.0.
-            let number = Int(value.text) ?? value.asNumber.flatMap { Int(exactly: $0) }
-            return number.map(DeclaredValue.integer)
-        case .float: return value.asNumber.flatMap { $0.isFinite ? .number($0) : nil }
-        case .bool: return Self.boolean(value.text)
+        return found.value == .null || found.value == .text("") ? nil : found
+    }
+
+    private func convert(_ found: Found, _ page: borrowing Response) -> Conversion<DeclaredValue> {
+        let value = found.value
+        switch valueKind {
+        case nil, .list: return Conversion(value)
+        case .string: return Conversion(.text(value.text))
+        case .int: return number(found).flatMap { Self.integer($0).map(DeclaredValue.integer) }
+        case .float: return number(found).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
+        case .bool: return Conversion(Self.boolean(value.text))
         // An address of another scheme is no page's.
-        case .url: return Self.resolve(value.text, page).map { .text($0.href) }
-        case .time: return CalendarDate.parse(value.text).map { .text($0.description) }
+        case .url: return Conversion(Self.resolve(value.text, page).map { .text($0.href) })
+        case .time:
+            let time =
+                format.map { Conversion($0.read(value.text, locale: locale)) }
+                ?? DateReader(locale: locale).read(value.text)
+            return time.flatMap { .text($0.description) }
         }
+    }
+
+    private func number(_ found: Found) -> Conversion<String> {
+        guard case .text(let text) = found.value else { return Conversion(found.value.text) }
+        let reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
+        return found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
+    }
+
+    /// Also takes 5.0 and 5e3.
+    private static func integer(_ text: String) -> Int? {
+        let whole = text.prefix { $0 != "." }
+        if text[whole.endIndex...].dropFirst().allSatisfy({ $0 == "0" }), let number = Int(whole) {
+            return number
+        }
+        return Double(text).flatMap { Int(exactly: $0) }
     }
 
     /// By the page's `base`, if it is HTML.
@@ -101,25 +171,41 @@ struct DeclaredField: Sendable {
     }
 }
 
+extension TextPattern {
+    fileprivate func matches(in part: DeclaredPart, of page: borrowing Response) -> TextMatches {
+        switch part {
+        case .page: page.regex(self)
+        case .element(let node): node.regex(description)
+        case .value(let node): TextMatches(self, in: [Array(node.text.utf8)], faults: page.facts.faults)
+        }
+    }
+
+    /// Whether the pattern looks at a separator next to its match, and so splits a number on purpose.
+    var looksAround: Bool { Self.separatorAssertion.firstMatch(in: description) != nil }
+
+    private static let separatorAssertion = TextPattern(literal: #"\(\?=\\?[.,]|\(\?<=[^)]*[.,]\)|[.,]\\K"#)
+}
+
 extension PageExpression {
     /// What it finds in a part of a page, so many at most. In a value of JSON only paths and patterns find
     /// something.
-    func values(in part: DeclaredPart, of page: borrowing Response, max: Int = .max) -> [DeclaredValue] {
+    func values(
+        in part: DeclaredPart, of page: borrowing Response, max: Int = .max, keepsNumbers: Bool = false
+    ) -> [DeclaredValue] {
         switch self {
         case .css, .xpath:
             guard let selection = selection(in: part, of: page) else { return [] }
+            if keepsNumbers, let first = selection.nodes.first, first.isNumber,
+                let number = Double(first.text)
+            {
+                return [.number(number)]
+            }
             let texts = max == 1 ? selection.nodes.prefix(1).map(\.text) : selection.texts
             return texts.map(DeclaredValue.text)
         case .json(let path):
             return nodes(path, in: part, of: page).prefix(max).map(DeclaredValue.init)
         case .regex(let pattern):
-            let texts: TextMatches
-            switch part {
-            case .page: texts = page.regex(pattern)
-            case .element(let node): texts = node.regex(pattern.description)
-            case .value(let node):
-                texts = TextMatches(pattern, in: [Array(node.text.utf8)], faults: page.facts.faults)
-            }
+            let texts = pattern.matches(in: part, of: page)
             return (max == 1 ? texts.firstValue.map { [$0] } ?? [] : texts.texts).map(DeclaredValue.text)
         }
     }
@@ -150,7 +236,7 @@ extension PageExpression {
         case (.css(let selector), .page): page.document.css(selector)
         case (.css(let selector), .element(let node)): node.css(selector)
         case (.xpath(let expression), .page): page.document.xpath(expression)
-        case (.xpath(let expression), .element(let node)): node.xpath(expression.description)
+        case (.xpath(let expression), .element(let node)): node.xpath(expression)
         default: nil
         }
     }

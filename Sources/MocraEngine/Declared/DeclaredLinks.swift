@@ -1,4 +1,4 @@
-// Where a page of a declared module leads to: links, next pages, and items that start other nodes.
+// Where a page of a declared module leads to: links, and items that start other nodes.
 // Must not know how pages are fetched.
 
 import MocraFastPath
@@ -24,40 +24,6 @@ struct DeclaredFollow: Sendable {
             (include.map { matches(url, $0) } ?? true) && !matches(url, exclude)
         }
         return max.map { Array(urls.prefix($0)) } ?? urls
-    }
-}
-
-/// How a list goes on with its next page.
-struct DeclaredPagination: Sendable {
-    enum Way: Sendable {
-        /// What the expression finds leads to the next page.
-        case link(PageExpression)
-        /// What the expression finds is the value of this parameter.
-        case cursor(PageExpression, parameter: String)
-        /// The parameter counts pages, as long as they have items.
-        case number(parameter: String)
-    }
-
-    var way: Way
-    /// Pages in all, the first one too.
-    var max: Int
-
-    /// Nil after the last page. `hasItems`: whether this page had some.
-    func next(of page: borrowing Response, hasItems: Bool) throws(DeclaredError) -> WebURL? {
-        switch way {
-        case .link(let expression):
-            return expression.urls(of: page).first
-        case .cursor(let expression, let parameter):
-            // An empty one, or false, ends a list as a missing one does.
-            guard let cursor = expression.values(in: .page, of: page, max: 1).first,
-                ![.null, .text(""), .boolean(false)].contains(cursor)
-            else { return nil }
-            return try page.url.setting(parameter, cursor.text)
-        case .number(let parameter):
-            let number = page.url.parameter(parameter).flatMap { Int($0) } ?? 1
-            guard hasItems, number < .max else { return nil }
-            return try page.url.setting(parameter, "\(number + 1)")
-        }
     }
 }
 
@@ -90,17 +56,21 @@ struct DeclaredCondition: Sendable {
     var value: DeclaredValue
     /// Of `matches`.
     var pattern: TextPattern?
+    /// An unquoted YAML value as typed, for comparing with text.
+    var spelling: String?
 
     func holds(for input: DeclaredInput) -> Bool {
         let found = input.fields[field] ?? .null
+        let typed = spelling.map(DeclaredValue.text) ?? value
         switch operation {
         case .exists: return (found != .null) == (value != .boolean(false))
-        case .equals: return found == value || found.asNumber.map { $0 == value.asNumber } ?? false
+        case .equals:
+            return found == value || found == typed || found.asNumber.map { $0 == value.asNumber } ?? false
         case .greater: return Self.compare(found, value) { $0 > $1 }
         case .less: return Self.compare(found, value) { $0 < $1 }
         case .contains:
-            if case .text(let text) = found { return text.contains(value.text) }
-            return found.elements.contains(value)
+            if case .text(let text) = found { return text.contains(typed.text) }
+            return found.elements.contains { $0 == value || $0 == typed }
         case .matches:
             guard let pattern else { return false }
             return !TextMatches(pattern, in: [Array(found.text.utf8)], faults: ExtractionFaults()).isEmpty

@@ -52,6 +52,9 @@ public struct DeclaredModule: Sendable {
         return modules
     }
 
+    /// What was guessed or skipped while reading its seed lists.
+    package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
+
     /// Whether a person is asked about some of its items.
     public var asksPersons: Bool { nodes.contains { $0.wait != nil } }
 
@@ -63,8 +66,10 @@ public struct DeclaredModule: Sendable {
                 let names = node.fields.map { $0.isRequired ? "\($0.name)!" : $0.name }
                 parts.append((node.emits ? "items " : "reads ") + names.joined(separator: ", "))
             }
-            if node.wait != nil { parts.append("asks a person first") }
-            if let pagination = node.pagination { parts.append("up to \(pagination.max) pages") }
+            if node.wait != nil { parts.append("waits for approval") }
+            if let pagination = node.pagination {
+                parts.append("up to \(pagination.max ?? DeclaredPagination.defaultMax) pages")
+            }
             let next = node.follows.map(\.to.name) + node.edges.map(\.to.name)
             var seen: Set<String> = []
             let leads = next.filter { seen.insert($0).inserted }
@@ -73,7 +78,7 @@ public struct DeclaredModule: Sendable {
         }
         let starts = nodes.first?.starts.map { $0.urls.count + $0.sitemaps.count } ?? 0
         let times = cron.map { ", at \($0)" } ?? ""
-        let head = "\(name), version \(version)\(isEnabled ? "" : ", not enabled")\(times): starts \(starts)"
+        let head = "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): seeds \(starts)"
         return ([head] + lines).joined(separator: "\n")
     }
 

@@ -52,17 +52,19 @@ struct DeclaredModuleReader {
         if let value = table.value("options") { (options, hosts) = self.options(value, path + ".options") }
         options.maxInflight = table.count("max_inflight", 1...Int(Int32.max))
         let cron = Self.cron(&table)
+        var reader = DeclaredNodeReader(faults, secrets, path)
+        reader.locale = table.locale()
+        reader.namespaces = Self.namespaces(&table)
         if let value = table.value("sinks") {
-            table.fault("sinks", value, "they are given to the crawl: mocra crawl -o FILE --module FILE")
+            table.fault("sinks", value, "set outputs on the command line: mocra crawl -o FILE --module FILE")
         }
         table.finish()
-        if name == nil { table.fault("name", "it is missing") }
-        let reader = DeclaredNodeReader(faults, secrets, path)
+        if name == nil { table.fault("name", "missing") }
         var nodes = reader.nodes(listed)
-        if listed.isEmpty { table.fault("nodes", "it is missing: give at least one") }
+        if listed.isEmpty { table.fault("nodes", "missing: declare at least one node") }
         reader.add(edges, to: &nodes)
         if starts.isEmpty, table.value("start") == nil, let first = nodes.first, first.request.url == nil {
-            table.fault("start", "it is missing: give URLs, or { sitemap = URL }")
+            table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
         nodes[0].starts = starts
@@ -93,15 +95,16 @@ struct DeclaredModuleReader {
     private static func checkWays(_ nodes: [DeclaredNode], _ graph: WorkflowGraph, _ table: TableReader) {
         let places = Dictionary(nodes.enumerated().map { ($1.key, $0) }) { first, _ in first }
         let needsInput = nodes.map { $0.request.needsInput || $0.keepsInput }
-        if needsInput[0] { table.fault("nodes", "nothing gives the first node an {{input.…}}") }
+        if needsInput[0] { table.fault("nodes", "the first node has no input, so it cannot use {{input.…}}") }
         for (from, node) in nodes.enumerated() {
             for to in node.edges.compactMap({ places[$0.to] }) {
                 if to == 0 {
-                    table.fault("edges", "\(node.key) → \(nodes[to].key): the first node takes no items")
+                    table.fault(
+                        "edges", "\(node.key) → \(nodes[to].key): the first node cannot receive items")
                 } else if graph.passage(from: from, to: to) == .back, nodes[to].lapsMax == 0 {
                     table.fault(
                         "edges",
-                        "\(node.key) → \(nodes[to].key) leads back: say how often, with loop ="
+                        "\(node.key) → \(nodes[to].key) forms a cycle: limit it with loop ="
                             + " { max = 3 } in \(nodes[to].key)")
                 }
             }
@@ -109,16 +112,26 @@ struct DeclaredModuleReader {
                 let way = "\(node.key) → \(nodes[to].key)"
                 if needsInput[to] { table.fault("nodes", "\(way): a link has no {{input.…}}; use an edge") }
                 if nodes[to].wait != nil {
-                    table.fault("nodes", "\(way): a link does not wait for a person; use an edge")
+                    table.fault("nodes", "\(way): a link cannot wait for approval; use an edge")
                 }
             }
         }
     }
 
+    private static func namespaces(_ table: inout TableReader) -> [String: String] {
+        guard let value = table.value("namespaces"), var prefixes = table.table("namespaces", value) else {
+            return [:]
+        }
+        var namespaces: [String: String] = [:]
+        for entry in prefixes.all() { namespaces[entry.key] = prefixes.text(entry.key) }
+        return namespaces
+    }
+
     private static func cron(_ table: inout TableReader) -> String? {
         guard let value = table.value("cron") else { return nil }
-        guard case .text(let text) = value.kind else {
-            table.fault("cron", value, "found \(value.found), accepted: a cron expression, as \"0 3 * * *\"")
+        guard let text = value.string else {
+            table.fault(
+                "cron", value, "found \(value.found), accepted: a cron expression, such as \"0 3 * * *\"")
             return nil
         }
         do throws(CronError) {
@@ -169,7 +182,7 @@ struct DeclaredModuleReader {
                 let sitemap = source.url("sitemap")
                 if let sitemap { starts.sitemaps.append(sitemap) }
                 let list = source.text("from")
-                if let list { starts.urls += urls(inFile: list, source) }
+                if let list { addSeeds(inFile: list, to: &starts, source) }
                 source.finish()
                 if sitemap == nil, list == nil {
                     source.fault("", "accepted: { sitemap = URL }, { from = FILE }")
@@ -181,24 +194,16 @@ struct DeclaredModuleReader {
         return starts
     }
 
-    /// One URL a line; empty lines and those that begin with # say nothing.
-    private func urls(inFile name: String, _ table: TableReader) -> [WebURL] {
+    private func addSeeds(inFile name: String, to starts: inout DeclaredStarts, _ table: TableReader) {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
-        guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
-            table.fault("from", "\(path.debugDescription) cannot be read")
-            return []
+        do throws(TextFileError) {
+            let list = try SeedList(path: path)
+            for problem in list.problems { table.fault("from", "\(name), \(problem)") }
+            starts.urls += list.urls
+            starts.warnings += list.warnings.map { "\(name): \($0)" }
+        } catch {
+            table.fault("from", error.description)
         }
-        var urls: [WebURL] = []
-        for (index, line) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
-            let line = line.trimmed
-            if line.isEmpty || line.hasPrefix("#") { continue }
-            do throws(URLError) {
-                urls.append(try WebURL(String(line)))
-            } catch {
-                table.fault("from", "\(name), line \(index + 1): \(error)")
-            }
-        }
-        return urls
     }
 
     /// Where the module's own requests go, as far as that is known before it runs.
@@ -219,26 +224,34 @@ extension TableReader {
     /// A text that is an http or https URL.
     mutating func url(_ key: String, _ given: FileValue? = nil) -> WebURL? {
         guard let value = given ?? value(key) else { return nil }
-        guard case .text(let text) = value.kind else {
+        guard let text = value.string else {
             fault(key, value, "found \(value.found), accepted: a URL")
             return nil
         }
         do throws(URLError) {
             return try WebURL(text)
         } catch {
-            fault(key, value, "\(text.debugDescription): \(error)")
+            fault(key, value, "\(Redaction.text(text).debugDescription): \(error)")
             return nil
+        }
+    }
+
+    mutating func locale() -> ValueLocale? {
+        read("locale", "a language tag, such as \"de\" or \"en-GB\"") { kind in
+            if case .text(let text) = kind { ValueLocale(text) } else { nil }
         }
     }
 
     mutating func template(_ key: String, _ secrets: DeclaredSecrets) -> DeclaredTemplate? {
         guard let value = value(key) else { return nil }
         guard let text = value.typed else {
-            fault(key, value, "found \(value.found), accepted: a text")
+            fault(key, value, "found \(value.found), accepted: a string")
             return nil
         }
         // It may have been written with other digits.
-        if case .number = value.kind { fault(key, value, "found \(value.found), accepted: a text in quotes") }
+        if case .number = value.kind, value.spelling == nil {
+            fault(key, value, "found \(value.found), accepted: a quoted string")
+        }
         do throws(DeclaredTemplate.Fault) {
             return try DeclaredTemplate(text, secrets)
         } catch {
@@ -262,7 +275,7 @@ extension TableReader {
     }
 
     /// The expression that one of the languages' keys has; nil, and a fault if it `isNeeded`, where none has.
-    mutating func expression(isNeeded: Bool = true) -> PageExpression? {
+    mutating func expression(_ namespaces: [String: String], isNeeded: Bool = true) -> PageExpression? {
         let given = PageExpression.languages.compactMap { language in
             value(language).map { (language, $0) }
         }
@@ -272,13 +285,13 @@ extension TableReader {
             }
             return nil
         }
-        if given.count > 1 { fault(given[1].0, given[1].1, "there is \(language) already") }
-        guard case .text(let text) = value.kind else {
-            fault(language, value, "found \(value.found), accepted: a text")
+        if given.count > 1 { fault(given[1].0, given[1].1, "cannot be combined with \(language)") }
+        guard let text = value.string else {
+            fault(language, value, "found \(value.found), accepted: a string")
             return nil
         }
         do throws(ExtractionError) {
-            return try PageExpression(language, text)
+            return try PageExpression(language, text, namespaces: namespaces)
         } catch {
             fault(language, value, error.description)
             return nil

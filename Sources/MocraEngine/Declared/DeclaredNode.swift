@@ -26,16 +26,16 @@ struct DeclaredNode: Sendable {
     /// Whether pages need the item that they were asked for.
     var keepsInput = false
 
-    /// Notes of a request: the number of a list's page, and the input.
-    private static let pageKey = "declared_page"
+    /// The key in a request's `meta` for the input.
     private static let inputKey = "declared_input"
 
     // MARK: Requests
 
     private func request(
-        to url: WebURL? = nil, _ input: DeclaredInput, page: String? = nil
+        to url: WebURL? = nil, _ input: DeclaredInput, page: String? = nil,
+        as declared: DeclaredRequest? = nil
     ) throws -> Request {
-        var request = try request.request(to: url, input, page: page)
+        var request = try (declared ?? request).request(to: url, input, page: page)
         request.node = key
         if keepsInput, !input.fields.isEmpty {
             var writer = JSONWriter()
@@ -74,45 +74,84 @@ struct DeclaredNode: Sendable {
     ) throws -> NodeOutput {
         var output = NodeOutput()
         var budget = DeclaredBudget(page)
-        let items = try items(of: page, &output, &budget, context)
-        for item in items {
-            if emits, !fields.isEmpty { output.emit(item) }
-            try dispatch(item.input(page.url), nodes, &output, &budget)
-        }
+        let parts = each.map { $0.parts(of: page) } ?? [.page]
+        let items = try items(parts, of: page, &output, &budget, context)
         for follow in follows {
             for url in follow.urls(of: page) {
                 guard let node = nodes[follow.to] else { continue }
                 output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href))
             }
         }
-        let number = page.meta[Self.pageKey].flatMap { Int($0) } ?? 1
-        let hasItems = fields.isEmpty ? !output.requests.isEmpty : !items.isEmpty
-        if let pagination, number < pagination.max,
-            let next = try pagination.next(of: page, hasItems: hasItems)
-        {
-            var request = try request(to: next, try input(of: page), page: page.url.href)
-            // A list's pages lie beside one another.
-            request.isStep = false
-            request.meta[Self.pageKey] = "\(number + 1)"
-            output.follow(request)
+        if let pagination {
+            let input = try input(of: page)
+            let step = try pagination.step(
+                after: page, entries: entries(parts, items, of: page),
+                hasItems: fields.isEmpty ? !output.requests.isEmpty : !items.isEmpty, request, input)
+            if var warning = step.warning {
+                (warning.subject, warning.example) = ("\(context.module)/\(key.name)", page.url.href)
+                output.warn(warning)
+            }
+            if let next = step.next {
+                var request = try request(to: next.url, input, page: page.url.href, as: next.request)
+                // A list's pages lie beside one another.
+                request.isStep = false
+                request.meta.merge(step.history.meta) { $1 }
+                output.follow(request)
+            }
+            if step.isRepeat { return output }
+        }
+        for item in items {
+            if emits, !fields.isEmpty { output.emit(item) }
+            try dispatch(item.input(page.url), nodes, &output, &budget)
         }
         return output
+    }
+
+    /// Hashes of what a page lists, by which pagination recognises a repeated page.
+    private func entries(_ parts: [DeclaredPart], _ items: [DeclaredItem], of page: borrowing Response)
+        -> [UInt64]
+    {
+        var bytesLeft = 8 * page.bodyBytes
+        var hashes: [UInt64] = []
+        // Rows that differ only outside the extracted fields are still different rows.
+        for part in parts where bytesLeft > 0 {
+            let (content, cost) = part.content
+            bytesLeft -= cost
+            if !content.isEmpty { hashes.append(PaginationHistory.hash(content)) }
+        }
+        if each == nil || fields.isEmpty {
+            for follow in follows { hashes += follow.expression.urls(of: page).map(\.fingerprint.low) }
+        }
+        var isList = each != nil || (fields.isEmpty && !follows.isEmpty) || !hashes.isEmpty
+        for item in items where !fields.isEmpty {
+            var writer = JSONWriter()
+            writer.beginArray()
+            // A placeholder such as {{page.url}} would make every page look new.
+            for (field, found) in zip(fields, item.fields) {
+                if case .expression = field.source { writer.value(found.value) }
+                if field.kind == .list { isList = true }
+            }
+            writer.endArray()
+            hashes.append(PaginationHistory.hash(writer.bytes))
+        }
+        return isList ? hashes : [PaginationHistory.hash(Array(page.text().utf8))]
     }
 
     /// The items of a page. Elements without a required field are left out; where all are, so that the page
     /// has changed, it is an error.
     private func items(
-        of page: borrowing Response, _ output: inout NodeOutput, _ budget: inout DeclaredBudget,
+        _ parts: [DeclaredPart], of page: borrowing Response, _ output: inout NodeOutput,
+        _ budget: inout DeclaredBudget,
         _ context: ParseContext
     ) throws -> [DeclaredItem] {
         let input = try input(of: page)
-        let parts = each.map { $0.parts(of: page) } ?? [.page]
+        var problems = FieldProblems()
         var items: [DeclaredItem] = []
         var missing: [String: Int] = [:]
         var left = 0
         var first: MissingRequiredFields?
         for part in parts {
-            switch try item(part, of: page, input) {
+            switch try item(part, of: page, input, &problems) {
             case .success(let item):
                 try budget.spend(item.bytes)
                 if !item.isEmpty { items.append(item) }
@@ -131,20 +170,27 @@ struct DeclaredNode: Sendable {
                 items.count + left + (isBare ? 1 : 0), missing: missing, module: context.module,
                 node: key.name)
         }
-        if items.isEmpty, let first { throw first }
+        if items.isEmpty, var first {
+            first.explanations = problems.explanations(for: first.names)
+            throw first
+        }
+        for warning in problems.warnings(node: "\(context.module)/\(key.name)", url: page.url.href) {
+            output.warn(warning)
+        }
         output.skip(left, for: .incomplete)
         return items
     }
 
     private func item(
-        _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
+        _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
+        _ problems: inout FieldProblems
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // One that asks the page for nothing is there whatever the page says.
         var item = DeclaredItem()
         item.isEmpty = fields.contains { if case .expression = $0.source { true } else { false } }
         var missing: [String] = []
         for field in fields {
-            let found = try field.value(in: part, of: page, input)
+            let found = try field.value(in: part, of: page, input, &problems)
             let value = found ?? field.fallback
             if value == nil, field.isRequired { missing.append(field.name) }
             if found != nil, case .expression = field.source { item.isEmpty = false }
@@ -187,11 +233,14 @@ struct DeclaredNode: Sendable {
 /// An item lacks these, at least one.
 private struct MissingRequiredFields: Error, CustomStringConvertible {
     var names: [String]
+    var explanations: [String] = []
 
     var description: String {
         let list = names.map(\.debugDescription).joined(separator: ", ")
-        return names.count == 1
+        let summary =
+            names.count == 1
             ? "the required field \(list) is missing" : "required fields are missing: \(list)"
+        return summary + explanations.map { " (\($0))" }.joined()
     }
 }
 
@@ -239,7 +288,7 @@ private struct DeclaredBudget {
     mutating func spend(_ bytes: Int) throws(DeclaredError) {
         bytesLeft -= bytes
         guard bytesLeft >= 0 else {
-            throw DeclaredError(message: "the page's items are many times as long as the page itself")
+            throw DeclaredError(message: "the extracted items exceed 16 MiB plus 8 times the page size")
         }
     }
 }
@@ -248,6 +297,8 @@ private struct DeclaredBudget {
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
     var sitemaps: [WebURL] = []
+    /// What was guessed or skipped while reading seed lists.
+    var warnings: [String] = []
 
     var isEmpty: Bool { urls.isEmpty && sitemaps.isEmpty }
 }
@@ -317,7 +368,7 @@ struct DeclaredSitemap {
             encode: { _ in [] }, decode: { _ in NoInput() }, generate: { _, _ in [] },
             parse: { page, _ in
                 let (found, listsAnything) = SiteSitemap.read(page)
-                guard listsAnything else { throw DeclaredError(message: "the sitemap lists nothing") }
+                guard listsAnything else { throw DeclaredError(message: "the sitemap lists no URLs") }
                 var output = NodeOutput()
                 for warning in found.warnings { output.warn(warning) }
                 for listed in found.requests {

@@ -8,9 +8,10 @@ struct DeclaredNodeReader {
     private let secrets: DeclaredSecrets
     /// Of the module.
     private let path: String
-
-    /// A list of more pages is most likely one without end.
-    private static let pagesMax = 1_000
+    /// The module's default.
+    var locale: ValueLocale?
+    /// XPath prefixes that the module binds.
+    var namespaces: [String: String] = [:]
 
     init(_ faults: FaultList, _ secrets: DeclaredSecrets, _ path: String) {
         self.faults = faults
@@ -31,9 +32,9 @@ struct DeclaredNodeReader {
 
     private func node(_ table: inout TableReader, _ keys: [String]) -> DeclaredNode {
         let key = table.text("key")
-        if key == nil { table.fault("key", "it is missing") }
+        if key == nil { table.fault("key", "missing") }
         if key == SiteSitemap.key.name {
-            table.fault("key", "\"sitemap\" is taken: give the node another name")
+            table.fault("key", "\"sitemap\" is reserved: choose another key")
         }
         var node = DeclaredNode(key: NodeKey(key ?? ""))
         if let value = table.value("request") { node.request = request(value, table.path(of: "request")) }
@@ -41,7 +42,7 @@ struct DeclaredNodeReader {
             let value = expression(value, table.path(of: "each")),
             var each = TableReader(value, table.path(of: "each"), faults)
         {
-            node.each = each.expression()
+            node.each = each.expression(namespaces)
             each.finish()
             if case .regex? = node.each { table.fault("each", value, "accepted: css, xpath or json") }
         }
@@ -55,17 +56,17 @@ struct DeclaredNodeReader {
             follow($0, table.path(of: "follow"), node.key, keys)
         }
         if let value = table.value("paginate") {
-            node.pagination = pagination(value, table.path(of: "paginate"))
+            node.pagination = pagination(value, table.path(of: "paginate"), node.request)
         }
         node.emits = table.flag("emit") ?? true
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
         if node.wait != nil, node.join != nil {
-            table.fault("wait", "a node with merge starts by itself: let the nodes before it wait")
+            table.fault("wait", "cannot be combined with merge: move wait to the preceding nodes")
         }
         if let value = table.value("loop"), var loop = TableReader(value, table.path(of: "loop"), faults) {
             node.lapsMax = loop.count("max", 1...10_000) ?? 0
-            if node.lapsMax == 0 { loop.fault("max", "accepted: how often, 1 to 10000") }
+            if node.lapsMax == 0 { loop.fault("max", "accepted: a number of iterations, 1 to 10000") }
             loop.finish()
         }
         table.finish()
@@ -94,8 +95,10 @@ struct DeclaredNodeReader {
     private func wait(_ value: FileValue, _ path: String) -> DeclaredWait? {
         guard var table = TableReader(value, path, faults) else { return nil }
         let reason = table.template("reason", secrets)
-        if reason == nil { table.fault("reason", "it is missing: say what a person is to decide") }
-        if reason?.hasSecret == true { table.fault("reason", "a secret is not shown") }
+        if reason == nil { table.fault("reason", "missing: describe what needs approval") }
+        if reason?.hasSecret == true {
+            table.fault("reason", "cannot contain a secret, because it is displayed")
+        }
         let shown = table.value("show") == nil ? nil : table.list("show").compactMap(\.typed)
         let timeout = table.read("timeout", "seconds, above 0") { kind in
             DeclaredValue(kind)?.asNumber.flatMap { $0 > 0 && $0 < 1e9 ? Duration.seconds($0) : nil }
@@ -115,31 +118,51 @@ struct DeclaredNodeReader {
             return nil
         }
         let template = table.template("value", secrets)
-        let expression = table.expression(isNeeded: template == nil)
+        let expression = table.expression(namespaces, isNeeded: template == nil)
         let kind: DeclaredField.Kind? = table.choice("type")
         let elementKind: DeclaredField.Kind? = table.choice("of")
         let isRequired = table.flag("required") ?? false
         let isTrimmed = table.flag("trim") ?? true
         let match = table.pattern("match")
+        let locale = table.locale()
+        let format = table.read("format", DateFormat.accepted) { kind in
+            if case .text(let text) = kind { DateFormat(text) } else { nil }
+        }
+        if format != nil, elementKind ?? kind != .time { table.fault("format", "requires the type \"time\"") }
+        if locale != nil, ![.int, .float, .time].contains(elementKind ?? kind) {
+            table.fault("locale", "requires the type \"int\", \"float\" or \"time\"")
+        }
+        var pattern = match
+        if match == nil, case .regex(let own)? = expression { pattern = own }
         var fallback: DeclaredValue?
         if let value = table.value("default") {
-            fallback = DeclaredValue(value.kind) ?? Self.list(value)
+            fallback = Self.scalar(value, kind) ?? Self.list(value, of: elementKind)
             if fallback == nil { table.fault("default", value, "found \(value.found), accepted: a value") }
         }
         table.finish()
-        if elementKind != nil, kind != .list { table.fault("of", "it is what a list has: type = \"list\"") }
-        if template?.hasSecret == true { table.fault("value", "a secret does not go into items") }
+        if elementKind != nil, kind != .list { table.fault("of", "requires type = \"list\"") }
+        if template?.hasSecret == true { table.fault("value", "an item cannot contain a secret") }
         let source =
             template.map(DeclaredField.Source.template) ?? expression.map(DeclaredField.Source.expression)
         guard let source else { return nil }
         return DeclaredField(
             name: entry.key, source: source, kind: kind, elementKind: elementKind, isRequired: isRequired,
-            fallback: fallback, isTrimmed: isTrimmed, match: match)
+            fallback: fallback, isTrimmed: isTrimmed, match: match, locale: locale ?? self.locale,
+            format: format, splitsNumbers: pattern?.looksAround ?? false)
     }
 
-    private static func list(_ value: FileValue) -> DeclaredValue? {
+    /// The field's type decides whether YAML's `no` or `01234` is text.
+    private static func scalar(_ value: FileValue, _ kind: DeclaredField.Kind?) -> DeclaredValue? {
+        switch kind {
+        case .string, .url, .time: value.string.map(DeclaredValue.text) ?? DeclaredValue(value.kind)
+        case .int, .float, .bool: DeclaredValue(value.decimalKind)
+        case .list, nil: DeclaredValue(value.untypedKind)
+        }
+    }
+
+    private static func list(_ value: FileValue, of kind: DeclaredField.Kind?) -> DeclaredValue? {
         guard case .array(let values) = value.kind else { return nil }
-        let elements = values.compactMap { DeclaredValue($0.kind) }
+        let elements = values.compactMap { scalar($0, kind) }
         return elements.count == values.count ? .list(elements) : nil
     }
 
@@ -166,7 +189,7 @@ struct DeclaredNodeReader {
         if let json = table.value("json"), let body = body(json, path + ".json", depth: 0) {
             bodies.append(.json(body))
         }
-        if bodies.count > 1 { table.fault("", "give one of body, form and json") }
+        if bodies.count > 1 { table.fault("", "set only one of body, form and json") }
         request.body = bodies.first
         table.finish()
         return request
@@ -192,7 +215,7 @@ struct DeclaredNodeReader {
                 faults.add(path, at: value.place, error.message)
                 return nil
             }
-        default: return DeclaredValue(value.kind).map(DeclaredBody.value)
+        default: return DeclaredValue(value.untypedKind).map(DeclaredBody.value)
         }
     }
 
@@ -204,7 +227,7 @@ struct DeclaredNodeReader {
         guard let value = expression(value, path), var table = TableReader(value, path, faults) else {
             return nil
         }
-        let expression = table.expression()
+        let expression = table.expression(namespaces)
         let to = node("to", &table, keys) ?? own.name
         let include = table.list("include").compactMap { table.pattern("include", $0) }
         let exclude = table.list("exclude").compactMap { table.pattern("exclude", $0) }
@@ -223,19 +246,31 @@ struct DeclaredNodeReader {
         }
     }
 
-    private func pagination(_ value: FileValue, _ path: String) -> DeclaredPagination? {
+    private func pagination(_ value: FileValue, _ path: String, _ request: DeclaredRequest)
+        -> DeclaredPagination?
+    {
         guard let value = expression(value, path), var table = TableReader(value, path, faults) else {
             return nil
         }
         let number = table.text("page")
-        let expression = table.expression(isNeeded: number == nil)
+        let expression = table.expression(namespaces, isNeeded: number == nil)
         let parameter = table.text("parameter")
-        let max = table.count("max", 1...1_000_000) ?? Self.pagesMax
+        let max = table.count("max", 1...1_000_000)
+        let location: DeclaredPagination.Location? = table.choice("in")
+        if location != nil, number == nil, parameter == nil {
+            table.fault("in", "requires page or parameter")
+        }
+        if location == .body, request.body?.hasParameters != true {
+            table.fault("in", "\"body\" requires request.form or request.json")
+        }
         table.finish()
-        if let number { return DeclaredPagination(way: .number(parameter: number), max: max) }
+        if let number {
+            return DeclaredPagination(way: .number(parameter: number), max: max, location: location)
+        }
         return expression.map { expression in
             DeclaredPagination(
-                way: parameter.map { .cursor(expression, parameter: $0) } ?? .link(expression), max: max)
+                way: parameter.map { .cursor(expression, parameter: $0) } ?? .link(expression), max: max,
+                location: location)
         }
     }
 
@@ -251,7 +286,7 @@ struct DeclaredNodeReader {
         case .any: return .any
         case .end: return .end
         case .count:
-            if count == nil { table.fault("n", "accepted: how many, 1 to 10000") }
+            if count == nil { table.fault("n", "accepted: a number of inputs, 1 to 10000") }
             return .count(count ?? 1)
         }
     }
@@ -265,7 +300,7 @@ struct DeclaredNodeReader {
             let from = node("from", &table, keys)
             let to = node("to", &table, keys)
             for (key, end) in [("from", from), ("to", to)] where end == nil && table.value(key) == nil {
-                table.fault(key, "it is missing")
+                table.fault(key, "missing")
             }
             var edge = DeclaredEdge(to: NodeKey(to ?? ""), choice: .all)
             edge.over = table.text("over")
@@ -282,13 +317,13 @@ struct DeclaredNodeReader {
             if nodes[target].join != nil {
                 edge.joinKey = joinKey
                 if joinKey == nil {
-                    table.fault("key", "it is missing: what parts of one thing share, as \"{{input.id}}\"")
+                    table.fault("key", "missing: set the join key, such as \"{{input.id}}\"")
                 }
             } else if joinKey != nil {
-                table.fault("key", "only a node with merge waits for parts")
+                table.fault("key", "requires merge on the target node")
             }
             if nodes[target].request.url == nil {
-                table.fault("to", "node \"\(nodes[target].key)\" has no request.url to go to")
+                table.fault("to", "node \"\(nodes[target].key)\" has no request.url")
             }
             nodes[from].edges.append(edge)
         }
@@ -299,15 +334,17 @@ struct DeclaredNodeReader {
         let field = table.text("field")
         let operation: DeclaredCondition.Operation = table.choice("op") ?? .equals
         let pattern = operation == .matches ? table.pattern("value") : nil
-        let expected = table.value("value").flatMap { DeclaredValue($0.kind) }
+        let given = table.value("value")
+        let expected = given.flatMap { DeclaredValue($0.decimalKind) }
         table.finish()
         guard let field else {
-            table.fault("field", "it is missing")
+            table.fault("field", "missing")
             return nil
         }
-        if expected == nil, operation != .exists { table.fault("value", "it is missing") }
+        if expected == nil, operation != .exists { table.fault("value", "missing") }
         return DeclaredCondition(
-            field: field, operation: operation, value: expected ?? .boolean(true), pattern: pattern)
+            field: field, operation: operation, value: expected ?? .boolean(true), pattern: pattern,
+            spelling: given?.spelling)
     }
 }
 
@@ -326,13 +363,13 @@ extension DeclaredRequest {
     static func checkHeaders(_ headers: [Member], _ table: TableReader) {
         for (name, template) in headers {
             if (try? HeaderField(line: "\(name): x")) == nil {
-                table.fault("headers", "\(name.debugDescription) is no name of a header field")
+                table.fault("headers", "\(name.debugDescription) is not a valid header name")
             }
             guard template.hasSecret, !Redirects.isBoundToOrigin(name) else { continue }
             table.fault(
                 "headers",
-                "\(name): a secret goes into Authorization, or into a field whose name ends in Key or has"
-                    + " Token: others are sent to every site")
+                "\(name): put a secret in Authorization, or in a header whose name ends in Key or contains"
+                    + " Token: other headers are sent to every site")
         }
     }
 }

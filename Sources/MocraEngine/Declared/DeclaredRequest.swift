@@ -71,7 +71,7 @@ struct DeclaredRequest: Sendable {
         do {
             return try WebURL(text)
         } catch {
-            throw DeclaredError(message: "\(text.debugDescription): \(error)")
+            throw DeclaredError(message: "\(Redaction.text(text).debugDescription): \(error)")
         }
     }
 }

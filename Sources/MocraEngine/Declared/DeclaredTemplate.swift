@@ -34,7 +34,7 @@ struct DeclaredTemplate: Sendable {
             if open.lowerBound > rest.startIndex { parts.append(.literal(String(rest[..<open.lowerBound]))) }
             rest = rest[open.upperBound...]
             guard let close = rest.firstRange(of: "}}") else {
-                throw Fault(message: "found {{ without }} in \(text.debugDescription)")
+                throw Fault(message: "found {{ without a closing }}")
             }
             let name = rest[..<close.lowerBound].trimmed
             hasSecret = hasSecret || name.hasPrefix("secret.")
@@ -44,6 +44,12 @@ struct DeclaredTemplate: Sendable {
         if !rest.isEmpty { parts.append(.literal(String(rest))) }
         self.parts = parts
         self.hasSecret = hasSecret
+    }
+
+    /// Text from a page, in which `{{` has no meaning.
+    init(literal: String) {
+        parts = [.literal(literal)]
+        hasSecret = false
     }
 
     private static func part(_ name: Substring, _ secrets: DeclaredSecrets) throws(Fault) -> Part {
@@ -127,7 +133,7 @@ struct DeclaredTemplate: Sendable {
         if let value = input.fields[name], value != .null { return value }
         if name == "url", let page = input.page { return .text(page) }
         throw DeclaredError(
-            message: "the input has no \"\(name)\": make the field required where it is found")
+            message: "the input has no \"\(name)\": make the field required in the node that extracts it")
     }
 }
 
@@ -152,7 +158,7 @@ struct DeclaredSecrets: Sendable {
 
     func variable(_ name: String) throws(DeclaredTemplate.Fault) -> String {
         guard let value = ProcessInfo.processInfo.environment[name] else {
-            throw DeclaredTemplate.Fault(message: "the environment has no variable \(name)")
+            throw DeclaredTemplate.Fault(message: "the environment variable \(name) is not set")
         }
         return value
     }
@@ -164,13 +170,17 @@ struct DeclaredSecrets: Sendable {
                 message: "found \(name.debugDescription), accepted: the name of a file")
         }
         for directory in directories {
+            let path = "\(directory)/\(name)"
             // The next one may have it.
-            guard let text = try? String(contentsOfFile: "\(directory)/\(name)", encoding: .utf8) else {
-                continue
+            guard FileManager.default.isReadableFile(atPath: path) else { continue }
+            do throws(TextFileError) {
+                return String(try TextFile(path: path).secret()[...].trimmed)
+            } catch {
+                if !error.isMissing { throw DeclaredTemplate.Fault(message: error.description) }
             }
-            return String(text[...].trimmed)
         }
         throw DeclaredTemplate.Fault(
-            message: "there is no secret \(name): put it into the file \(directories.last ?? "")/\(name)")
+            message:
+                "secret \(name) is missing or unreadable: create the file \(directories.last ?? "")/\(name)")
     }
 }

@@ -109,7 +109,7 @@ extension DeclaredValue: Codable {
     init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
         guard let node = Self.node(Array(try container.decode(String.self).utf8)) else {
-            throw DecodingError.dataCorruptedError(in: container, debugDescription: "a text that is no JSON")
+            throw DecodingError.dataCorruptedError(in: container, debugDescription: "invalid JSON")
         }
         self.init(node)
     }

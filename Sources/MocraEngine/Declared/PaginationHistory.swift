@@ -1,0 +1,51 @@
+import MocraFastPath
+
+/// What the earlier pages of a list contained. It travels in the request's `meta`, so it survives a resume.
+struct PaginationHistory {
+    private static let numberKey = "declared_page"
+    private static let seenKey = "declared_seen"
+    private static let staleKey = "declared_stale"
+    private static let positionKey = "declared_position"
+    /// The history keeps this many hashes from the start of the list, and as many from its end: past the
+    /// last page, sites serve the first or the last one again.
+    private static let hashesMax = 64
+
+    /// Of the current page, from 1.
+    var number: Int
+    /// Consecutive pages without anything new.
+    var stalePages: Int
+    /// The page number or cursor that was sent in the request body, if any.
+    var bodyPosition: String?
+    private var seen: [UInt64]
+
+    init(_ meta: [String: String]) {
+        number = meta[Self.numberKey].flatMap { Int($0) } ?? 1
+        stalePages = meta[Self.staleKey].flatMap { Int($0) } ?? 0
+        bodyPosition = meta[Self.positionKey]
+        seen = (meta[Self.seenKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
+    }
+
+    var meta: [String: String] {
+        var meta = [Self.numberKey: "\(number)", Self.staleKey: "\(stalePages)"]
+        meta[Self.seenKey] = seen.map { String($0, radix: 36) }.joined(separator: " ")
+        meta[Self.positionKey] = bodyPosition
+        return meta
+    }
+
+    static func hash(_ bytes: [UInt8]) -> UInt64 { URLFingerprint(bytes.span).low }
+
+    /// Adds the hashes of a page's items or links, and returns whether any is new.
+    mutating func add(_ entries: [UInt64]) -> Bool {
+        // One hash for the whole page, in any order, covers pages with more entries than are kept.
+        let whole = Set(entries).reduce(1, &+)
+        let known = Set(seen)
+        let fresh = known.contains(whole) ? [] : entries.filter { !known.contains($0) }
+        stalePages = fresh.isEmpty ? stalePages + 1 : 0
+        guard !fresh.isEmpty else { return false }
+        seen += [whole] + fresh.prefix(Self.hashesMax - 1)
+        if seen.count > 2 * Self.hashesMax {
+            seen.removeSubrange(Self.hashesMax..<seen.count - Self.hashesMax)
+        }
+        return true
+    }
+}
