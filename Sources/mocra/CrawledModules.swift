@@ -6,6 +6,7 @@ extension CrawlCommand {
     /// Gives the engine what the plan names.
     static func register(_ plan: CrawlPlan, in engine: Engine) throws {
         if let modules = try plan.declaredModules() {
+            for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
             for module in modules { try engine.register(module) }
             return
         }

@@ -65,6 +65,7 @@ struct ReplayCommand: AsyncParsableCommand {
         } catch let error as SinkError {
             throw Ending(error.exitCode, error.description)
         }
+        for warning in summary.warnings { Terminal.printError("warning: \(warning)") }
         for notice in summary.notices { Terminal.printError("mocra: \(notice)") }
         if !quiet { Terminal.printError("\(summary.pages) pages, \(summary.items) items") }
         if summary.items == 0, module != nil, node == nil, !quiet {

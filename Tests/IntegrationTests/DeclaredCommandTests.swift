@@ -44,7 +44,7 @@ struct DeclaredCommandTests {
         expectEnded(right, ExitCode.done)
         #expect(
             right.standardOutput == """
-                shop, version 1: starts 1
+                shop, version 1: seeds 1
                   list: → thing
                   thing: items name!, price
 

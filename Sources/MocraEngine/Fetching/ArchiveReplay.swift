@@ -25,6 +25,10 @@ public struct ArchiveReplay: Sendable {
         /// What is to be told of both and of files that break off; the first ones.
         public var notices: [String] = []
 
+        /// What the module reported, such as values that failed to convert.
+        public var warnings: [CrawlWarning] { warningTable.sorted }
+        fileprivate var warningTable = WarningTable()
+
         public init() {}
 
         fileprivate mutating func note(_ text: String) {
@@ -185,6 +189,7 @@ public struct ArchiveReplay: Sendable {
                 turn == .parse
                 ? try await node.parse(response, context) : try await node.handleStatus(response, context)
             if let fault = response.extractionFault { throw fault }
+            summary.warningTable.add(contentsOf: output.warnings + response.extractionWarnings)
             summary.items += output.items.count
             return output.items
         } catch {

@@ -367,6 +367,7 @@ extension CrawlLane {
         /// A selector that was wrong or too slow gave nothing: the page is not to pass for one without it.
         @Sendable func parse(_ response: borrowing Response) async throws -> NodeOutput {
             var output = try await body(response, parseContext)
+            for warning in response.extractionWarnings { output.warn(warning) }
             if let fault = response.extractionFault { throw fault }
             review(&output, of: response, module: module, node: index)
             return output

@@ -45,6 +45,8 @@ public struct ModuleTester: Sendable {
         public var inputs: [(node: NodeKey?, input: any Codable & Sendable)]
         public var isFinished: Bool
         public var stopsRun: Bool
+        /// What a crawl would report in its summary, such as values that failed to convert.
+        public var warnings: [CrawlWarning]
 
         /// The items as a type of yours.
         ///
@@ -88,7 +90,7 @@ public struct ModuleTester: Sendable {
         return Output(
             items: Self.lines(output.items), requests: output.requests,
             inputs: output.dispatches.map { ($0.node, $0.input) }, isFinished: output.isFinished,
-            stopsRun: output.stopsRun)
+            stopsRun: output.stopsRun, warnings: output.warnings + response.extractionWarnings)
     }
 
     private func node(_ key: NodeKey) throws(ModuleTesterError) -> ErasedNode {
