@@ -48,6 +48,7 @@ struct mocra_decoder {
     mocra_decoder_options options;
     uint64_t received;
     int failure;  // the error that ended decoding, or MOCRA_OK
+    mocra_ending ending;
     decoder_mode mode;
     mocra_bytes gathered;
     uint32_t stage_count;
@@ -136,6 +137,7 @@ static decode_stage *stage_take(mocra_decoders *decoders, uint8_t coding) {
     stage->received = 0;
     stage->decoded = 0;
     stage->ended = false;
+    stage->ending = MOCRA_ENDING_BROKEN;
     if (stage->method->begin(stage) != MOCRA_OK) {
         stage->method->destroy(stage);
         return NULL;
@@ -316,6 +318,7 @@ int mocra_decoder_create(mocra_decoders *decoders, const mocra_decoder_options *
     decoder->options = *options;
     decoder->received = 0;
     decoder->failure = MOCRA_OK;
+    decoder->ending = MOCRA_ENDING_BROKEN;
     decoder->stage_count = 0;
     bool gathers = options->gather && options->expected <= MOCRA_DECODE_GATHER_BYTES_MAX &&
                    (options->coding == MOCRA_CODING_GZIP || options->coding == MOCRA_CODING_DEFLATE);
@@ -350,11 +353,19 @@ int mocra_decoder_finish(mocra_decoder *decoder, bool whole, mocra_bytes *out) {
     const mocra_bytes *gathered = &decoder->gathered;
     if (decoder->mode == MODE_GATHER && gathered->length > 0)
         decoder->failure = whole_decode(decoder, gathered->data, gathered->length, out);
-    for (uint32_t i = 0; whole && i < decoder->stage_count && decoder->failure == MOCRA_OK; i++) {
+    if (!whole || decoder->failure != MOCRA_OK) return decoder->failure;
+    decoder->ending = MOCRA_ENDING_NO_TRAILER;
+    for (uint32_t i = 0; i < decoder->stage_count; i++) {
         const decode_stage *stage = decoder->stages[i];
-        if (stage->received > 0 && !stage->method->whole(stage)) decoder->failure = MOCRA_ERR_DECODE;
+        if (stage->received == 0 || stage->method->whole(stage)) continue;
+        decoder->failure = MOCRA_ERR_DECODE;
+        if (stage->ending < decoder->ending) decoder->ending = stage->ending;
     }
     return decoder->failure;
+}
+
+mocra_ending mocra_decoder_ending(const mocra_decoder *decoder) {
+    return decoder->ending;
 }
 
 void mocra_decoder_destroy(mocra_decoder *decoder) {

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "mocra_bytes.h"
+#include "mocra_decode.h"
 
 typedef struct decode_stage decode_stage;
 
@@ -40,8 +40,9 @@ struct decode_stage {
     decode_stage *next;  // in the list of kept stages
     uint64_t received;
     uint64_t decoded;
-    uint8_t coding;  // mocra_coding
-    bool ended;      // whatever follows is ignored
+    mocra_ending ending;  // if the input stopped here and the coding is not whole
+    uint8_t coding;       // mocra_coding
+    bool ended;           // whatever follows is ignored
 };
 
 extern const decode_method decode_zlib;

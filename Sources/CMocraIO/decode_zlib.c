@@ -14,6 +14,8 @@
 #include "mocra_http1.h"
 
 enum { GZIP_WINDOW_BITS = 16 + MAX_WBITS, STAGES_KEPT_MAX = 64, HEADER_BYTES = 2 };
+// Parts of z_stream.data_type after inflate.
+enum { UNUSED_BITS = 63, FINAL_BLOCK = 64, BLOCK_ENDED = 128 };
 
 typedef enum zlib_phase {
     PHASE_HEADER,  // deflate: two bytes tell which kind; gzip: two bytes tell whether another member follows
@@ -66,6 +68,24 @@ static int header_take(zlib_stage *self, uint8_t byte) {
     return MOCRA_OK;
 }
 
+// Inflates as far as input and output allow, pausing after each block to note where the stream stands.
+static int inflate_blocks(zlib_stage *self) {
+    z_stream *stream = &self->stream;
+    mocra_ending *ending = &self->stage.ending;
+    for (;;) {
+        uInt available = stream->avail_in;
+        int result = inflate(stream, Z_BLOCK);
+        if (result == Z_STREAM_END || (*ending == MOCRA_ENDING_FLUSHED && stream->avail_in < available))
+            *ending = MOCRA_ENDING_BROKEN;
+        if ((result != Z_OK && result != Z_BUF_ERROR) || (stream->data_type & BLOCK_ENDED) == 0)
+            return result;
+        if ((stream->data_type & FINAL_BLOCK) != 0)
+            *ending = MOCRA_ENDING_NO_TRAILER;
+        else if ((stream->data_type & UNUSED_BITS) == 0 && stream->total_out > 0)
+            *ending = MOCRA_ENDING_FLUSHED;
+    }
+}
+
 static int stream_step(zlib_stage *self, const uint8_t **input, size_t *length, decode_io *io) {
     z_stream *stream = &self->stream;
     uInt given = *length < UINT_MAX ? (uInt)*length : UINT_MAX;
@@ -74,7 +94,7 @@ static int stream_step(zlib_stage *self, const uint8_t **input, size_t *length, 
     stream->avail_in = given;
     stream->next_out = io->output;
     stream->avail_out = room;
-    int result = inflate(stream, Z_NO_FLUSH);
+    int result = inflate_blocks(self);
     *input += given - stream->avail_in;
     *length -= given - stream->avail_in;
     io->output += room - stream->avail_out;

@@ -384,6 +384,19 @@ static bool find_given(const mocra_resolver *resolver, const uint8_t *host, size
     return mocra_hosts_find(resolver->given, name, strlen(name), port, out);
 }
 
+const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
+                                              uint16_t port, uint64_t now) {
+    const mocra_dns_search *search = dns_system_search(resolver->system);
+    if (search->count == 0) return NULL;
+    char name[MOCRA_DNS_NAME_MAX + 1];
+    size_t name_length = mocra_dns_name(host, length, name);
+    mocra_addresses found;
+    bool is_local = name_length == 0 || mocra_dns_name_is_local(name, name_length) ||
+                    find_given(resolver, host, length, port, &found) ||
+                    dns_system_find(resolver->system, name, name_length, now, &found);
+    return is_local ? NULL : search;
+}
+
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out) {
     if (find_given(resolver, host, length, port, out)) return MOCRA_OK;

@@ -3,7 +3,7 @@
 #ifndef MOCRA_DNS_H
 #define MOCRA_DNS_H
 
-#include "mocra_address.h"
+#include "mocra_dns_search.h"
 #include "mocra_driver.h"
 
 typedef struct mocra_resolver mocra_resolver;
@@ -30,6 +30,9 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 // MEMORY. `port` only chooses among given addresses: those that come out have none.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
+// The search list to apply to a host. NULL if the list is empty or the host resolves without DNS.
+const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
+                                              uint16_t port, uint64_t now);
 // `waiter` does not want to be told any more. No effect when it does not wait.
 // Of names that are neither addresses nor this machine's own: how many the cache had, and how many not.
 void mocra_resolver_counts(const mocra_resolver *resolver, uint64_t *hits, uint64_t *misses);

@@ -173,16 +173,16 @@ static int parse_given(mocra_hosts *hosts, const uint8_t *line, size_t size, con
     uint16_t port;
     *fault = "has no valid host name before its first colon";
     if (length == 0) return MOCRA_ERR_DNS_SETTINGS;
-    *fault = "has no port of 1 to 65535, or * for any, behind its host";
+    *fault = "needs a port after the host: 1 to 65535, or * for any";
     if (!given_port(host_end + 1, (size_t)(port_end - host_end - 1), &port)) return MOCRA_ERR_DNS_SETTINGS;
     const uint8_t *at = port_end + 1;
     for (;;) {
         const uint8_t *comma = at < end ? memchr(at, ',', (size_t)(end - at)) : NULL;
         const uint8_t *stop = comma != NULL ? comma : end;
         mocra_address address;
-        *fault = "has something else than an IPv4 or IPv6 address behind its port";
+        *fault = "needs an IPv4 or IPv6 address after the port";
         if (!mocra_address_parse(at, (size_t)(stop - at), &address)) return MOCRA_ERR_DNS_SETTINGS;
-        *fault = "is one too many: 4,096 addresses can be given";
+        *fault = "exceeds the limit of 4,096 addresses";
         if (hosts->count >= MOCRA_HOSTS_GIVEN_MAX) return MOCRA_ERR_DNS_SETTINGS;
         int result = add(hosts, name, length, port, &address);
         if (result != MOCRA_OK) return result;
@@ -205,7 +205,7 @@ int mocra_hosts_parse_given(const char *text, mocra_hosts **out, char *reason) {
         if (end > start) result = parse_given(hosts, (const uint8_t *)at + start, end - start, &fault);
         if (result == MOCRA_ERR_DNS_SETTINGS) {
             int shown = end - start < 100 ? (int)(end - start) : 100;
-            snprintf(reason, MOCRA_HOSTS_REASON_BYTES, "the given address \"%.*s\" %s", shown, at + start,
+            snprintf(reason, MOCRA_HOSTS_REASON_BYTES, "the address override \"%.*s\" %s", shown, at + start,
                      fault);
         }
         at += length + (at[length] == '\n');

@@ -8,12 +8,15 @@
 #include <ares.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "mocra_assert.h"
 #include "mocra_timers.h"
 
+// c-ares 1.28 added queries that return parsed records, and deprecated the older calls.
+#define HAS_RECORD_API (ARES_VERSION >= 0x011c00)
 #define SOCKETS_MAX (2 * MOCRA_DNS_SERVERS_MAX)
 
 typedef struct query {
@@ -128,27 +131,39 @@ static int open_channel(channel *item, const mocra_dns_server *server, uint32_t 
                                    .sock_state_cb_data = item};
     int mask =
         ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
+#ifdef ARES_OPT_QUERY_CACHE
+    // The resolver has its own bounded cache. A qcache_max_ttl of 0 turns off the one in c-ares.
+    mask |= ARES_OPT_QUERY_CACHE;
+#endif
     if (ares_init_options(&item->handle, &options, mask) != ARES_SUCCESS) return MOCRA_ERR_MEMORY;
     if (server == NULL) return MOCRA_OK;
     bool is_v4 = server->address.any.sa_family == AF_INET;
-    int port = ntohs(is_v4 ? server->address.v4.sin_port : server->address.v6.sin6_port);
-    struct ares_addr_port_node node = {
-        .family = server->address.any.sa_family, .udp_port = port, .tcp_port = port};
-    if (is_v4)
-        node.addr.addr4 = server->address.v4.sin_addr;
-    else
-        memcpy(&node.addr.addr6, &server->address.v6.sin6_addr, sizeof(node.addr.addr6));
-    return ares_set_servers_ports(item->handle, &node) == ARES_SUCCESS ? MOCRA_OK : MOCRA_ERR_MEMORY;
+    char address[INET6_ADDRSTRLEN];
+    mocra_address_print(&server->address, address, sizeof(address));
+    char text[sizeof(address) + sizeof("[]:65535")];
+    snprintf(text, sizeof(text), is_v4 ? "%s:%d" : "[%s]:%d", address,
+             ntohs(is_v4 ? server->address.v4.sin_port : server->address.v6.sin6_port));
+    return ares_set_servers_ports_csv(item->handle, text) == ARES_SUCCESS ? MOCRA_OK : MOCRA_ERR_MEMORY;
 }
 
-// The servers of /etc/resolv.conf, as c-ares reads it.
-static int read_system_servers(mocra_dns_servers *out) {
-    channel reading = {0};
-    int result = open_channel(&reading, NULL, 1000);
-    if (result != MOCRA_OK) return result;
+#if HAS_RECORD_API
+static int list_servers(const channel *from, mocra_dns_servers *out) {
+    char *text = ares_get_servers_csv(from->handle);
+    if (text == NULL) return MOCRA_ERR_MEMORY;
+    for (char *rest = text; rest != NULL && out->count < MOCRA_DNS_SERVERS_MAX;) {
+        mocra_dns_servers one;
+        char reason[MOCRA_DNS_SERVERS_REASON_BYTES];
+        // A link-local server, which names its interface, does not parse and is skipped.
+        if (mocra_dns_servers_parse(strsep(&rest, ","), &one, reason) == MOCRA_OK && one.count == 1)
+            out->list[out->count++] = one.list[0];
+    }
+    ares_free_string(text);
+    return MOCRA_OK;
+}
+#else
+static int list_servers(const channel *from, mocra_dns_servers *out) {
     struct ares_addr_port_node *nodes = NULL;
-    if (ares_get_servers_ports(reading.handle, &nodes) != ARES_SUCCESS) result = MOCRA_ERR_MEMORY;
-    memset(out, 0, sizeof(*out));
+    if (ares_get_servers_ports(from->handle, &nodes) != ARES_SUCCESS) return MOCRA_ERR_MEMORY;
     for (struct ares_addr_port_node *node = nodes; node != NULL && out->count < MOCRA_DNS_SERVERS_MAX;
          node = node->next) {
         mocra_address *address = &out->list[out->count++].address;
@@ -160,6 +175,17 @@ static int read_system_servers(mocra_dns_servers *out) {
         mocra_address_set_port(address, node->udp_port != 0 ? (uint16_t)node->udp_port : 53);
     }
     if (nodes != NULL) ares_free_data(nodes);
+    return MOCRA_OK;
+}
+#endif
+
+// The servers of /etc/resolv.conf, as c-ares reads it.
+static int read_system_servers(mocra_dns_servers *out) {
+    channel reading = {0};
+    int result = open_channel(&reading, NULL, 1000);
+    if (result != MOCRA_OK) return result;
+    memset(out, 0, sizeof(*out));
+    result = list_servers(&reading, out);
     ares_destroy(reading.handle);
     return result;
 }
@@ -235,6 +261,17 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
     push(client, &client->returned, (uint32_t)(item - client->queries));
 }
 
+#if HAS_RECORD_API
+// Serialises the record, so that the same parser and limits apply with every version of c-ares.
+static void on_record(void *context, ares_status_t status, size_t timeouts, const ares_dns_record_t *record) {
+    unsigned char *data = NULL;
+    size_t size = 0;
+    ares_status_t written = record != NULL ? ares_dns_write(record, &data, &size) : ARES_SUCCESS;
+    on_answer(context, (int)(written == ARES_SUCCESS ? status : written), (int)timeouts, data, (int)size);
+    ares_free_string(data);
+}
+#endif
+
 static void attempt(dns_client *client, query *item, uint64_t now) {
     uint32_t server = mocra_dns_servers_pick(&client->servers, item->tried, now);
     if (server == MOCRA_DNS_SERVERS_MAX) {
@@ -252,7 +289,13 @@ static void attempt(dns_client *client, query *item, uint64_t now) {
     item->server = (uint8_t)server;
     item->spoke = false;
     client->channels[server].waiting++;
+#if HAS_RECORD_API
+    // Failures are reported to the callback too.
+    (void)ares_query_dnsrec(client->channels[server].handle, item->name, ARES_CLASS_IN,
+                            (ares_dns_rec_type_t)item->type, on_record, item, NULL);
+#else
     ares_query(client->channels[server].handle, item->name, 1, item->type, on_answer, item);
+#endif
 }
 
 uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size_t length, uint16_t type,

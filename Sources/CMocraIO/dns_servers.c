@@ -44,13 +44,13 @@ int mocra_dns_servers_parse(const char *text, mocra_dns_servers *out, char *reas
         int shown = length < 100 ? (int)length : 100;
         if (servers.count == MOCRA_DNS_SERVERS_MAX) {
             snprintf(reason, MOCRA_DNS_SERVERS_REASON_BYTES,
-                     "the DNS server \"%.*s\" is one too many: %d can be given", shown, at,
+                     "the DNS server \"%.*s\" exceeds the limit of %d servers", shown, at,
                      MOCRA_DNS_SERVERS_MAX);
             return MOCRA_ERR_DNS_SETTINGS;
         }
         if (!parse_one(at, length, &servers.list[servers.count].address)) {
             snprintf(reason, MOCRA_DNS_SERVERS_REASON_BYTES,
-                     "the DNS server \"%.*s\" is no address with an optional port: write 192.0.2.53, "
+                     "the DNS server \"%.*s\" is not an IP address with an optional port: write 192.0.2.53, "
                      "192.0.2.53:5353 or [2001:db8::53]:5353",
                      shown, at);
             return MOCRA_ERR_DNS_SETTINGS;

@@ -13,6 +13,7 @@
 #include "mocra_dns_hosts.h"
 
 #define HOSTS_PATH "/etc/hosts"
+#define RESOLV_CONF_PATH "/etc/resolv.conf"
 #define HOSTS_LOOK_NS 1000000000u
 #define FAMILIES_LOOK_NS 5000000000u
 
@@ -28,9 +29,10 @@ struct dns_system {
     bool has_v4;
     bool has_v6;
     bool v6_first;
+    mocra_dns_search search;
 };
 
-// Reads a whole file into memory of its own. 0, or a negative errno.
+// Reads a whole file into memory of its own, followed by a NUL. 0, or a negative errno.
 static int read_file(const char *path, uint8_t **out, size_t *size, struct stat *status) {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0) return -errno;
@@ -50,6 +52,7 @@ static int read_file(const char *path, uint8_t **out, size_t *size, struct stat 
         free(data);
         return result;
     }
+    data[length] = '\0';
     *out = data;
     *size = length;
     return 0;
@@ -100,11 +103,26 @@ static void refresh_hosts(dns_system *system, uint64_t now) {
     (void)load_hosts(system, reason, sizeof(reason));
 }
 
+static void load_search(dns_system *system) {
+    uint8_t *text = NULL;
+    size_t size = 0;
+    struct stat status;
+    bool exists = read_file(RESOLV_CONF_PATH, &text, &size, &status) == 0;
+    mocra_dns_search_parse(exists ? (const char *)text : "", secure_getenv("LOCALDOMAIN"),
+                           secure_getenv("RES_OPTIONS"), &system->search);
+    free(text);
+}
+
+const mocra_dns_search *dns_system_search(const dns_system *system) {
+    return &system->search;
+}
+
 int dns_system_create(const char *hosts_file, mocra_families families, dns_system **out, char *reason,
                       size_t reason_size) {
     dns_system *system = calloc(1, sizeof(*system));
     if (system == NULL) return MOCRA_ERR_MEMORY;
     system->families = families;
+    load_search(system);
     int result = MOCRA_OK;
     if (hosts_file != NULL) {
         system->path = strdup(hosts_file);

@@ -1,8 +1,8 @@
-// What this machine says of names and routes: its hosts file, and which address families it can use.
+// What this machine says of names and routes: its hosts file, search list and usable address families.
 #ifndef MOCRA_DNS_SYSTEM_H
 #define MOCRA_DNS_SYSTEM_H
 
-#include "mocra_address.h"
+#include "mocra_dns_search.h"
 
 typedef struct dns_system dns_system;
 
@@ -14,6 +14,8 @@ void dns_system_destroy(dns_system *system);
 // dns_system_order. Reads the file again once it has changed; what cannot be read leaves the names as they
 // were.
 bool dns_system_find(dns_system *system, const char *name, size_t length, uint64_t now, mocra_addresses *out);
+// The search list, as it was at creation.
+const mocra_dns_search *dns_system_search(const dns_system *system);
 // Whether addresses of the family are worth asking for.
 bool dns_system_has(dns_system *system, bool v6, uint64_t now);
 // By family as this host prefers them; see mocra_address_set_order.

@@ -115,9 +115,9 @@ static bool is_known(const char *list) {
 
 int mocra_driver_create(uint32_t buffers, mocra_driver **out, char *reason, size_t reason_size) {
     if (!is_known(getenv("MOCRA_RING_DISABLE"))) {
-        snprintf(
-            reason, reason_size,
-            "MOCRA_RING_DISABLE takes all, buffer_ring, multishot and defer_taskrun, with commas between");
+        snprintf(reason, reason_size,
+                 "MOCRA_RING_DISABLE takes a comma-separated list of all, buffer_ring, multishot and "
+                 "defer_taskrun");
         return MOCRA_ERR_RING_UNAVAILABLE;
     }
     return mocra_driver_create_without(getenv("MOCRA_RING_DISABLE"), buffers, out, reason, reason_size);

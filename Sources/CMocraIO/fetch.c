@@ -95,11 +95,14 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->head = options->head;
     item->repeatable = options->repeatable && !options->stream_content;
     item->notify_requested = options->notify_requested;
-    item->retried = item->refused = item->wants_fresh = false;
+    item->retried = item->refused = item->wants_fresh = item->downgraded = false;
     item->refusals = 0;
     item->upgrades = options->upgrades;
     item->http2 = options->http2 && options->secure && !options->upgrades;
     item->resends = options->resends;
+    item->idempotent = options->idempotent;
+    item->uses_search = options->uses_search;
+    item->media_bytes_max = options->media_bytes_max;
     item->port = options->port;
     item->streams_body = options->stream_body;
     item->content_open = item->streams_content = options->stream_content;
@@ -131,6 +134,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->host_length = (uint16_t)options->host_length;
     memcpy(item->host, options->host, options->host_length);
     item->host[options->host_length] = '\0';
+    if (item->http2) http2_fallback_apply(loop, item);
     int result = options->proxy != NULL ? proxy_take(loop, item, options->proxy) : MOCRA_OK;
     if (result != MOCRA_OK) {
         fetch_finish(loop, item, result);
@@ -144,26 +148,46 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
         fetch_resolve(loop, item);
 }
 
-void fetch_resolve(mocra_loop *loop, fetch *item) {
-    const uint8_t *name = (const uint8_t *)item->host;
-    size_t length = item->host_length;
-    uint16_t port = item->port;
-    if (item->proxy != NULL && item->proxy->asks_host) {
-        port = item->proxy->port;
-        name = item->proxy->host;
-        length = item->proxy->host_length;
+// Looks up the next candidate for the name of the origin or the proxy. False when none is left.
+static bool resolve_next(mocra_loop *loop, fetch *item) {
+    bool is_proxy = item->proxy != NULL && item->proxy->asks_host;
+    const uint8_t *name = is_proxy ? item->proxy->host : (const uint8_t *)item->host;
+    size_t length = is_proxy ? item->proxy->host_length : item->host_length;
+    uint16_t port = is_proxy ? item->proxy->port : item->port;
+    if (item->search == NULL && (is_proxy || item->uses_search))
+        item->search = mocra_resolver_search(loop->resolver, name, length, port, loop->now);
+    char candidate[MOCRA_DNS_NAME_MAX + 1];
+    if (item->search != NULL) {
+        length = mocra_dns_search_next(item->search, name, length, &item->search_next, candidate);
+        if (length == 0) return false;
+        name = (const uint8_t *)candidate;
     }
-    item->state = FETCH_RESOLVING;
-    fetch_set_phase(loop, item, PHASE_CONNECT);
     int result =
         mocra_resolver_resolve(loop->resolver, name, length, port, item->index, loop->now, &item->addresses);
     if (result != MOCRA_MORE) fetch_resolved(loop, item->index, result, &item->addresses);
+    return true;
+}
+
+void fetch_resolve(mocra_loop *loop, fetch *item) {
+    item->state = FETCH_RESOLVING;
+    item->search = NULL;
+    item->search_next = 0;
+    item->search_failed = false;
+    fetch_set_phase(loop, item, PHASE_CONNECT);
+    bool has_candidate = resolve_next(loop, item);
+    MOCRA_ASSERT(has_candidate);
 }
 
 void fetch_resolved(void *context, uint32_t index, int error, const mocra_addresses *addresses) {
     mocra_loop *loop = context;
     fetch *item = fetch_at(loop, index);
     MOCRA_ASSERT(item->state == FETCH_RESOLVING);
+    if (item->search != NULL && (error == MOCRA_ERR_DNS_NAME || error == MOCRA_ERR_DNS_FAILED)) {
+        if (error == MOCRA_ERR_DNS_FAILED) item->search_failed = true;
+        if (resolve_next(loop, item)) return;
+        // The name may exist in the domain whose server failed, so a retry is worthwhile.
+        if (item->search_failed) error = MOCRA_ERR_DNS_FAILED;
+    }
     if (item->proxy != NULL && item->proxy->asks_host) {
         error = proxy_error(item, error);
     } else if (item->proxy != NULL && error == MOCRA_OK) {
@@ -272,6 +296,7 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
     MOCRA_ASSERT(item->state != FETCH_FREE && item->state != FETCH_FINISHED &&
                  item->connection == MOCRA_NONE);
     mocra_timers_clear(&loop->timers, item->index);
+    if (error != MOCRA_OK && item->downgraded) http2_fallback_failed(loop, item, error);
     // What came over a connection of another protocol stands for itself, whatever its end.
     bool is_kept = item->upgrades && item->response.head != NULL;
     if (error != MOCRA_OK && !is_kept) fetch_reset_response(loop, item);

@@ -1,32 +1,23 @@
 // Response heads and their framing, as in mocra_http1.h. No allocation and no I/O; results are spans in the
 // caller's bytes. Knows nothing of sockets, buffers or time.
 //
-// Where RFC 9112 leaves a choice:
-// - A line may end in LF alone (§2.2), as browsers accept; a CR without LF is an error.
-// - At most two empty lines before the status line are skipped: some servers send one after a body.
-// - A folded line (§5.2) stays part of its value: the span holds the bytes as they came, line end and white
-//   space included, and `folded` says so. A reader replaces each CR and LF by a space.
-// - White space between a name and its colon (§5.1) is no part of the name, as browsers take it.
-// - In the four headers that this parser reads itself a fold, or white space before the colon, is
-//   HEADER_SYNTAX, for another reader might see another value or no such header.
-// - A minor version above 1 is read as 1.1 (RFC 9110 §2.5).
-// - Whatever makes the end of the body a matter of opinion (§6.3) is an error, not a guess, also where no
-//   body follows.
-// - Transfer-Encoding must be exactly `chunked`. In an HTTP/1.0 response it is an error: §6.1 calls such
-//   framing faulty, and a cache or proxy of that age on the way would not have known it.
+// The parser accepts what browsers accept, as long as the length of the body is unambiguous:
+// - A line may end in LF (RFC 9112 §2.2), and white space before a colon (§5.1) is not part of the name.
+// - A folded line (§5.2) stays part of its value: the span holds the bytes as received, and `folded` tells
+//   the reader to replace each control character by a space.
+// - Any other malformed line goes to http1_lenient.c. A NUL is an error.
+// - Chunked takes precedence over Content-Length (§6.3). Invalid or conflicting lengths are an error, even
+//   where no body follows.
+// - If a proxy on the way could have framed the response differently, the connection is not reused, so that
+//   leftover bytes cannot be read as the next response.
 #include "mocra_http1.h"
 
 #include <string.h>
 
+#include "http1_lenient.h"
 #include "mocra_http1_scan.h"
 
-enum {
-    EMPTY_LINES_MAX = 2,
-    // "HTTP/1.1 200": what every status line begins with.
-    STATUS_FIXED_BYTES = 12,
-    // How much of a head that is not whole yet is looked at for a line that cannot be a status line.
-    STATUS_EARLY_BYTES = 256,
-};
+enum { STATUS_CODE_OFFSET = sizeof("HTTP/1.1 ") - 1, STATUS_CODE_BYTES = 3 };
 _Static_assert(MOCRA_HTTP1_HEADERS_MAX <= UINT16_MAX, "header_count holds the number of headers");
 
 // Content-Length beyond this cannot be met, and callers count bytes in signed integers.
@@ -43,9 +34,9 @@ typedef struct input {
 // What the headers say, gathered until the last one is read.
 typedef struct facts {
     uint64_t length;
-    uint32_t lengths;    // values of Content-Length
-    uint32_t transfers;  // fields named Transfer-Encoding
+    uint32_t lengths;  // values of Content-Length
     uint16_t coding;
+    bool chunked;
     bool length_bad;
     bool transfer_bad;
     bool close;
@@ -93,10 +84,10 @@ static bool list_next(const uint8_t *data, mocra_span *rest, mocra_span *element
         comma++;
     }
     uint32_t to = comma;
-    while (from < to && blank(data[from])) {
+    while (from < to && data[from] <= ' ') {
         from++;
     }
-    while (to > from && blank(data[to - 1])) {
+    while (to > from && data[to - 1] <= ' ') {
         to--;
     }
     *element = (mocra_span){from, to - from};
@@ -107,65 +98,18 @@ static bool list_next(const uint8_t *data, mocra_span *rest, mocra_span *element
 
 // MARK: status line
 
-// Whether `byte` may be the i-th of a status line (RFC 9112 §4).
-static bool status_byte_fits(size_t i, uint8_t byte) {
-    static const uint8_t version[] = "HTTP/1.";
-    if (i < sizeof(version) - 1) {
-        return byte == version[i];
-    }
-    switch (i) {
-    case 8:
-        return byte == ' ';
-    case 9:
-        return byte >= '1' && byte <= '9';
-    default:
-        return byte >= '0' && byte <= '9';
-    }
+static bool is_digit(uint8_t byte) {
+    return byte >= '0' && byte <= '9';
 }
 
-// Checks as much of the status line as there is, up to `length`. MOCRA_OK and *at at its first byte when it
-// is whole up to the status code and the byte behind it, MOCRA_MORE, or NOT_HTTP.
-static int status_prefix_check(const uint8_t *data, size_t length, size_t *at) {
-    size_t start = 0;
-    for (int lines = 0; lines < EMPTY_LINES_MAX && start < length && line_break(data[start]); lines++) {
-        if (data[start] == '\r') {
-            start++;
-            if (start == length) {
-                return MOCRA_MORE;
-            }
-        }
-        if (data[start] != '\n') {
-            return MOCRA_ERR_NOT_HTTP;
-        }
-        start++;
+// Whether the input starts like "HTTP/1.1 200 ".
+static bool status_is_usual(const uint8_t *data, size_t length) {
+    if (length <= STATUS_CODE_OFFSET + STATUS_CODE_BYTES) {
+        return false;
     }
-    const uint8_t *line = data + start;
-    size_t have = length - start;
-    for (size_t i = 0; i < STATUS_FIXED_BYTES && i < have; i++) {
-        if (!status_byte_fits(i, line[i])) {
-            return MOCRA_ERR_NOT_HTTP;
-        }
-    }
-    if (have <= STATUS_FIXED_BYTES) {
-        return MOCRA_MORE;
-    }
-    uint8_t behind = line[STATUS_FIXED_BYTES];
-    *at = start;
-    return behind == ' ' || line_break(behind) ? MOCRA_OK : MOCRA_ERR_NOT_HTTP;
-}
-
-// The same for the reason phrase, which begins at `at`: NOT_HTTP once it holds what no reason phrase can.
-static int reason_check(const input *in, size_t at) {
-    size_t stop = in->length < STATUS_EARLY_BYTES ? in->length : STATUS_EARLY_BYTES;
-    if (at >= stop) {
-        return MOCRA_MORE;
-    }
-    at += mocra_scan_text(in->path, in->data + at, stop - at);
-    if (at >= stop || in->data[at] == '\n') {
-        return MOCRA_MORE;
-    }
-    bool crlf = in->data[at] == '\r' && (at + 1 == in->length || in->data[at + 1] == '\n');
-    return crlf ? MOCRA_MORE : MOCRA_ERR_NOT_HTTP;
+    const uint8_t *code = data + STATUS_CODE_OFFSET;
+    return memcmp(data, "HTTP/1.1 ", STATUS_CODE_OFFSET) == 0 && code[0] != '0' && is_digit(code[0]) &&
+           is_digit(code[1]) && is_digit(code[2]) && code[3] == ' ';
 }
 
 // MARK: header fields
@@ -269,7 +213,42 @@ static void connection_read(const uint8_t *data, mocra_span value, facts *facts)
     }
 }
 
+static bool equals_any(const uint8_t *data, mocra_span span, const char *const *names) {
+    for (; *names != NULL; names++) {
+        if (equals(data, span, *names, strlen(*names))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void transfer_encoding_read(const uint8_t *data, mocra_span value, facts *facts) {
+    static const char *const no_codings[] = {"", "identity", "none", "binary", "8bit", "7bit", NULL};
+    if (!facts->chunked && EQUALS(data, value, "chunked")) {
+        facts->chunked = true;
+        return;
+    }
+    facts->close = true;
+    mocra_span element;
+    while (list_next(data, &value, &element)) {
+        if (EQUALS(data, element, "chunked")) {
+            facts->chunked = true;
+        } else if (!equals_any(data, element, no_codings)) {
+            facts->transfer_bad = true;
+        }
+    }
+}
+
+// A value such as "none" or "UTF-8" names no coding and is ignored. A real coding without a decoder is
+// UNKNOWN, because its bytes would otherwise pass for the content.
 static mocra_coding coding_named(const uint8_t *data, mocra_span name) {
+    static const char *const unsupported[] = {
+        "aes128gcm",    "brotli", "bzip2",  "compress", "dcb",        "dcz", "exi",  "lz4",       "lzma",
+        "pack200-gzip", "sdch",   "snappy", "x-bzip2",  "x-compress", "xz",  "zlib", "zstandard", NULL};
+    // Quotes and parameters are not part of the name.
+    uint32_t quote = name.length > 0 && data[name.offset] == '"' ? 1 : 0;
+    name.offset += quote;
+    name.length = (uint32_t)mocra_scan_token(MOCRA_SCAN_SCALAR, data + name.offset, name.length - quote);
     if (EQUALS(data, name, "gzip") || EQUALS(data, name, "x-gzip")) {
         return MOCRA_CODING_GZIP;
     }
@@ -279,17 +258,20 @@ static mocra_coding coding_named(const uint8_t *data, mocra_span name) {
     if (EQUALS(data, name, "zstd")) {
         return MOCRA_CODING_ZSTD;
     }
-    return EQUALS(data, name, "deflate") ? MOCRA_CODING_DEFLATE : MOCRA_CODING_UNKNOWN;
+    if (EQUALS(data, name, "deflate") || EQUALS(data, name, "x-deflate")) {
+        return MOCRA_CODING_DEFLATE;
+    }
+    return equals_any(data, name, unsupported) ? MOCRA_CODING_UNKNOWN : MOCRA_CODING_IDENTITY;
 }
 
 uint16_t mocra_coding_add(uint16_t coding, const uint8_t *value, size_t length) {
     mocra_span rest = {0, length < UINT32_MAX ? (uint32_t)length : UINT32_MAX};
     mocra_span element;
     while (coding != MOCRA_CODING_UNKNOWN && list_next(value, &rest, &element)) {
-        if (element.length == 0 || EQUALS(value, element, "identity")) {
+        mocra_coding next = coding_named(value, element);
+        if (next == MOCRA_CODING_IDENTITY) {
             continue;
         }
-        mocra_coding next = coding_named(value, element);
         uint32_t shift = 0;
         while (coding >> shift != 0) {
             shift += MOCRA_CODING_BITS;
@@ -326,8 +308,7 @@ static bool field_read(const uint8_t *data, const mocra_header *field, bool doub
         return true;
     case sizeof("transfer-encoding") - 1:
         if (EQUALS(data, field->name, "transfer-encoding")) {
-            facts->transfers++;
-            facts->transfer_bad = facts->transfers > 1 || !EQUALS(data, field->value, "chunked");
+            transfer_encoding_read(data, field->value, facts);
             return !doubtful;
         }
         return true;
@@ -340,15 +321,16 @@ static bool field_read(const uint8_t *data, const mocra_header *field, bool doub
 
 // RFC 9112 §6.3, with the choices at the top of this file.
 static int framing_decide(const facts *facts, bool head_request, mocra_http1_head *head) {
-    if (facts->length_bad || (facts->transfers > 0 && facts->lengths > 0)) {
+    if (facts->length_bad) {
         return MOCRA_ERR_FRAMING_AMBIGUOUS;
     }
-    bool chunked = facts->transfers > 0;
-    if (facts->transfer_bad || (chunked && head->minor_version == 0)) {
+    bool chunked = facts->chunked;
+    if (facts->transfer_bad) {
         return MOCRA_ERR_TRANSFER_ENCODING;
     }
     bool never_body = head->status < 200 || head->status == 204;
-    bool persistent = !facts->close && (head->minor_version == 1 || facts->keep_alive);
+    bool disputed = chunked && (facts->lengths > 0 || head->minor_version == 0);
+    bool persistent = !facts->close && !disputed && (head->minor_version == 1 || facts->keep_alive);
     head->content_length = 0;
     if (head_request || never_body || head->status == 304) {
         head->framing = MOCRA_FRAMING_NONE;
@@ -379,40 +361,70 @@ static void head_copy(const mocra_http1_head *from, mocra_http1_head *out) {
     memcpy(out->headers, from->headers, from->header_count * sizeof(from->headers[0]));
 }
 
-// Parses the whole head whose status line begins at `start`.
-static int head_parse(const input *in, size_t start, bool head_request, mocra_http1_head *out) {
-    const uint8_t *line = in->data + start;
-    size_t text_end = 0;
-    size_t at = 0;
-    if (!line_take(in, start + STATUS_FIXED_BYTES, &text_end, &at)) {
-        return MOCRA_ERR_NOT_HTTP;
-    }
-    mocra_http1_head head;
-    head.minor_version = line[7] == '0' ? 0 : 1;
-    head.status = (uint16_t)((line[9] - '0') * 100 + (line[10] - '0') * 10 + (line[11] - '0'));
-    size_t reason = start + STATUS_FIXED_BYTES + (text_end > start + STATUS_FIXED_BYTES ? 1 : 0);
-    head.reason = (mocra_span){(uint32_t)reason, (uint32_t)(text_end - reason)};
-    head.header_count = 0;
-    head.folded = false;
-
-    facts facts = {0};
-    while (at < in->end && !line_break(in->data[at])) {
-        if (head.header_count == MOCRA_HTTP1_HEADERS_MAX) {
+// Reads the header lines from `at` to the empty line. Offsets that the slow path advances are copies, so that
+// the fast path can keep its own in registers.
+static int fields_parse(const input *in, size_t at, mocra_http1_head *head, facts *facts) {
+    size_t end = in->end - (in->data[in->end - 2] == '\r' ? 2 : 1);
+    uint32_t count = 0;
+    while (at < end) {
+        size_t start = at;
+        mocra_header field;
+        bool doubtful = false;
+        if (__builtin_expect(!field_take(in, &at, &field, &head->folded, &doubtful), false)) {
+            size_t next = start;
+            mocra_header repaired;
+            bool is_field = http1_lenient_field(in->data, &next, end, &repaired);
+            if (memchr(in->data + start, 0, next - start) != NULL) {
+                return MOCRA_ERR_HEADER_SYNTAX;
+            }
+            at = next;
+            head->folded = facts->close = true;
+            if (!is_field) {
+                continue;
+            }
+            field = repaired;
+        }
+        if (!field_read(in->data, &field, doubtful, facts)) {
+            facts->close = true;
+        }
+        if (count < MOCRA_HTTP1_HEADERS_MAX) {
+            head->headers[count] = field;
+        } else if (count == MOCRA_HTTP1_HEADERS_MAX) {
+            head->unindexed = (uint32_t)start;
+        } else if (count == MOCRA_HTTP1_FIELDS_MAX) {
             return MOCRA_ERR_HEADER_TOO_MANY;
         }
-        mocra_header *field = &head.headers[head.header_count];
-        bool doubtful = false;
-        if (!field_take(in, &at, field, &head.folded, &doubtful) ||
-            !field_read(in->data, field, doubtful, &facts)) {
-            return MOCRA_ERR_HEADER_SYNTAX;
+        count++;
+    }
+    head->header_count = (uint16_t)(count < MOCRA_HTTP1_HEADERS_MAX ? count : MOCRA_HTTP1_HEADERS_MAX);
+    return MOCRA_OK;
+}
+
+// Parses a complete head.
+static int head_parse(const input *in, http1_status line, bool head_request, mocra_http1_head *out) {
+    const uint8_t *code = in->data + line.code;
+    size_t reason = line.code + STATUS_CODE_BYTES;
+    size_t text_end = 0;
+    size_t at = 0;
+    facts facts = {0};
+    if (!line_take(in, reason, &text_end, &at)) {
+        text_end = http1_lenient_line(in->data, reason, in->end, &at);
+        if (memchr(in->data + reason, 0, text_end - reason) != NULL) {
+            return MOCRA_ERR_NOT_HTTP;
         }
-        head.header_count++;
+        facts.close = true;
     }
-    if (!line_take(in, at, &text_end, &at)) {
-        return MOCRA_ERR_HEADER_SYNTAX;
+    mocra_http1_head head;
+    head.minor_version = line.minor_version;
+    head.status = (uint16_t)((code[0] - '0') * 100 + (code[1] - '0') * 10 + (code[2] - '0'));
+    reason += blank(in->data[reason]) ? 1 : 0;
+    head.reason = (mocra_span){(uint32_t)reason, (uint32_t)(text_end - reason)};
+    head.head_bytes = head.unindexed = (uint32_t)in->end;
+    head.folded = false;
+    int status = fields_parse(in, at, &head, &facts);
+    if (status == MOCRA_OK) {
+        status = framing_decide(&facts, head_request, &head);
     }
-    head.head_bytes = (uint32_t)at;
-    int status = framing_decide(&facts, head_request, &head);
     if (status == MOCRA_OK) {
         head_copy(&head, out);
     }
@@ -424,33 +436,52 @@ int mocra_http1_parse_head(const uint8_t *data, size_t length, size_t scanned, b
     if (length > UINT32_MAX) {
         length = UINT32_MAX;  // Spans are 32 bits wide, and a caller bounds a head far below that.
     }
-    if (length == 0) {
-        return MOCRA_MORE;
-    }
-    size_t start = 0;
-    int status = status_prefix_check(data, length, &start);
+    http1_status line = {.code = STATUS_CODE_OFFSET, .minor_version = 1};
+    int status = status_is_usual(data, length) ? MOCRA_OK : http1_lenient_status(data, length, &line);
     if (status != MOCRA_OK) {
         return status;
     }
     // The empty line may have begun in the last two bytes that an earlier call saw.
     size_t from = scanned > 3 ? scanned - 3 : 0;
-    from = from < start ? start : from;
+    from = from < line.code ? line.code : from;
     from = from > length ? length : from;
     input in = {data, length, 0, mocra_scan_best()};
     size_t found = mocra_scan_head_end(in.path, data + from, length - from);
     if (found == 0) {
-        return scanned < STATUS_EARLY_BYTES ? reason_check(&in, start + STATUS_FIXED_BYTES) : MOCRA_MORE;
+        return MOCRA_MORE;
     }
     in.end = from + found;
-    return head_parse(&in, start, head_request, out);
+    return head_parse(&in, line, head_request, out);
 }
 
-int mocra_http1_find(const mocra_http1_head *head, const uint8_t *data, const char *name,
-                     size_t name_length) {
-    for (int i = 0; i < head->header_count; i++) {
-        if (equals(data, head->headers[i].name, name, name_length)) {
-            return i;
+bool mocra_http1_next(const mocra_http1_head *head, const uint8_t *data, size_t *cursor, mocra_header *out) {
+    if (*cursor < head->header_count) {
+        *out = head->headers[(*cursor)++];
+        return true;
+    }
+    // From here on the cursor is an offset, which is larger than any index.
+    *cursor = *cursor == head->header_count ? head->unindexed : *cursor;
+    while (*cursor < head->head_bytes) {
+        if (http1_lenient_field(data, cursor, head->head_bytes, out)) {
+            return true;
         }
     }
-    return -1;
+    return false;
+}
+
+mocra_header mocra_http1_find(const mocra_http1_head *head, const uint8_t *data, const char *name,
+                              size_t name_length) {
+    for (int i = 0; i < head->header_count; i++) {
+        if (equals(data, head->headers[i].name, name, name_length)) {
+            return head->headers[i];
+        }
+    }
+    mocra_header field;
+    for (size_t at = head->unindexed; at < head->head_bytes;) {
+        if (http1_lenient_field(data, &at, head->head_bytes, &field) &&
+            equals(data, field.name, name, name_length)) {
+            return field;
+        }
+    }
+    return (mocra_header){0};
 }

@@ -1,8 +1,8 @@
 // Response bodies, as in mocra_http1.h: a state machine that hands out spans of the caller's bytes. No
 // allocation and no I/O. Knows nothing of sockets, buffers or time.
 //
-// Chunk lines and trailers end in CRLF only: RFC 9112 §2.2 allows LF alone for heads, not for chunks, and
-// readers that disagree on where a chunk line ends are what response smuggling is made of. Extensions and
+// Chunk lines and trailers may end in LF alone, as browsers accept. Readers that disagree on where such a
+// line ends enable response smuggling, so `bare_lf` tells the caller to close the connection. Extensions and
 // trailers are skipped; their bytes are counted and may not be control characters. Small chunks with long
 // extensions carry next to nothing at a thousand times the traffic, so their sum is bounded, too (§7.1.1).
 #include "mocra_http1.h"
@@ -124,6 +124,26 @@ static body_state byte_step(mocra_http1_body *body, uint8_t byte) {
     return BODY_FAILED_CHUNK;
 }
 
+// The state after an LF that byte_step refused: it ends any line that CRLF could have ended.
+__attribute__((cold)) static body_state bare_lf_step(mocra_http1_body *body) {
+    body->bare_lf = true;
+    switch (body->state) {
+    case BODY_CHUNK_SIZE:
+    case BODY_CHUNK_PADDING:
+    case BODY_CHUNK_EXTENSION:
+        return body->line_bytes > 1 ? chunk_begin(body, '\n') : BODY_FAILED_CHUNK;
+    case BODY_DATA_CR:
+        body->line_bytes = 0;
+        return BODY_CHUNK_SIZE;
+    case BODY_TRAILER_START:
+        return BODY_DONE;
+    case BODY_TRAILER_LINE:
+        return BODY_TRAILER_START;
+    default:
+        return BODY_FAILED_CHUNK;
+    }
+}
+
 // Takes bytes outside of chunk data: text that is of no interest as a whole, else one byte. Returns how
 // many; the state tells of failure.
 static size_t framing_take(mocra_http1_body *body, const uint8_t *data, size_t length) {
@@ -140,7 +160,10 @@ static size_t framing_take(mocra_http1_body *body, const uint8_t *data, size_t l
     }
     body->line_bytes += (uint32_t)taken;
     body_state next = trailers ? BODY_TRAILER_LINE : BODY_CHUNK_EXTENSION;
-    body->state = (uint8_t)(text > 0 ? next : byte_step(body, data[0]));
+    if (text == 0) {
+        next = byte_step(body, data[0]);
+    }
+    body->state = (uint8_t)(next == BODY_FAILED_CHUNK && data[0] == '\n' ? bare_lf_step(body) : next);
     return taken;
 }
 

@@ -4,6 +4,21 @@
 #include <stdlib.h>
 #include <string.h>
 
+// nghttp2 1.60 replaced the functions that use ssize_t.
+#if NGHTTP2_VERSION_NUM >= 0x013c00
+typedef nghttp2_ssize byte_count;
+typedef nghttp2_data_provider2 data_provider;
+#define submit_request nghttp2_submit_request2
+#define session_send nghttp2_session_mem_send2
+#define session_receive nghttp2_session_mem_recv2
+#else
+typedef ssize_t byte_count;
+typedef nghttp2_data_provider data_provider;
+#define submit_request nghttp2_submit_request
+#define session_send nghttp2_session_mem_send
+#define session_receive nghttp2_session_mem_recv
+#endif
+
 static void *take(size_t size, void *slabs) {
     return mocra_slabs_take(slabs, size);
 }
@@ -59,6 +74,10 @@ static int open_session(mocra_loop *loop, http2_session *session) {
     // Windows open again when we say so: once content was taken.
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_no_closed_streams(options, 1);
+#if NGHTTP2_VERSION_NUM >= 0x013200
+    // Browsers accept white space around a header value. The head parser trims it.
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
+#endif
     int result = nghttp2_session_client_new3(&session->nghttp2, callbacks, session, options, &memory);
     nghttp2_option_del(options);
     if (result != 0) return fault_of(result);
@@ -147,8 +166,8 @@ void http2_leave(http2_session *session, fetch *owner) {
     item->entered--;
 }
 
-static ssize_t read_content(nghttp2_session *nghttp2, int32_t stream, uint8_t *data, size_t room,
-                            uint32_t *flags, nghttp2_data_source *source, void *context) {
+static byte_count read_content(nghttp2_session *nghttp2, int32_t stream, uint8_t *data, size_t room,
+                               uint32_t *flags, nghttp2_data_source *source, void *context) {
     (void)source;
     http2_session *session = context;
     fetch *owner = nghttp2_session_get_stream_user_data(nghttp2, stream);
@@ -168,7 +187,7 @@ static ssize_t read_content(nghttp2_session *nghttp2, int32_t stream, uint8_t *d
     if (count > 0) memcpy(data, owner->request.data + owner->content_sent, count);
     owner->content_sent += (uint32_t)count;
     if (count == left && !owner->content_open && owner->content.length == 0) *flags |= NGHTTP2_DATA_FLAG_EOF;
-    return (ssize_t)count;
+    return (byte_count)count;
 }
 
 // The fetch cannot become a stream: said by its deadline, which is now. The place that it leaves goes to one
@@ -196,9 +215,9 @@ void http2_submit(mocra_loop *loop, connection *item, fetch *owner) {
     owner->response.requested_ns = 0;
     owner->content_sent = (uint32_t)content;
     bool has_content = content < owner->request.length || owner->content_open || owner->content.length > 0;
-    nghttp2_data_provider provider = {.read_callback = read_content};
+    data_provider provider = {.read_callback = read_content};
     int32_t stream =
-        nghttp2_submit_request(session->nghttp2, NULL, fields, count, has_content ? &provider : NULL, owner);
+        submit_request(session->nghttp2, NULL, fields, count, has_content ? &provider : NULL, owner);
     if (stream > 0) {
         owner->stream = stream;
         mark_dirty(loop, item);
@@ -221,7 +240,7 @@ int http2_pull(mocra_loop *loop, connection *item) {
     // A frame has at most 16 KiB and 9 bytes.
     while (gathered + (16u << 10) + 9 <= PLAINTEXT_BYTES) {
         const uint8_t *frames;
-        ssize_t length = nghttp2_session_mem_send(session->nghttp2, &frames);
+        byte_count length = session_send(session->nghttp2, &frames);
         if (length < 0) session->fault = fault_of(length);
         if (length <= 0) break;
         memcpy(loop->scratch + gathered, frames, (size_t)length);
@@ -240,7 +259,7 @@ void http2_receive(mocra_loop *loop, connection *item, const uint8_t *data, size
     session->buffer = buffer;
     session->idle_bytes += length;
     item->entered++;
-    ssize_t taken = nghttp2_session_mem_recv(session->nghttp2, data, length);
+    byte_count taken = session_receive(session->nghttp2, data, length);
     item->entered--;
     session->buffer = TRANSIENT;
     if (item->machine.state == MOCRA_CONNECTION_CLOSING) return;
@@ -293,16 +312,42 @@ static bool may_try_again(const http2_session *session, const fetch *owner, int 
     return is_lost && owner->repeatable && session->served > 0;
 }
 
+// After a protocol error: retries the fetch over HTTP/1.1 if that is safe, else finishes it.
+static void fall_back(mocra_loop *loop, fetch *owner) {
+    bool is_delivering = owner->streams_body && owner->response.head != NULL;
+    if (!owner->idempotent || owner->streams_content || is_delivering) {
+        fetch_finish(loop, owner, MOCRA_ERR_HTTP2_PROTOCOL);
+    } else if (!owner->resends) {
+        // The caller paces its requests and retries by itself.
+        fetch_finish(loop, owner, MOCRA_ERR_HTTP2_FALLBACK);
+    } else {
+        owner->http2 = false;
+        owner->downgraded = true;
+        owner->response.first_byte_ns = 0;
+        owner->response.reason[0] = '\0';
+        fetch_reset_response(loop, owner);
+        fetch_try_again(loop, owner);
+    }
+}
+
 // What a fetch that is off the session does next.
 static void fail_or_retry(http2_session *session, fetch *owner, int error) {
     mocra_loop *loop = session->loop;
+    bool is_broken =
+        owner->stream_error == MOCRA_OK && (error == MOCRA_ERR_HTTP2_PROTOCOL || session->is_rejected);
+    if (is_broken) http2_fallback_note(loop, owner);
     if (may_try_again(session, owner, error)) {
+        http2_fallback_apply(loop, owner);
         if (owner->refused || owner->response.requested_ns == 0)
             owner->refusals++;
         else
             owner->retried = true;
         fetch_reset_response(loop, owner);
         fetch_try_again(loop, owner);
+        return;
+    }
+    if (is_broken && !owner->refused) {
+        fall_back(loop, owner);
         return;
     }
     if (owner->stream_error != MOCRA_OK) error = owner->stream_error;
@@ -323,7 +368,10 @@ void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error)
     http2_expect_late(session);
     mark_dirty(session->loop, session->item);
     http2_leave(session, owner);
-    fetch_finish(session->loop, owner, error);
+    if (error == MOCRA_ERR_HTTP2_PROTOCOL)
+        fail_or_retry(session, owner, error);
+    else
+        fetch_finish(session->loop, owner, error);
 }
 
 void http2_resume(mocra_loop *loop, connection *item, fetch *owner) {

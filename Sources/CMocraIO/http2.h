@@ -30,6 +30,7 @@ struct http2_session {
     uint64_t late_bytes;  // of content that may still come for streams that we have reset
     uint32_t served;      // answers that came whole
     bool is_retired;      // takes no more streams: GOAWAY, or out of numbers
+    bool is_rejected;     // the server sent GOAWAY with a protocol error
     int fault;            // why the session must end, found inside a callback
 };
 

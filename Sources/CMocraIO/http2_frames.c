@@ -108,8 +108,8 @@ static void on_head(http2_session *session, fetch *owner, bool ends) {
     }
     if (result != MOCRA_OK)
         http2_reset(session, owner, NGHTTP2_CANCEL, result);
-    else if (ends)
-        complete(session, owner, false);
+    else if (ends || receive_skips_body(owner))
+        complete(session, owner, !ends);
 }
 
 static void on_settings(http2_session *session) {
@@ -129,6 +129,13 @@ static void on_settings(http2_session *session) {
     }
 }
 
+// Whether an error code says that the two sides disagree on HTTP/2 itself (RFC 9113 §7).
+static bool is_protocol_error(uint32_t code) {
+    return code == NGHTTP2_PROTOCOL_ERROR || code == NGHTTP2_FLOW_CONTROL_ERROR ||
+           code == NGHTTP2_FRAME_SIZE_ERROR || code == NGHTTP2_COMPRESSION_ERROR ||
+           code == NGHTTP2_INADEQUATE_SECURITY;
+}
+
 static int on_frame(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *context) {
     http2_session *session = context;
     fetch *owner = frame->hd.stream_id > 0 ? owner_of(nghttp2, frame->hd.stream_id) : NULL;
@@ -144,6 +151,9 @@ static int on_frame(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) on_settings(session);
         return 0;
     case NGHTTP2_GOAWAY:
+        if (is_protocol_error(frame->goaway.error_code) ||
+            frame->goaway.error_code == NGHTTP2_HTTP_1_1_REQUIRED)
+            session->is_rejected = true;
         http2_retire(session);
         return 0;
     default:
@@ -182,12 +192,12 @@ static int on_stream_close(nghttp2_session *nghttp2, int32_t stream, uint32_t co
     int error = MOCRA_ERR_STREAM_RESET;
     if (owner->stream_error != MOCRA_OK)
         error = owner->stream_error;
-    else if (code == NGHTTP2_NO_ERROR || code == NGHTTP2_PROTOCOL_ERROR)
+    else if (code == NGHTTP2_NO_ERROR || is_protocol_error(code))
         error = MOCRA_ERR_HTTP2_PROTOCOL;
     else if (code == NGHTTP2_REFUSED_STREAM)
         owner->refused = true;
     else if (code == NGHTTP2_HTTP_1_1_REQUIRED) {
-        owner->http2 = false;
+        http2_fallback_note(session->loop, owner);
         owner->refused = true;
     }
     if (error == MOCRA_ERR_STREAM_RESET || error == MOCRA_ERR_HTTP2_PROTOCOL)

@@ -36,9 +36,8 @@ static void read_hint(mocra_loop *loop, connection *item) {
     item->uses_left = UINT32_MAX;
     const mocra_response *response = &fetch_at(loop, item->fetch)->response;
     if (response->head == NULL) return;
-    int index = mocra_http1_find(response->head, response->head_data, "keep-alive", 10);
-    if (index < 0) return;
-    mocra_span span = response->head->headers[index].value;
+    mocra_span span = mocra_http1_find(response->head, response->head_data, "keep-alive", 10).value;
+    if (span.length == 0) return;
     const uint8_t *value = response->head_data + span.offset;
     uint32_t seconds = parameter(value, span.length, "timeout", SECONDS_MAX);
     if (seconds != UINT32_MAX) item->keep_ns = seconds > 0 ? seconds * 1000000000ull - MARGIN_NS : 0;

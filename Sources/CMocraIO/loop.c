@@ -65,6 +65,7 @@ static int create_resolver(mocra_loop *loop, char *reason) {
 static mocra_tls_options tls_options(const mocra_loop *loop) {
     return (mocra_tls_options){
         .verify = loop->options.verify_tls,
+        .legacy_servers = loop->options.tls_legacy_servers,
         .min_version = loop->options.tls_version_min,
         .ca_file = loop->options.ca_file,
         .crl_file = loop->options.crl_file,
@@ -99,7 +100,7 @@ int mocra_loop_create(const mocra_loop_options *options, mocra_loop **out, char 
     if (options->bind_address != NULL &&
         !mocra_address_parse((const uint8_t *)options->bind_address, strlen(options->bind_address),
                              &loop->bind_address)) {
-        snprintf(reason, MOCRA_REASON_BYTES, "the address to connect from is neither IPv4 nor IPv6");
+        snprintf(reason, MOCRA_REASON_BYTES, "the bind address is neither IPv4 nor IPv6");
         free(loop);
         return MOCRA_ERR_ARGUMENT;
     }
@@ -152,6 +153,7 @@ void mocra_loop_destroy(mocra_loop *loop) {
     }
     free(loop->fetch_chunks);
     mocra_slabs_destroy(loop->slabs);
+    free(loop->http2_failures);
     free(loop->scratch);
     free(loop);
 }

@@ -94,9 +94,14 @@ typedef struct fetch {
     bool repeatable;
     bool retried;  // its connection was stale: the next one is to be fresh, and is the last try
     bool notify_requested;
-    bool is_noted;  // in the list of fetches whose request is on its way
-    bool copying;   // the body goes to memory of its own
-    bool http2;     // may go over HTTP/2
+    bool is_noted;    // in the list of fetches whose request is on its way
+    bool copying;     // the body goes to memory of its own
+    bool http2;       // may go over HTTP/2
+    bool downgraded;  // would have, but its origin failed over HTTP/2
+    bool idempotent;
+    bool uses_search;     // the search domains apply to its host
+    bool search_failed;   // a DNS server failed for one of the candidate names
+    uint8_t search_next;  // the candidate name to try next
     bool resends;
     bool refused;      // the server refused the stream unread: it may go again, whatever the method
     bool wants_fresh;  // a used connection had ended: it goes over a new one, unless it has to wait
@@ -110,8 +115,9 @@ typedef struct fetch {
     uint32_t attempts[MOCRA_RACE_PLACES];  // connections, while connecting; else MOCRA_NONE
     int32_t race_error;                    // why the attempts so far failed
     mocra_race race;
-    fetch_proxy *proxy;  // NULL: none
-    uint32_t next;       // free list, or completion queue
+    const mocra_dns_search *search;  // for the name being resolved; NULL: none
+    fetch_proxy *proxy;              // NULL: none
+    uint32_t next;                   // free list, or completion queue
     uint32_t next_noted;
     int32_t stream;        // its number on an HTTP/2 connection
     uint32_t stream_next;  // the connection's streams
@@ -134,6 +140,8 @@ typedef struct fetch {
     uint32_t window_debt;  // bytes of an HTTP/2 stream whose window is not opened again yet
     uint64_t held_bytes;   // of a streamed body, arrived and not given back
     uint64_t body_bytes_max;
+    uint64_t media_bytes_max;
+    uint64_t body_limit;  // for this response: body_bytes_max, or less for media
     uint64_t min_bytes_per_s;
     uint64_t paused_at;
     uint64_t paused_ns;  // in all: the reader's time does not count against the server
@@ -162,6 +170,7 @@ typedef struct fetch {
 } fetch;
 
 typedef struct http2_session http2_session;
+typedef struct http2_failure http2_failure;
 typedef struct connection connection;
 
 // Connections by the order in which they came.
@@ -254,7 +263,8 @@ struct mocra_loop {
     uint32_t connections_used;
     uint32_t starved_first;
     uint32_t dirty_first;
-    mocra_slabs *slabs;  // memory of HTTP/2 sessions; made when first needed
+    mocra_slabs *slabs;             // memory of HTTP/2 sessions; made when first needed
+    http2_failure *http2_failures;  // NULL until an origin fails over HTTP/2
     uint32_t completed_first;
     uint32_t completed_last;
     uint32_t noted_first;      // requests that reach the kernel with the next wait
@@ -348,6 +358,18 @@ void http2_end(mocra_loop *loop, connection *item, fetch *owner, int error);
 // The connection is gone, and its streams with it. Its place in the pool is already given back.
 void http2_fail_all(mocra_loop *loop, connection *item, int error);
 
+// http2_fallback.c
+// Notes that the fetch's origin failed over HTTP/2, so that it gets HTTP/1.1 for a while.
+void http2_fallback_note(mocra_loop *loop, const fetch *item);
+// Switches the fetch to HTTP/1.1 if its origin is noted.
+void http2_fallback_apply(mocra_loop *loop, fetch *item);
+// A downgraded fetch failed. Forgets the note if the server may not support HTTP/1.1.
+void http2_fallback_failed(mocra_loop *loop, const fetch *item, int error);
+
+// media.c
+// Whether this is a successful response with an audio, video, image, font, document or archive body.
+bool media_is_response(const mocra_http1_head *head, const uint8_t *data);
+
 // stream.c
 // Tells the caller of the head, or of pieces.
 void stream_notify(mocra_loop *loop, fetch *item, uint8_t notice);
@@ -437,6 +459,10 @@ void keep_expire(mocra_loop *loop);
 // receive.c
 // The head is parsed: decides how the body will be taken.
 int receive_begin_body(mocra_loop *loop, fetch *owner);
+// After receive_begin_body: whether the response ends here because its body is not wanted.
+static inline bool receive_skips_body(const fetch *owner) {
+    return owner->body_limit == 0;
+}
 // Takes a piece of the body. Sets *cut when the body ends here because it reached its limit.
 int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t length, uint32_t buffer,
                     bool *cut);

@@ -76,6 +76,8 @@ size_t proxy_pool_key(const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]) {
                        (proxy != NULL ? proxy->target.type << 2 : 0));
     size_t length = 1;
     if (!proxy_is_forward(item)) {
+        // The same name may lead to another server under a search domain.
+        if (item->uses_search) key[0] |= 0x80;
         key[1] = (uint8_t)(item->port >> 8);
         key[2] = (uint8_t)item->port;
         length = put(key, 3, item->host, item->host_length);

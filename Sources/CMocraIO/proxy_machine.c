@@ -94,12 +94,12 @@ static int connect_step(mocra_negotiation *negotiation, char *reason, size_t siz
         if (result == MOCRA_MORE && input->length < MOCRA_PROXY_ANSWER_BYTES_MAX) return MOCRA_MORE;
         if (result != MOCRA_OK) {
             say(reason, size,
-                result == MOCRA_MORE ? "the head of its answer is too large" : mocra_error_text(result));
+                result == MOCRA_MORE ? "its response headers are too large" : mocra_error_text(result));
             return MOCRA_ERR_PROXY_PROTOCOL;
         }
         if (head.status >= 200) break;
         if (head.status == 101 || ++negotiation->interim > INTERIM_ANSWERS_MAX) {
-            say(reason, size, "an interim answer that was not asked for, or too many");
+            say(reason, size, "it sent an unexpected 1xx response, or too many");
             return MOCRA_ERR_PROXY_PROTOCOL;
         }
         // Other interim answers are passed over (RFC 9110 §15.2).
@@ -112,19 +112,19 @@ static int connect_step(mocra_negotiation *negotiation, char *reason, size_t siz
     // Only the proxy can have said this, and some say 401 when they mean 407.
     if (head.status == 407 || head.status == 401) {
         say(reason, size,
-            negotiation->target.credentials ? "it does not take the user name and password"
-                                            : "it wants a user name and password");
+            negotiation->target.credentials ? "it rejected the user name and password"
+                                            : "it requires a user name and password");
         return MOCRA_ERR_PROXY_AUTH;
     }
     if (head.status >= 300) {
-        char text[64] = "it answered CONNECT with status ";
+        char text[64] = "it responded to CONNECT with status ";
         put_number(text + strlen(text), head.status);
         say(reason, size, text);
         return MOCRA_ERR_PROXY_REFUSED;
     }
     // Such an answer has no body, whatever its fields say, and the origin was not asked anything yet.
     if (head.head_bytes == negotiation->input.length) return MOCRA_OK;
-    say(reason, size, "bytes follow its answer");
+    say(reason, size, "unexpected bytes follow its response");
     return MOCRA_ERR_PROXY_PROTOCOL;
 }
 

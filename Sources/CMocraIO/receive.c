@@ -67,7 +67,7 @@ int receive_payload(mocra_loop *loop, fetch *item, const uint8_t *data, size_t l
         *cut = result == MOCRA_ERR_TOO_LARGE;
         return *cut ? MOCRA_OK : result;
     }
-    uint64_t room = item->body_bytes_max - before;
+    uint64_t room = item->body_limit - before;
     *cut = length > room;
     int result = keep(loop, item, data, *cut ? (size_t)room : length, buffer);
     if (result == MOCRA_OK && item->streams_body)
@@ -80,12 +80,18 @@ int receive_finish_body(fetch *owner, bool cut) {
         size_t waiting = owner->body.length;
         int result = mocra_decoder_finish(owner->decoder, !cut, &owner->body);
         cut = cut || result == MOCRA_ERR_TOO_LARGE;
+        mocra_ending ending =
+            result == MOCRA_ERR_DECODE ? mocra_decoder_ending(owner->decoder) : MOCRA_ENDING_BROKEN;
+        if (ending != MOCRA_ENDING_BROKEN) result = MOCRA_OK;
+        if (ending == MOCRA_ENDING_FLUSHED) cut = true;
         if (result != MOCRA_OK && result != MOCRA_ERR_TOO_LARGE) return result;
         owner->response.body_bytes += owner->body.length - waiting;
         mocra_decoder_destroy(owner->decoder);
         owner->decoder = NULL;
     }
     if (cut) owner->response.flags |= MOCRA_RESPONSE_TRUNCATED;
+    if (cut && owner->body_limit < owner->body_bytes_max && owner->response.body_bytes == owner->body_limit)
+        owner->response.flags |= MOCRA_RESPONSE_SKIPPED;
     // What is left of a streamed body is taken piece by piece.
     if (owner->streams_body) return MOCRA_OK;
     if (owner->body.length > 0) {
@@ -129,8 +135,9 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
         length -= piece.consumed;
         if (result == MOCRA_OK || cut) {
             // Bytes behind the response answer nothing that was asked.
-            complete(loop, item, owner,
-                     owner->parsed.keep_alive && length == 0 && !cut && content_is_out(item, owner), cut);
+            bool is_clean = length == 0 && !cut && !owner->framing.bare_lf;
+            complete(loop, item, owner, owner->parsed.keep_alive && is_clean && content_is_out(item, owner),
+                     cut);
             return;
         }
         if (length == 0) return;
@@ -140,6 +147,15 @@ static void take_body(mocra_loop *loop, connection *item, fetch *owner, const ui
 // Whether the head that was parsed is the answer, and not one on the way to it.
 static bool is_final(const fetch *owner) {
     return owner->parsed.status >= 200 || (owner->parsed.status == 101 && owner->upgrades);
+}
+
+// Lowers the body limit for media that is, or may turn out to be, larger than the fetch wants.
+static void limit_media(fetch *owner) {
+    const mocra_http1_head *head = &owner->parsed;
+    bool has_length = head->framing == MOCRA_FRAMING_LENGTH;
+    if ((has_length ? head->content_length : owner->body_limit) <= owner->media_bytes_max) return;
+    if (media_is_response(head, owner->response.head_data))
+        owner->body_limit = has_length ? 0 : owner->media_bytes_max;
 }
 
 static int begin_body(mocra_loop *loop, fetch *owner) {
@@ -154,13 +170,16 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
     if (head->status == 407 && proxy_is_forward(owner)) return MOCRA_ERR_PROXY_AUTH;
     bool has_body = head->framing == MOCRA_FRAMING_CHUNKED || head->framing == MOCRA_FRAMING_CLOSE ||
                     (head->framing == MOCRA_FRAMING_LENGTH && head->content_length > 0);
+    owner->body_limit = owner->body_bytes_max;
     if (!has_body) return MOCRA_OK;
+    if (owner->media_bytes_max > 0) limit_media(owner);
+    if (receive_skips_body(owner)) return MOCRA_OK;
     if (head->coding == MOCRA_CODING_UNKNOWN) return MOCRA_ERR_DECODE_UNKNOWN;
     if (head->coding != MOCRA_CODING_IDENTITY) {
         mocra_decoder_options options = {
             .coding = head->coding,
             .ratio_max = loop->options.ratio_max,
-            .decoded_max = (size_t)owner->body_bytes_max,
+            .decoded_max = (size_t)owner->body_limit,
             .expected = head->framing == MOCRA_FRAMING_LENGTH ? head->content_length : 0,
             .gather = !owner->streams_body,
         };
@@ -169,8 +188,7 @@ static int begin_body(mocra_loop *loop, fetch *owner) {
     // A body that will not fit the segments is copied from the start, into memory of its size.
     if (head->framing == MOCRA_FRAMING_LENGTH && !owner->streams_body &&
         head->content_length > (uint64_t)SEGMENTS_MAX / 2 * MOCRA_RECEIVE_BUFFER_BYTES) {
-        uint64_t size =
-            head->content_length < owner->body_bytes_max ? head->content_length : owner->body_bytes_max;
+        uint64_t size = head->content_length < owner->body_limit ? head->content_length : owner->body_limit;
         owner->copying = true;
         loop->body_copies++;
         return mocra_bytes_reserve(&owner->body, (size_t)size);
@@ -289,6 +307,10 @@ static void deliver(mocra_loop *loop, connection *item, const uint8_t *data, siz
         if (result == MOCRA_OK) result = receive_begin_body(loop, owner);
         if (result < 0) fail(loop, item, result);
         if (result != MOCRA_OK) return;
+        if (receive_skips_body(owner)) {
+            complete(loop, item, owner, false, true);
+            return;
+        }
         data += consumed;
         length -= consumed;
     }

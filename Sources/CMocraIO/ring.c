@@ -67,8 +67,7 @@ static void explain(int error, char *reason, size_t size) {
                  strerror(-error));
         return;
     case ENOSYS:
-        snprintf(reason, size,
-                 "this kernel has no io_uring that can be used: that takes Linux 5.15 or later");
+        snprintf(reason, size, "this kernel has no usable io_uring: Linux 5.15 or later is required");
         return;
     case ENOMEM:
         snprintf(reason, size, "out of memory for io_uring: raise `ulimit -l` (locked memory)");

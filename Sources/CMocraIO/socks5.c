@@ -82,18 +82,18 @@ static size_t reply_length(const uint8_t *data, size_t length) {
 
 static int take_method(mocra_negotiation *negotiation, mocra_bytes *output, char *reason, size_t size) {
     const uint8_t *data = negotiation->input.data;
-    if (data[0] != VERSION) return broken("the answer is not SOCKS5", reason, size);
+    if (data[0] != VERSION) return broken("the response is not SOCKS5", reason, size);
     if (negotiation->input.length < 2) return MOCRA_MORE;
     uint8_t method = data[1];
     if (method == METHOD_REFUSED) {
         snprintf(reason, size, "%s",
-                 negotiation->target.credentials ? "it takes none of the offered methods"
-                                                 : "it takes no client without a user name");
+                 negotiation->target.credentials ? "it accepts none of the offered methods"
+                                                 : "it requires a user name");
         return MOCRA_ERR_PROXY_AUTH;
     }
     if (method != METHOD_NONE && (method != METHOD_PASSWORD || !negotiation->target.credentials))
         return broken("it chose a method that was not offered", reason, size);
-    if (negotiation->input.length > 2) return broken("it said more than was asked", reason, size);
+    if (negotiation->input.length > 2) return broken("it sent unexpected bytes", reason, size);
     negotiation->input.length = 0;
     negotiation->state = method == METHOD_PASSWORD ? AWAITS_STATUS : AWAITS_REPLY;
     int result = method == METHOD_PASSWORD ? write_credentials(&negotiation->target, output)
@@ -109,7 +109,7 @@ static int take_status(mocra_negotiation *negotiation, mocra_bytes *output, char
         snprintf(reason, size, "user name or password is wrong");
         return MOCRA_ERR_PROXY_AUTH;
     }
-    if (negotiation->input.length > 2) return broken("it said more than was asked", reason, size);
+    if (negotiation->input.length > 2) return broken("it sent unexpected bytes", reason, size);
     negotiation->input.length = 0;
     negotiation->state = AWAITS_REPLY;
     int result = write_request(&negotiation->target, output);
@@ -132,7 +132,7 @@ static int take_reply(const mocra_negotiation *negotiation, char *reason, size_t
     size_t whole = reply_length(data, length);
     if (whole == 0 || length < whole) return MOCRA_MORE;
     // The origin was not asked anything yet: whatever comes now is not its answer.
-    return length == whole ? MOCRA_OK : broken("bytes follow its reply", reason, size);
+    return length == whole ? MOCRA_OK : broken("unexpected bytes follow its reply", reason, size);
 }
 
 int socks5_step(mocra_negotiation *negotiation, mocra_bytes *output, char *reason, size_t size) {

@@ -287,7 +287,32 @@ static int fail(mocra_tls *tls, const char **text) {
     return tls->out_of_memory ? MOCRA_ERR_MEMORY : MOCRA_ERR_TLS_PROTOCOL;
 }
 
+// Names the certificate at which the chain breaks off. Public roots do not sign server certificates, so a
+// missing issuer of the leaf is an intermediate unless the CA is private.
+static void explain_missing_issuer(const mocra_tls *tls, char *reason, size_t reason_size) {
+    STACK_OF(X509) *chain = SSL_get0_verified_chain(tls->openssl);
+    int count = chain != NULL ? sk_X509_num(chain) : 0;
+    if (count == 0) return;
+    // X509_NAME_oneline escapes bytes that are not printable.
+    char name[512];
+    if (X509_NAME_oneline(X509_get_issuer_name(sk_X509_value(chain, count - 1)), name, sizeof(name)) == NULL)
+        return;
+    const char *common = strstr(name, "/CN=");
+    const char *issuer = common != NULL ? common + strlen("/CN=") : name;
+    if (count == 1)
+        snprintf(reason, reason_size,
+                 "missing intermediate certificate: the server did not send the issuer \"%.64s\"; add that "
+                 "intermediate and its root (or your private CA) to the CA file",
+                 issuer);
+    else
+        snprintf(reason, reason_size,
+                 "the issuer \"%.64s\" is an unknown root, or an intermediate that the server did not send; "
+                 "add it to the CA file",
+                 issuer);
+}
+
 static int fail_handshake(mocra_tls *tls, char *reason, size_t reason_size) {
+    bool is_legacy = ERR_GET_REASON(ERR_peek_error()) == SSL_R_UNSAFE_LEGACY_RENEGOTIATION_DISABLED;
     const char *text = NULL;
     int result = fail(tls, &text);
     long verified = SSL_get_verify_result(tls->openssl);
@@ -296,8 +321,13 @@ static int fail_handshake(mocra_tls *tls, char *reason, size_t reason_size) {
     if (result == MOCRA_ERR_MEMORY) return result;
     if (verified != X509_V_OK && tls->context->verify) {
         snprintf(reason, reason_size, "%s", X509_verify_cert_error_string(verified));
+        if (verified == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+            verified == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE)
+            explain_missing_issuer(tls, reason, reason_size);
         return verify_error(verified);
     }
+    if (is_legacy)
+        text = "the server lacks secure renegotiation (RFC 5746), and legacy servers are not allowed";
     snprintf(reason, reason_size, "%s", text != NULL ? text : "the TLS stream is broken");
     mocra_tls_reason(tls, reason, reason_size);
     return result;

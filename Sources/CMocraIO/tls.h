@@ -20,6 +20,7 @@ typedef struct mocra_tls mocra_tls;
 // Paths of PEM files, or NULL. They are read once, when the context is made.
 typedef struct mocra_tls_options {
     bool verify;
+    bool legacy_servers;      // accept servers without secure renegotiation (RFC 5746)
     uint16_t min_version;     // 0x0303 for TLS 1.2 (as 0), 0x0304 for TLS 1.3
     const char *ca_file;      // NULL: the system's store, which is loaded once a process
     const char *crl_file;     // revocation lists of any number of issuers

@@ -108,7 +108,7 @@ static int no_password(char *buffer, int size, int writing, void *unused) {
 static int use_certificate(SSL_CTX *openssl, const mocra_tls_options *options, char *reason,
                            size_t reason_size) {
     if (options->client_cert == NULL || options->client_key == NULL) {
-        snprintf(reason, reason_size, "a client certificate and its key are given together");
+        snprintf(reason, reason_size, "a client certificate and its key must be set together");
         return MOCRA_ERR_TLS_CLIENT_CERT;
     }
     SSL_CTX_set_default_passwd_cb(openssl, no_password);
@@ -126,7 +126,7 @@ static int use_certificate(SSL_CTX *openssl, const mocra_tls_options *options, c
         return MOCRA_ERR_TLS_CLIENT_CERT;
     }
     return refuse_file(MOCRA_ERR_TLS_CLIENT_CERT, options->client_key,
-                       "a PEM file with a key without password is expected", reason, reason_size);
+                       "a PEM file with an unencrypted key is expected", reason, reason_size);
 }
 
 static const char *key_log_path(void) {
@@ -149,7 +149,7 @@ static int open_key_log(mocra_tls_context *context, char *reason, size_t reason_
     if (path == NULL) return MOCRA_OK;
     context->key_log = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
     if (context->key_log < 0)
-        return refuse_file(MOCRA_ERR_TLS_FILE, path, "SSLKEYLOGFILE names it", reason, reason_size);
+        return refuse_file(MOCRA_ERR_TLS_FILE, path, "check SSLKEYLOGFILE", reason, reason_size);
     SSL_CTX_set_keylog_callback(context->openssl, log_secret);
     return MOCRA_OK;
 }
@@ -169,6 +169,7 @@ static int configure(mocra_tls_context *context, const mocra_tls_options *option
     SSL_CTX_set_session_cache_mode(openssl, SSL_SESS_CACHE_CLIENT | SSL_SESS_CACHE_NO_INTERNAL);
     SSL_CTX_sess_set_new_cb(openssl, tls_session_came);
     SSL_CTX_set_options(openssl, SSL_OP_NO_RENEGOTIATION);
+    if (options->legacy_servers) SSL_CTX_set_options(openssl, SSL_OP_LEGACY_SERVER_CONNECT);
     SSL_CTX_set_cert_cb(openssl, tls_certificate_wanted, NULL);
     int result = MOCRA_OK;
     if (options->verify) result = trust(openssl, options, reason, reason_size);

@@ -119,7 +119,11 @@ static bool is_good(SSL_SESSION *session) {
     long lifetime = (long)SSL_SESSION_get_ticket_lifetime_hint(session);
     if (lifetime <= 0) lifetime = SSL_SESSION_get_timeout(session);
     if (lifetime > AGE_S_MAX) lifetime = AGE_S_MAX;
-    long age = (long)time(NULL) - SSL_SESSION_get_time(session);
+#if OPENSSL_VERSION_PREREQ(3, 3)
+    time_t age = time(NULL) - SSL_SESSION_get_time_ex(session);
+#else
+    time_t age = time(NULL) - SSL_SESSION_get_time(session);
+#endif
     if (age < 0 || age >= lifetime || !SSL_SESSION_is_resumable(session)) return false;
     const X509 *peer = SSL_SESSION_get0_peer(session);
     return peer == NULL || X509_cmp_current_time(X509_get0_notAfter(peer)) > 0;

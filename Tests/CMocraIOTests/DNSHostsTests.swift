@@ -116,7 +116,7 @@ import Testing
         var reason = ""
         #expect(Hosts(given: text, reason: &reason) == nil)
         let entry = text.split(separator: "\n").last ?? ""
-        #expect(reason.hasPrefix("the given address \"\(entry)\" "), "\(reason)")
+        #expect(reason.hasPrefix("the address override \"\(entry)\" "), "\(reason)")
     }
 
     @Test("What is left of an entry when it is cut anywhere never crashes", arguments: [true, false])

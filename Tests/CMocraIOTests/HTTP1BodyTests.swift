@@ -59,6 +59,7 @@ struct HTTP1BodyTests {
         .whole(
             "hex sizes", .chunked, "a\r\n0123456789\r\n0B\r\n0123456789a\r\n000\r\n\r\n",
             payload: "01234567890123456789a"),
+        .whole("LF alone", .chunked, "1\nx\n1;a\ny\r\n1 \nz\n0\nA: b\n\n", payload: "xyz", rest: "\n"),
         .whole("16 digits", .chunked, "0000000000000001\r\nx\r\n0000000000000000\r\n\r\n", payload: "x"),
         .whole(
             "extensions", .chunked, "1;a\r\nx\r\n1 \t;a=\"b;\";c=\u{e9}\r\ny\r\n0;z\r\n\r\n", payload: "xy"),
@@ -90,10 +91,7 @@ struct HTTP1BodyTests {
         .refuses("5;a\u{7f}\r\n"), .refuses("5;a\rb\r\n"), .refuses("5\r5\r\n"), .refuses("5\r\r\n"),
         .refuses("00000000000000005\r\nhello"), .refuses("10000000000000000\r\n"), .refuses("@\r\n"),
         .refuses("G\r\n"), .refuses("`\r\n"), .refuses("/\r\n"), .refuses(":\r\n"),
-        // LF alone is no line end here.
-        .refuses("5\nhello\n0\n\n"), .refuses("5;a\nhello"), .refuses("5 \nhello"), .refuses("0\n\n"),
-        .refuses("0\r\n\n"), .refuses("0\r\nA: b\n\r\n"), .refuses("0\r\nA: b\r\n\n"),
-        .refuses("5\r\nhello\n0\r\n\r\n", payload: "hello"),
+        .refuses("\n"), .refuses("5\nhello\n\n", payload: "hello"),
         .refuses("5\r\nhello0\r\n\r\n", payload: "hello"),
         .refuses("5\r\nhello\r0\r\n\r\n", payload: "hello"),
         .refuses("5\r\nhello!\r\n0\r\n\r\n", payload: "hello"),

@@ -56,11 +56,11 @@ struct HTTP1HeadTests {
         #expect(parser.violations == [])
     }
 
-    @Test("128 headers are accepted and 129 refused")
+    @Test("4,096 headers are accepted and 4,097 refused")
     func headerCount() {
-        for (count, fits) in [(127, true), (128, true), (129, false), (1000, false)] {
+        for (count, fits) in [(127, true), (128, true), (129, true), (4096, true), (4097, false)] {
             let lines = (0..<count).map { "X-\($0): \($0)\r\n" }
-            let parser = HeadParser()
+            let parser = HeadParser(capacity: 1 << 16)
             let bytes = latin1("HTTP/1.1 200 OK\r\n" + lines.joined() + "\r\n")
             guard case .head(let head) = parser.parse(bytes) else {
                 #expect(!fits && parser.parse(bytes) == .failed("HEADER_TOO_MANY"))
@@ -77,17 +77,20 @@ struct HTTP1HeadTests {
         let parser = HeadParser()
         let tokens = Set("!#$%&'*+-.^_`|~0123456789".utf8)
         for byte in UInt8.min...UInt8.max {
-            let isText = byte == 9 || (byte >= 32 && byte != 127)
             let isLetter = (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a && byte < 0x80
             let isToken = tokens.contains(byte) || isLetter
-            let ends = byte == 10
             let value = latin1("HTTP/1.1 200 OK\r\nA: b") + [byte] + latin1("c:\r\n\r\n")
-            #expect(parser.parse(value).isFailure == !(isText || ends), "value \(byte)")
+            #expect(parser.parse(value).isFailure == (byte == 0), "value \(byte)")
             let name = latin1("HTTP/1.1 200 OK\r\nA") + [byte] + latin1("b:\r\n\r\n")
             let nameFits = isToken || byte == UInt8(ascii: ":")
-            #expect(parser.parse(name).isFailure == !nameFits, "name \(byte)")
+            if case .head(let head) = parser.parse(name) {
+                let isRead = head.headers.contains { $0[0].hasPrefix("A") }
+                #expect(isRead == nameFits && byte != 0, "name \(byte)")
+            } else {
+                #expect(byte == 0, "name \(byte)")
+            }
             let reason = latin1("HTTP/1.1 200 O") + [byte] + latin1("K:\r\n\r\n")
-            #expect(parser.parse(reason).isFailure == !(isText || ends), "reason \(byte)")
+            #expect(parser.parse(reason).isFailure == (byte == 0), "reason \(byte)")
         }
         #expect(parser.violations == [])
     }
@@ -123,20 +126,21 @@ struct HTTP1HeadTests {
     @Test("finding a header ignores case and gives the first")
     func find() {
         let bytes = latin1("HTTP/1.1 200 OK\r\nLocation: /a\r\nX^: 1\r\nLOCATION: /b\r\n\r\n")
-        func index(_ name: String) -> Int32 {
+        func offset(_ name: String) -> Int {
             unsafe withUnsafeTemporaryAllocation(of: mocra_http1_head.self, capacity: 1) { head in
                 let start = head.baseAddress!
                 let status = unsafe mocra_http1_parse_head(bytes, bytes.count, 0, false, start)
                 #expect(status == MOCRA_OK)
-                return unsafe mocra_http1_find(start, bytes, name, name.utf8.count)
+                let found = unsafe mocra_http1_find(start, bytes, name, name.utf8.count).name
+                return found.length == 0 ? -1 : Int(found.offset)
             }
         }
-        #expect(index("location") == 0)
-        #expect(index("x^") == 1)
-        #expect(index("x~") == -1)
-        #expect(index("locatio") == -1)
-        #expect(index("locations") == -1)
-        #expect(index("") == -1)
+        #expect(offset("location") == 17)
+        #expect(offset("x^") == 31)
+        #expect(offset("x~") == -1)
+        #expect(offset("locatio") == -1)
+        #expect(offset("locations") == -1)
+        #expect(offset("") == -1)
     }
 
     @Test("a head that drips in is looked at once: pages seen before may be out of reach")

@@ -98,13 +98,12 @@ enum HeadOutcome: Equatable, Sendable {
         parsed.keepAlive = head.keep_alive
         parsed.folded = head.folded
         parsed.reason = unsafe text(head.reason, data, parsed.headBytes)
-        parsed.headers = unsafe withUnsafeBytes(of: head.headers) { raw in
-            let headers = unsafe raw.bindMemory(to: mocra_header.self)
-            return unsafe headers.prefix(Int(head.header_count)).map { header in
-                unsafe [
-                    text(header.name, data, parsed.headBytes), text(header.value, data, parsed.headBytes),
-                ]
-            }
+        var cursor = 0
+        var header = mocra_header()
+        while unsafe mocra_http1_next(out, data.baseAddress, &cursor, &header) {
+            let name = unsafe text(header.name, data, parsed.headBytes)
+            let value = unsafe text(header.value, data, parsed.headBytes)
+            parsed.headers.append([name, value])
         }
         return parsed
     }

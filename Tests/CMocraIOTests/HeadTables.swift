@@ -8,9 +8,12 @@ struct EarlyCase: Sendable {
 }
 
 enum HeadTables {
-    static let accepted: [HeadCase] = plain + connections + lengths + bodiless + codings
+    static let accepted: [HeadCase] =
+        plain + connections + lengths + bodiless + codings + LenientHeadTables.all
     static let refused: [HeadCase] =
-        notHTTP.map { .refuses("NOT_HTTP", $0.text + "\r\n\r\n") } + syntax + framing + transfers
+        notHTTP.map { .refuses("NOT_HTTP", $0.text + "\r\n\r\n") } + syntax + framing + transfers + [
+            .refuses("NOT_HTTP", "HTTP/1.1 200 O\0K\r\n\r\n")
+        ]
 
     private static func length(_ length: UInt64, _ headers: [[String]]) -> ParsedHead {
         ParsedHead(
@@ -158,10 +161,14 @@ enum HeadTables {
             ("BR", MOCRA_CODING_BROTLI), ("Zstd", MOCRA_CODING_ZSTD), ("compress", MOCRA_CODING_UNKNOWN),
             ("gzip, gzip", mocra_coding(rawValue: 0x11)), ("deflate,br", mocra_coding(rawValue: 0x42)),
             ("gzip, br, zstd,identity ,deflate", mocra_coding(rawValue: 0x2541)),
-            ("gzip,gzip,gzip,gzip,gzip", MOCRA_CODING_UNKNOWN), ("gzip, no, br", MOCRA_CODING_UNKNOWN),
-            ("no,gzip", MOCRA_CODING_UNKNOWN), ("zstandard", MOCRA_CODING_UNKNOWN),
-            ("identity, gzip,", MOCRA_CODING_GZIP), ("gzip;q=1", MOCRA_CODING_UNKNOWN),
-            ("gzi", MOCRA_CODING_UNKNOWN), ("gzipp", MOCRA_CODING_UNKNOWN),
+            ("gzip,gzip,gzip,gzip,gzip", MOCRA_CODING_UNKNOWN),
+            ("gzip, no, br", mocra_coding(rawValue: 0x41)),
+            ("no,gzip", MOCRA_CODING_GZIP), ("zstandard", MOCRA_CODING_UNKNOWN),
+            ("identity, gzip,", MOCRA_CODING_GZIP), ("gzip;q=1", MOCRA_CODING_GZIP),
+            ("gzi", MOCRA_CODING_IDENTITY), ("gzipp", MOCRA_CODING_IDENTITY),
+            ("UTF-8", MOCRA_CODING_IDENTITY),
+            ("\"gzip\"", MOCRA_CODING_GZIP), ("\"", MOCRA_CODING_IDENTITY),
+            ("gzip, xz", MOCRA_CODING_UNKNOWN),
         ].map { (value: String, coding: mocra_coding) in
             .accepts(
                 "Content-Encoding \(value.debugDescription)",
@@ -181,43 +188,23 @@ enum HeadTables {
         EarlyCase(text: "SSH-2.0-OpenSSH_9.2", bytesNeeded: 1),
         EarlyCase(text: "\u{16}\u{3}\u{3}\0\u{7a}", bytesNeeded: 1),
         EarlyCase(text: "\0", bytesNeeded: 1),
-        EarlyCase(text: " HTTP/1.1 200 OK", bytesNeeded: 1),
-        EarlyCase(text: "http/1.1 200 OK", bytesNeeded: 1),
         EarlyCase(text: "HTTQ/1.1 200 OK", bytesNeeded: 4),
-        EarlyCase(text: "HTTP/2 200", bytesNeeded: 6),
         EarlyCase(text: "HTTP/1.x 200 OK", bytesNeeded: 8),
         EarlyCase(text: "HTTP/1/1 200 OK", bytesNeeded: 7),
         EarlyCase(text: "HTTP/1.10 200 OK", bytesNeeded: 9),
-        EarlyCase(text: "HTTP/1.1\t200 OK", bytesNeeded: 9),
         EarlyCase(text: "HTTP/1.1\r\n", bytesNeeded: 9),
-        EarlyCase(text: "HTTP/1.1  200 OK", bytesNeeded: 10),
         EarlyCase(text: "HTTP/1.1 099 OK", bytesNeeded: 10),
         EarlyCase(text: "HTTP/1.1 2x0 OK", bytesNeeded: 11),
         EarlyCase(text: "HTTP/1.1 20 OK", bytesNeeded: 12),
         EarlyCase(text: "HTTP/1.1 -20 OK", bytesNeeded: 10),
         EarlyCase(text: "HTTP/1.1 2000 OK", bytesNeeded: 13),
-        EarlyCase(text: "HTTP/1.1 200\tOK", bytesNeeded: 13),
-        EarlyCase(text: "HTTP/1.1 200\rOK", bytesNeeded: 14),
-        EarlyCase(text: "HTTP/1.1 200 O\0K", bytesNeeded: 15),
-        EarlyCase(text: "HTTP/1.1 200 OK\rA: b", bytesNeeded: 17),
-        EarlyCase(text: "\rHTTP/1.1 200 OK", bytesNeeded: 2),
         EarlyCase(text: "\r\n\r\n\r\nHTTP/1.1 200 OK", bytesNeeded: 5),
-        EarlyCase(text: "\n\n\nHTTP/1.1 200 OK", bytesNeeded: 3),
-        EarlyCase(text: "\r\n\rHTTP/1.1 200 OK", bytesNeeded: 4),
+        EarlyCase(text: "HTTP/1.1         200 OK", bytesNeeded: 17),
     ]
 
     private static let syntax: [HeadCase] = [
-        "Connection : a\r\n", "Content-Length\t: 5\r\n", "content-encoding : gzip\r\n",
-        "Transfer-Encoding \t: chunked\r\n", "A b: c\r\n", "A :\r\n b\0\r\n", "A \r\n: b\r\n", "A ; b\r\n",
-        ": b\r\n", ":\r\n", "A\r\n", "A\r\nB: c\r\n", "A=b\r\n",
-        " A: b\r\n", "\tA: b\r\n", " \r\nA: b\r\n", "A: b\rc\r\n", "A: b\r\r\n", "A: \0\r\n",
-        "A: b\u{7f}\r\n",
-        "A: \u{1b}[0m\r\n", "\u{e9}: b\r\n", "A\0: b\r\n", "A: b\r\n c\r d\r\n", "A: b\r\n c\0\r\n",
-        "(A): b\r\n", "A/B: c\r\n", "A\r: b\r\n", "\rA: b\r\n", "A: b\r\n:\r\n",
-        // Folds in what decides on framing, connection and coding.
-        "Content-Length:\r\n 5\r\n", "Content-Length: 5\r\n \r\n", "Transfer-Encoding:\r\n chunked\r\n",
-        "Transfer-Encoding: chunked\n\t\r\n", "Connection: keep-alive,\r\n close\r\n",
-        "Content-Encoding: gzip\r\n ,br\r\n",
+        "A :\r\n b\0\r\n", "A: \0\r\n", "A\0: b\r\n", "A: b\r\n c\0\r\n", "\0\r\n", "A: b\r\0\r\n",
+        "no name\0\r\n",
     ].map { .refuses("HEADER_SYNTAX", "HTTP/1.1 200 OK\r\n\($0)\r\n") }
 
     private static let framing: [HeadCase] = [
@@ -229,10 +216,9 @@ enum HeadTables {
         "Content-Length: 9223372036854775808\r\n", "Content-Length: 18446744073709551616\r\n",
         "Content-Length: 99999999999999999999999999\r\n", "Content-Length: 5\r\nContent-Length: x\r\n",
         "Content-Length: x\r\nContent-Length: 5\r\n", "Content-Length: 5\r\nContent-Length:\r\n",
-        "Content-Length: 3\r\nTransfer-Encoding: chunked\r\n",
-        "Transfer-Encoding: chunked\r\nContent-Length: 3\r\n",
-        "Transfer-Encoding: identity\r\nContent-Length: 3\r\n",
-        "Transfer-Encoding: chunked\r\nContent-Length: 0\r\n",
+        "Content-Length: 3\r\nTransfer-Encoding: chunked\r\nContent-Length: 4\r\n",
+        "Content-Length : 3\r\nContent-Length: 4\r\n", "A: b\rContent-Length: 3\r\nContent-Length: 4\r\n",
+        "Content-Length: 1\r\n 2\r\n",
     ].flatMap { (lines: String) -> [HeadCase] in
         [
             .refuses("FRAMING_AMBIGUOUS", "HTTP/1.1 200 OK\r\n\(lines)\r\n"),
@@ -243,17 +229,8 @@ enum HeadTables {
         ]
     }
 
-    private static let transfers: [HeadCase] =
-        [
-            "identity", "gzip", "gzip, chunked", "chunked, gzip", "chunked, chunked", "xchunked",
-            "chunked;q=1", "",
-            "chunke", "chunked,", "\u{b}chunked", "chunked\r\nTransfer-Encoding: chunked",
-            "identity\r\nTransfer-Encoding: chunked", "chunked\r\nTransfer-Encoding:",
-        ].map { value in
-            // A vertical tab is no white space, and not allowed at all.
-            let error = value.hasPrefix("\u{b}") ? "HEADER_SYNTAX" : "TRANSFER_ENCODING"
-            return .refuses(error, "HTTP/1.1 200 OK\r\nTransfer-Encoding: \(value)\r\n\r\n")
-        } + [
-            .refuses("TRANSFER_ENCODING", "HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
-        ]
+    private static let transfers: [HeadCase] = [
+        "gzip", "gzip, chunked", "chunked, gzip", "xchunked", "chunked;q=1", "chunke",
+        "gzip\r\nTransfer-Encoding: chunked", "chunked\r\nTransfer-Encoding: gzip",
+    ].map { .refuses("TRANSFER_ENCODING", "HTTP/1.1 200 OK\r\nTransfer-Encoding: \($0)\r\n\r\n") }
 }

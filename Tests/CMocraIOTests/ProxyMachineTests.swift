@@ -68,10 +68,10 @@ import Testing
             result: MOCRA_ERR_PROXY_AUTH.rawValue, reason: "user name or password is wrong"),
         Talk(
             name: "a password that is missing", said: [hello], answers: [[5, 255]],
-            result: MOCRA_ERR_PROXY_AUTH.rawValue, reason: "it takes no client without a user name"),
+            result: MOCRA_ERR_PROXY_AUTH.rawValue, reason: "it requires a user name"),
         Talk(
             name: "no method", username: "me", said: [helloWithPassword], answers: [[5, 255]],
-            result: MOCRA_ERR_PROXY_AUTH.rawValue, reason: "it takes none of the offered methods"),
+            result: MOCRA_ERR_PROXY_AUTH.rawValue, reason: "it accepts none of the offered methods"),
         refusal(1, "general failure (reply 1)"), refusal(2, "not allowed by its rules (reply 2)"),
         refusal(3, "network unreachable (reply 3)"), refusal(4, "host unreachable (reply 4)"),
         refusal(5, "connection refused (reply 5)"), refusal(6, "time to live expired (reply 6)"),
@@ -137,23 +137,23 @@ import Testing
             answers: [Array("HTTP/1.1 200 OK\r\n\r\n".utf8)]),
         http(
             "CONNECT, 407", "HTTP/1.1 407 Auth\r\nProxy-Authenticate: Basic\r\n\r\n", MOCRA_ERR_PROXY_AUTH,
-            "it wants a user name and password"),
+            "it requires a user name and password"),
         http(
             "CONNECT, 401", "HTTP/1.1 401 No\r\n\r\n", MOCRA_ERR_PROXY_AUTH,
-            "it wants a user name and password"),
+            "it requires a user name and password"),
         http(
             "CONNECT, 403 with a body", "HTTP/1.1 403 No\r\nContent-Length: 2\r\n\r\n",
             MOCRA_ERR_PROXY_REFUSED,
-            "it answered CONNECT with status 403"),
+            "it responded to CONNECT with status 403"),
         http(
             "CONNECT, 302", "HTTP/1.1 302 Found\r\nLocation: http://a/\r\n\r\n", MOCRA_ERR_PROXY_REFUSED,
-            "it answered CONNECT with status 302"),
+            "it responded to CONNECT with status 302"),
         http(
             "CONNECT, 101", "HTTP/1.1 101 Switch\r\n\r\n", MOCRA_ERR_PROXY_PROTOCOL,
-            "an interim answer that was not asked for, or too many"),
+            "it sent an unexpected 1xx response, or too many"),
         http("CONNECT, no HTTP", "SSH-2.0-x\r\n", MOCRA_ERR_PROXY_PROTOCOL, ""),
         http(
-            "CONNECT, a field without a colon", "HTTP/1.1 200 OK\r\nx\r\n\r\n", MOCRA_ERR_PROXY_PROTOCOL, ""),
+            "CONNECT, a field with a NUL", "HTTP/1.1 200 OK\r\nx\0\r\n\r\n", MOCRA_ERR_PROXY_PROTOCOL, ""),
     ]
 
     @Test(arguments: socks + brokenSocks + connects)
@@ -167,7 +167,7 @@ import Testing
         broken("bytes behind the reply", [hello, toName], [[5, 0], done + [72]]),
         http(
             "CONNECT, bytes behind", "HTTP/1.1 200 OK\r\n\r\nH", MOCRA_ERR_PROXY_PROTOCOL,
-            "bytes follow its answer"),
+            "unexpected bytes follow its response"),
     ]
 
     @Test(arguments: overlong)

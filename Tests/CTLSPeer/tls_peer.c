@@ -75,11 +75,38 @@ static void serve(SSL *ssl, const mocra_tls_peer_plan *plan, mocra_tls_peer_repo
     report->closed_in_order = (SSL_get_shutdown(ssl) & SSL_RECEIVED_SHUTDOWN) != 0 && report->alert < 0;
 }
 
+static size_t read_u16(const uint8_t *at) {
+    return (size_t)at[0] << 8 | at[1];
+}
+
+// OpenSSL has no option to omit renegotiation_info. It calls this after hashing a message and before parsing
+// it, so overwriting the client's two signals with a reserved value (RFC 8701) leaves the handshake valid.
+static void hide_rfc5746(int is_sent, int version, int type, const void *message, size_t length, SSL *ssl,
+                         void *unused) {
+    (void)version;
+    (void)ssl;
+    (void)unused;
+    uint8_t *hello = (uint8_t *)message;
+    if (is_sent || type != SSL3_RT_HANDSHAKE || hello[0] != SSL3_MT_CLIENT_HELLO) return;
+    size_t at = SSL3_HM_HEADER_LENGTH + 2 + SSL3_RANDOM_SIZE;
+    at += 1 + hello[at];
+    size_t suites_end = at + 2 + read_u16(hello + at);
+    for (at += 2; at < suites_end; at += 2)
+        if (read_u16(hello + at) == (SSL3_CK_SCSV & 0xffff)) memset(hello + at, 0x0a, 2);
+    for (at += 1 + hello[at] + 2; at + 4 <= length; at += 4 + read_u16(hello + at + 2))
+        if (read_u16(hello + at) == TLSEXT_TYPE_renegotiate) memset(hello + at, 0x0a, 2);
+}
+
 static SSL_CTX *make_context(const mocra_tls_peer_plan *plan) {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
     if (context == NULL) return NULL;
     SSL_CTX_set_info_callback(context, note_alert);
-    if ((plan->renegotiations > 0 && SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) != 1) ||
+    if (plan->is_legacy) {
+        SSL_CTX_set_msg_callback(context, hide_rfc5746);
+        SSL_CTX_set_options(context, SSL_OP_ALLOW_UNSAFE_LEGACY_RENEGOTIATION);
+    }
+    bool is_tls12 = plan->renegotiations > 0 || plan->is_legacy;
+    if ((is_tls12 && SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION) != 1) ||
         SSL_CTX_use_certificate_chain_file(context, plan->certificate_path) != 1 ||
         SSL_CTX_use_PrivateKey_file(context, plan->key_path, SSL_FILETYPE_PEM) != 1) {
         SSL_CTX_free(context);

@@ -116,7 +116,7 @@ struct FetchDecodingTests {
         var cases: [(name: String, body: [UInt8], code: String)] = [
             ("gzip", bomb, "BOMB"), ("br", brBomb, "BOMB"), ("zstd", zeros, "BOMB"),
             ("gzip, gzip", nested, "BOMB"), ("zstd", Zstandard.zeros(blocks: 3, windowLog: 24), "DECODE"),
-            ("gzip, banana", bomb, "DECODE_UNKNOWN"), ("compress", bomb, "DECODE_UNKNOWN"),
+            ("gzip, xz", bomb, "DECODE_UNKNOWN"), ("compress", bomb, "DECODE_UNKNOWN"),
             ("gzip,gzip,gzip,gzip,gzip", bomb, "DECODE_UNKNOWN"),
         ]
         for (name, body) in samples {

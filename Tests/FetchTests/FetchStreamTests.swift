@@ -223,7 +223,7 @@ struct FetchStreamTests {
     @Test("a head that is an error is thrown, a folded field is one line")
     func heads() async throws {
         let origin = try ScriptedOrigin([
-            "/coding": .response(headers: [("Content-Encoding", "banana")], body: [1]),
+            "/coding": .response(headers: [("Content-Encoding", "compress")], body: [1]),
             "/folded": [.text("HTTP/1.1 200 OK\r\nX-A: one\r\n two\r\nContent-Length: 0\r\n\r\n")],
         ])
         try await withFetcher { fetcher in

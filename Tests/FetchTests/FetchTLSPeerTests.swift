@@ -14,7 +14,8 @@ struct FetchTLSPeerTests {
 
         init(
             keyUpdates: UInt32 = 0, renegotiations: UInt32 = 0, connections: Int = 1,
-            endsWithAnswer: Bool = false, notifies: Bool = false, _ certificate: TestCertificate? = nil
+            endsWithAnswer: Bool = false, notifies: Bool = false, isLegacy: Bool = false,
+            _ certificate: TestCertificate? = nil
         ) throws {
             let served = try certificate ?? TestCertificates.shared().certificate()
             var port: UInt16 = 0
@@ -29,7 +30,7 @@ struct FetchTLSPeerTests {
                             var plan = unsafe mocra_tls_peer_plan(
                                 certificate_path: certificate, key_path: key, key_updates: keyUpdates,
                                 renegotiations: renegotiations, ends_with_answer: endsWithAnswer,
-                                notifies: notifies)
+                                notifies: notifies, is_legacy: isLegacy)
                             var report = mocra_tls_peer_report()
                             for _ in 0..<connections {
                                 let works = unsafe mocra_tls_peer_serve(listener, &plan, &report)
@@ -52,6 +53,46 @@ struct FetchTLSPeerTests {
             $0.poolPerHost = poolPerHost
         } _: {
             try await body($0)
+        }
+    }
+
+    @Test("a server without RFC 5746 is refused by default, and can never renegotiate")
+    func legacyServer() async throws {
+        let caPath = try await onThread { try TestCertificates.shared().caPath }
+        try await withTrustingFetcher { fetcher in
+            let error = try await fetcher.failure(Peer(isLegacy: true).url)
+            #expect(error?.message.contains("RFC 5746") == true)
+        }
+        let renegotiating = try Peer(renegotiations: 1, isLegacy: true)
+        try await withFetcher {
+            $0.caFile = caPath
+            $0.allowsLegacyTLSServers = true
+        } _: { fetcher in
+            let fetched = try await fetcher.get(Peer(isLegacy: true).url)
+            #expect(fetched.text == "ok")
+            // The response races with the server's reaction to the refusal.
+            _ = try? await fetcher.get(renegotiating.url)
+        }
+        let noRenegotiation: Int32 = 100
+        #expect(try await renegotiating.report.value.alert == noRenegotiation)
+    }
+
+    @Test("a missing intermediate certificate is named, and an unknown root is not called one")
+    func missingIntermediate() async throws {
+        let authority = try await onThread { try TestAuthority() }
+        let otherRoot = try await onThread { try TestCertificates.shared().caPath }
+        for withChain in [false, true] {
+            let certificate = try await onThread {
+                try authority.certificate(
+                    "leaf-\(withChain)", names: "IP:127.0.0.1", issuer: .intermediate, withChain: withChain)
+            }
+            try await withFetcher {
+                $0.caFile = withChain ? otherRoot : authority.rootPath
+            } _: { fetcher in
+                let error = try await fetcher.failure(Peer(certificate).url)
+                #expect(error?.code == "TLS_UNTRUSTED")
+                #expect(error?.message.contains(withChain ? "unknown root" : "missing intermediate") == true)
+            }
         }
     }
 

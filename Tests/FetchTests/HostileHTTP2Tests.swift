@@ -21,6 +21,7 @@ struct HostileHTTP2Tests {
 
     static let cases: [Case] = [
         Case("ok"), Case("trailers"), Case("interim"), Case("drip"), Case("mid-goaway"),
+        Case("padded-value"), Case("many-fields"), Case("goaway-protocol", "HTTP2_PROTOCOL"),
         // Over HTTP/1.1, as the server wants it.
         Case("needs-http1"),
         // No more streams than this one, which it answers.
@@ -47,7 +48,10 @@ struct HostileHTTP2Tests {
 
     private static let origin = Task {
         try await onThread {
-            let names = cases.map { "\($0.behaviour).localhost" } + ["good.localhost", "127.0.0.1"]
+            let names =
+                cases.map { "\($0.behaviour).localhost" } + [
+                    "good.localhost", "video.localhost", "127.0.0.1",
+                ]
             let certificates = try TestCertificates.shared()
             let certificate = try certificates.certificate(for: names)
             return (
@@ -70,7 +74,9 @@ struct HostileHTTP2Tests {
         } _: { fetcher in
             let hostile = Task { () -> String? in
                 do {
-                    let fetched = try await fetcher.get(origin.url(one.behaviour))
+                    // A POST is not retried over HTTP/1.1, so it shows the error.
+                    let method = one.code?.contains("HTTP2_PROTOCOL") == true ? "POST" : "GET"
+                    let fetched = try await fetcher.get(origin.url(one.behaviour), method: method)
                     #expect(fetched.status == 200 && fetched.text == "hello")
                     #expect(fetched.isHTTP2 == (one.behaviour != "needs-http1"))
                     return nil
@@ -94,6 +100,50 @@ struct HostileHTTP2Tests {
                     && statistics.map { $0.connections == $0.connectionsIdle } ?? false
             }
             #expect(isClean)
+        }
+    }
+
+    @Test(
+        "a GET is retried over HTTP/1.1 after a protocol error",
+        arguments: cases.filter { $0.code == "HTTP2_PROTOCOL" })
+    func fallback(_ one: Case) async throws {
+        let (origin, caPath, good) = try await Self.origin.value
+        try await withFetcher {
+            $0.caFile = caPath
+        } _: { fetcher in
+            let fetched = try await fetcher.get(origin.url(one.behaviour))
+            #expect(fetched.text == "hello" && !fetched.isHTTP2)
+            #expect(try await fetcher.get(good.url(0) + "/").isHTTP2)
+        }
+    }
+
+    @Test(
+        "a paced request is not resent, but its retry uses HTTP/1.1",
+        arguments: ["upper-case", "bad-hpack", "needs-http1"])
+    func pacedFallback(_ behaviour: String) async throws {
+        let (origin, caPath, _) = try await Self.origin.value
+        try await withFetcher {
+            $0.caFile = caPath
+        } _: { fetcher in
+            var request = FetchRequest(try WebURL(origin.url(behaviour)))
+            request.resendsOverFreshConnection = false
+            let error = await #expect(throws: FetchError.self) { try await fetcher.response(for: request) }
+            #expect(error?.isRetryable == true && error?.kind == .reset)
+            let retried = try await fetcher.response(for: request)
+            #expect(retried.text == "hello" && !retried.isHTTP2)
+        }
+    }
+
+    @Test("a large media stream ends after its headers")
+    func skippedMedia() async throws {
+        let (origin, caPath, _) = try await Self.origin.value
+        try await withFetcher {
+            $0.caFile = caPath
+        } _: { fetcher in
+            var request = FetchRequest(try WebURL(origin.url("video")))
+            request.mediaBytesMax = 1_000
+            let response = try await fetcher.response(for: request)
+            #expect(response.isHTTP2 && response.isTruncated && response.body.isEmpty)
         }
     }
 

@@ -7,6 +7,7 @@ public enum HostileTables {
     private static let chunked = head + "Transfer-Encoding: chunked\r\n\r\n"
     private static let length9 = head + "Content-Length: 9\r\n\r\n"
     private static let ok = head + "Content-Length: 2\r\n\r\nok"
+    private static let tail = "Content-Length: 2\r\n\r\nok"
     private static let evil = head + "Content-Length: 4\r\n\r\nevil"
     private static let endless = 1 << 40
 
@@ -126,25 +127,33 @@ public enum HostileTables {
         .fails(
             "100,000 headers", "protocol", "HEADER_TOO_LARGE",
             [.text(head + (0..<100_000).map { "X-\($0): \($0)\r\n" }.joined() + "\r\n"), .hold]),
-        .refused("129 headers", "HEADER_TOO_MANY", head + String(repeating: "A: b\r\n", count: 129) + "\r\n"),
+        .refused(
+            "4,097 headers", "HEADER_TOO_MANY", head + String(repeating: "A: b\r\n", count: 4_097) + "\r\n"),
         .refused("empty lines without end", "NOT_HTTP", String(repeating: "\r\n", count: 20_000)),
         .refused("NUL in a value", "HEADER_SYNTAX", head + "A: b\0c\r\n\r\n"),
         .refused("NUL in a name", "HEADER_SYNTAX", head + "A\0: b\r\n\r\n"),
-        .refused("an escape in a value", "HEADER_SYNTAX", head + "A: \u{1b}[2J\r\n\r\n"),
-        .refused("a control byte in the reason", "NOT_HTTP", "HTTP/1.1 200 O\u{1}K\r\n\r\n"),
-        .refused("CR alone", "HEADER_SYNTAX", head + "A: b\rContent-Length: 2\r\n\r\nok"),
-        .refused("no name", "HEADER_SYNTAX", head + ": b\r\n\r\n"),
-        .refused("no colon", "HEADER_SYNTAX", head + "A\r\n\r\n"),
-        .refused("white space before the first header", "HEADER_SYNTAX", head + " A: b\r\n\r\n"),
-        .refused(
-            "white space before a length's colon", "HEADER_SYNTAX", head + "Content-Length : 2\r\n\r\nok"),
-        .refused("a folded length", "HEADER_SYNTAX", head + "Content-Length:\r\n 2\r\n\r\nok"),
+        sloppy("an escape in a value", "A: \u{1b}[2J"), sloppy("CR alone", "A: b\rC: d"),
+        sloppy("no name", ": b"), sloppy("no colon", "A"), sloppy("a space in a name", "A B: c"),
+        sloppy("white space before the first header", " A: b"),
+        sloppy("white space before a length's colon", "Content-Length : 2"),
+        sloppy("a folded length", "Content-Length:\r\n 2"),
+        .taken(
+            "a control byte in the reason", "ok", reused: false, [.text("HTTP/1.1 200 O\u{1}K\r\n" + tail)]),
+        .taken("a sloppy status line", "ok", reused: true, [.text("http/2  200OK\r\n" + tail)]),
+        .taken(
+            "900 headers", "ok", reused: true,
+            [.text(head + String(repeating: "A: b\r\n", count: 900) + tail)]),
+        .fails("malformed lines without end", "protocol", "HEADER_TOO_LARGE", flood(head, "no colon\r\n")),
         .taken(
             "white space before a colon, and folds", "ok", reused: true,
             [.text(head + "A : b\r\n c\r\nContent-Length: 2\r\n\r\nok")]),
         .taken("LF alone", "ok", reused: true, [.text("HTTP/1.1 200 OK\nContent-Length: 2\n\nok")]),
         .taken("no reason", "ok", reused: true, [.text("HTTP/1.1 200\r\nContent-Length: 2\r\n\r\nok")]),
     ]
+
+    private static func sloppy(_ name: String, _ line: String) -> HostileBehaviour {
+        .taken(name, "ok", reused: false, [.text("\(head)\(line)\r\n\(tail)")])
+    }
 
     private static func flood(_ start: String, _ more: String) -> Script {
         [.text(start), .sendRepeatedly(Array(more.utf8), bytesMax: endless)]
@@ -161,17 +170,15 @@ public enum HostileTables {
         .refused("SMTP", "NOT_HTTP", "220 mail.example ESMTP\r\n"),
         .refused("HTTP/0.9", "NOT_HTTP", "<html>old</html>"),
         .refused("HTTP/2 SETTINGS", "NOT_HTTP", "\0\0\0\u{4}\0\0\0\0\0"),
-        .refused("HTTP/2 in words", "NOT_HTTP", "HTTP/2 200 OK\r\n\r\n"),
         .refused("SHOUTcast", "NOT_HTTP", "ICY 200 OK\r\n\r\n"),
         .refused("a status of two digits", "NOT_HTTP", "HTTP/1.1 99 Low\r\n\r\n"),
-        .refused("two spaces in the status line", "NOT_HTTP", "HTTP/1.1  200 OK\r\n\r\n"),
         .fails("a TLS alert", "protocol", "NOT_HTTP", [.send([0x15, 3, 1, 0, 2, 2, 40]), .close]),
         .fails("binary", "protocol", "NOT_HTTP", [.send([0, 0xff, 0xfe, 0x80, 13, 10, 13, 10]), .hold]),
     ]
 
     /// Bodies whose end is a matter of opinion.
     public static let framing: [HostileBehaviour] = [
-        .refused("length and chunks", "FRAMING_AMBIGUOUS", both),
+        .taken("length and chunks", "ok", reused: false, [.text(both)]),
         .refused("two lengths", "FRAMING_AMBIGUOUS", two),
         .refused("a list of lengths", "FRAMING_AMBIGUOUS", head + "Content-Length: 2, 3\r\n\r\nok!"),
         .refused("a negative length", "FRAMING_AMBIGUOUS", head + "Content-Length: -2\r\n\r\nok"),
@@ -182,9 +189,12 @@ public enum HostileTables {
             head + "Content-Length: 18446744073709551618\r\n\r\nok"),
         .refused("gzip and chunks", "TRANSFER_ENCODING", head + "Transfer-Encoding: gzip, chunked\r\n\r\n"),
         .refused("an unknown coding", "TRANSFER_ENCODING", head + "Transfer-Encoding: xchunked\r\n\r\n"),
-        .refused(
-            "chunks by HTTP/1.0", "TRANSFER_ENCODING", "HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-        ),
+        .taken(
+            "chunks by HTTP/1.0", "ok", reused: false,
+            [.text("HTTP/1.0 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n")]),
+        close(
+            "after its length, but before the last chunk",
+            head + "Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n"),
         .taken(
             "the same length twice", "ok", reused: true, [.text(head + "Content-Length: 2, 2\r\n\r\nok")]),
     ]
@@ -199,7 +209,7 @@ public enum HostileTables {
         .refused("a negative chunk size", "CHUNK_SYNTAX", chunked + "-2\r\nok\r\n0\r\n\r\n"),
         .refused("a chunk size beyond 64 bits", "CHUNK_SYNTAX", chunked + "10000000000000002\r\nok\r\n"),
         .refused("no line end behind a chunk", "CHUNK_SYNTAX", chunked + "2\r\nok0\r\n\r\n"),
-        .refused("LF alone behind a chunk size", "CHUNK_SYNTAX", chunked + "2\nok\r\n0\r\n\r\n"),
+        .taken("LF alone behind a chunk size", "ok", reused: false, [.text(chunked + "2\nok\r\n0\r\n\r\n")]),
         .refused("NUL in an extension", "CHUNK_SYNTAX", chunked + "2;a\0\r\nok\r\n0\r\n\r\n"),
         .refused("NUL in a trailer", "CHUNK_SYNTAX", chunked + "2\r\nok\r\n0\r\nA: \0\r\n\r\n"),
         .fails("zeros without end", "protocol", "CHUNK_SYNTAX", flood(chunked, "0000000000000000")),
@@ -293,7 +303,9 @@ public enum HostileTables {
             .fails("gzip that is cut", "decode", "DECODE", coded("gzip", Array(gzip.dropLast(20)))),
             .fails("text that is called gzip", "decode", "DECODE", coded("gzip", plain)),
             .fails("gzip that is called deflate", "decode", "DECODE", coded("deflate", gzip)),
-            .fails("a coding that nobody knows", "decode", "DECODE_UNKNOWN", coded("banana", plain)),
+            .fails("an unsupported coding", "decode", "DECODE_UNKNOWN", coded("compress", plain)),
+            .taken("a coding that nobody knows", text, reused: true, coded("banana", plain)),
+            .taken("gzip without a trailer", text, reused: true, coded("gzip", Array(gzip.dropLast(8)))),
             .taken("garbage behind gzip", text, reused: true, coded("gzip", gzip + Array("garbage".utf8))),
         ]
     }()

@@ -168,6 +168,20 @@ BEHAVIOURS = {
     "line-break": send(
         lambda s: headers(s, STATUS_200 + literal(b"x", b"a\r\nb: c"), END_HEADERS | END_STREAM)
     ),
+    "padded-value": send(
+        lambda s: headers(s, STATUS_200 + literal(b"x-a", b"b ") + literal(b"x-c", b"\td")),
+        lambda s: frame(DATA, END_STREAM, s, b"hello"),
+    ),
+    "many-fields": send(
+        lambda s: headers(s, STATUS_200 + 500 * literal(b"x", b"y")),
+        lambda s: frame(DATA, END_STREAM, s, b"hello"),
+    ),
+    "video": send(
+        lambda s: headers(
+            s, STATUS_200 + literal(b"content-type", b"video/mp4") + literal(b"content-length", b"9000000")
+        )
+    ),
+    "goaway-protocol": send(lambda s: goaway(s, 1), lambda s: reset(s, 2)),
     "window-overflow": send(lambda s: 2 * frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 0x7FFFFFFF))),
     "garbage": send(b"HTTP/1.1 400 Bad Request\r\n\r\n" + bytes(range(256))),
     "stall": lambda c, s: hold(c),

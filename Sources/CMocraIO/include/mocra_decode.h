@@ -34,6 +34,13 @@ typedef struct mocra_decoder_options {
     bool gather;
 } mocra_decoder_options;
 
+// Where a gzip or deflate stream without a proper end stopped, from worst to best.
+typedef enum mocra_ending {
+    MOCRA_ENDING_BROKEN = 0,  // inside a block, or the data is corrupt
+    MOCRA_ENDING_FLUSHED,     // between two blocks: the content may or may not be complete
+    MOCRA_ENDING_NO_TRAILER,  // after the final block: the content is complete
+} mocra_ending;
+
 int mocra_decoders_create(mocra_decoders **out);
 // Every decoder must have been destroyed.
 void mocra_decoders_destroy(mocra_decoders *decoders);
@@ -46,6 +53,8 @@ int mocra_decoder_feed(mocra_decoder *decoder, const uint8_t *data, size_t lengt
 // No more comes. `whole`: the received body is whole, so that its codings must be, too, or it is DECODE; an
 // empty body is. Otherwise what came is decoded as far as it goes. Errors as for mocra_decoder_feed.
 int mocra_decoder_finish(mocra_decoder *decoder, bool whole, mocra_bytes *out);
+// Valid after mocra_decoder_finish returned DECODE.
+mocra_ending mocra_decoder_ending(const mocra_decoder *decoder);
 void mocra_decoder_destroy(mocra_decoder *decoder);
 
 #endif

@@ -9,7 +9,9 @@
 
 #include "mocra_error.h"
 
+// Headers that a head indexes. Further ones, up to FIELDS_MAX, are parsed again when they are read.
 #define MOCRA_HTTP1_HEADERS_MAX 128
+#define MOCRA_HTTP1_FIELDS_MAX 4096
 #define MOCRA_HTTP1_TRAILER_BYTES_MAX 8192
 #define MOCRA_HTTP1_CHUNK_LINE_BYTES_MAX 1024
 // Of all chunk lines of a body, beyond 32 bytes a line and as many as the chunk has data.
@@ -37,7 +39,7 @@ typedef enum mocra_coding {
     MOCRA_CODING_IDENTITY = 0,
     MOCRA_CODING_GZIP = 1,  // gzip and x-gzip
     MOCRA_CODING_DEFLATE = 2,
-    MOCRA_CODING_UNKNOWN = 3,  // a coding of another name, or a longer row
+    MOCRA_CODING_UNKNOWN = 3,  // an unsupported coding, or too many
     MOCRA_CODING_BROTLI = 4,
     MOCRA_CODING_ZSTD = 5,
 } mocra_coding;
@@ -52,13 +54,14 @@ typedef enum mocra_coding {
 typedef struct mocra_http1_head {
     uint64_t content_length;  // valid for MOCRA_FRAMING_LENGTH
     uint32_t head_bytes;      // from the first byte to the end of the empty line
+    uint32_t unindexed;       // offset of the first header that `headers` lacks, or head_bytes
     uint16_t status;          // 100…999
     uint16_t header_count;
     uint16_t coding;        // mocra_coding, or several in a row, from Content-Encoding
     uint8_t minor_version;  // 0, or 1 for 1.1 and above
     uint8_t framing;        // mocra_framing
     bool keep_alive;        // the connection may be used again once the body is read
-    bool folded;            // some value holds line ends, each of them white space (RFC 9112 §5.2)
+    bool folded;            // values may hold line ends (RFC 9112 §5.2) or other control characters
     mocra_span reason;
     mocra_header headers[MOCRA_HTTP1_HEADERS_MAX];
 } mocra_http1_head;
@@ -73,18 +76,17 @@ typedef struct mocra_http1_head {
 int mocra_http1_parse_head(const uint8_t *data, size_t length, size_t scanned, bool head_request,
                            mocra_http1_head *out);
 
-// What `coding` becomes with the codings of one more Content-Encoding line (RFC 9110 §8.4); identity and
-// empty elements count for nothing. MOCRA_CODING_UNKNOWN once one is not known or there are more than
-// MOCRA_CODINGS_MAX.
+// Adds the codings of one more Content-Encoding line (RFC 9110 §8.4) to `coding`, ignoring elements that name
+// no coding. MOCRA_CODING_UNKNOWN if one is unsupported or there are more than MOCRA_CODINGS_MAX.
 uint16_t mocra_coding_add(uint16_t coding, const uint8_t *value, size_t length);
 
-// Index of a header by case-insensitive name (`name` in lower case), or -1.
-int mocra_http1_find(const mocra_http1_head *head, const uint8_t *data, const char *name, size_t name_length);
+// The first header with this case-insensitive name (`name` in lower case). If there is none, the name of the
+// result is empty.
+mocra_header mocra_http1_find(const mocra_http1_head *head, const uint8_t *data, const char *name,
+                              size_t name_length);
 
-// The header at `index` < header_count; for languages that cannot index a C array inside a struct.
-static inline mocra_header mocra_header_at(const mocra_http1_head *head, int index) {
-    return head->headers[index];
-}
+// Iterates over all headers in order. *cursor is 0 at first. False at the end.
+bool mocra_http1_next(const mocra_http1_head *head, const uint8_t *data, size_t *cursor, mocra_header *out);
 
 // The state of one body.
 typedef struct mocra_http1_body {
@@ -93,6 +95,7 @@ typedef struct mocra_http1_body {
     uint32_t excess_bytes;  // of chunk lines, beyond what their data makes up for
     uint8_t framing;
     uint8_t state;
+    bool bare_lf;  // a chunk line ended in LF without CR: the connection must not be reused
 } mocra_http1_body;
 
 // One step's result: `payload` bytes at `data + offset` belong to the body; `consumed` bytes are done with.

@@ -48,6 +48,7 @@ typedef struct mocra_loop_options {
     mocra_families dns_families;  // which are asked for
     uint64_t pool_max_age_ns;     // an older connection is closed instead of pooled; 0: no limit
     const char *bind_address;     // local address that connections come from; NULL: the system chooses
+    bool tls_legacy_servers;      // accept servers without secure renegotiation (RFC 5746)
 } mocra_loop_options;
 
 // The proxy of one fetch.
@@ -94,6 +95,9 @@ typedef struct mocra_fetch_options {
     uint64_t body_bytes_max;           // decoded; 0: the loop's
     uint64_t min_bytes_per_s;          // averaged over the body; 0: no minimum
     const mocra_proxy_options *proxy;  // NULL: none
+    uint64_t media_bytes_max;          // a larger media body is not downloaded; 0: no such limit
+    bool idempotent;                   // may be retried over HTTP/1.1 after an HTTP/2 protocol error
+    bool uses_search;                  // the search domains apply to the host, as they always do to a proxy
 } mocra_fetch_options;
 
 typedef struct mocra_slice {
@@ -127,9 +131,10 @@ typedef struct mocra_response {
 } mocra_response;
 
 #define MOCRA_RESPONSE_TRUNCATED \
-    1u  // the body was cut at body_bytes_max, or its end was not authenticated by TLS
+    1u  // the body was cut at body_bytes_max, or TLS or its content coding did not confirm its end
 #define MOCRA_RESPONSE_REUSED 2u        // came over a pooled connection
 #define MOCRA_RESPONSE_HTTP2 4u         // came over HTTP/2; the head is written as HTTP/1.1 would have it
+#define MOCRA_RESPONSE_SKIPPED 8u       // truncated because of media_bytes_max
 #define MOCRA_RESPONSE_TLS_RESUMED 64u  // its connection resumed the TLS session of an earlier one
 
 // Not errors, and not the fetch's end: with stream_body, the head is there (mocra_fetch_response has it), and

@@ -121,6 +121,14 @@ public struct Download: ~Copyable, Sendable {
         }
     }
 
+    /// Whether the body is large media that was not downloaded in full.
+    var isBodySkipped: Bool {
+        switch content {
+        case .lease(let response): return response.isBodySkipped
+        case .owned: return false
+        }
+    }
+
     /// The first field of that name, nil when there is none. Give the name in lower case.
     public borrowing func header(_ name: String) -> String? {
         switch content {

@@ -66,7 +66,7 @@ enum HTTPHead {
                 body = HTTPHead.unchunked(body) ?? body
             }
             guard let encoding = value("content-encoding") else { return body }
-            return ContentDecoding.decode(body.span, encoding: encoding, bytesMax: 1 << 30)
+            return ContentDecoding.decode(body.span, encoding: encoding, bytesMax: 1 << 30)?.bytes
         }
     }
 

@@ -62,7 +62,7 @@ struct WARCFiles: ~Copyable {
         var packer: FramePacker?
         if isPacked {
             packer = FramePacker(.gzip)
-            if packer == nil { throw .cannotOpen(path: path, reason: "there is no memory to pack it") }
+            if packer == nil { throw .cannotOpen(path: path, reason: "out of memory for compression") }
         }
         self.packer = packer
         (self.path, self.options, self.numbered, self.number) = (path, options, numbered, number)
@@ -95,7 +95,8 @@ struct WARCFiles: ~Copyable {
             hasOldFiles = false
             for files in [numbered, NumberedFiles(Self.indexPath(path))] {
                 guard files.remove(after: number) == nil else {
-                    throw .cannotWrite(path: path, reason: "a file of an earlier crawl stays")
+                    throw .cannotWrite(
+                        path: path, reason: "a file from an earlier crawl could not be removed")
                 }
             }
         }
@@ -142,7 +143,7 @@ struct WARCFiles: ~Copyable {
         if packer != nil {
             var member: [UInt8] = []
             guard packer?.pack(bytes.span, into: &member) == true else {
-                throw .cannotWrite(path: path, reason: "there is no memory to pack it")
+                throw .cannotWrite(path: path, reason: "out of memory for compression")
             }
             bytes = member
         }

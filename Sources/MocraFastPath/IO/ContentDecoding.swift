@@ -8,11 +8,13 @@ package enum ContentDecoding {
     /// known, or expands more than a thousandfold.
     ///
     /// - Parameter bytesMax: Where the content is cut.
-    package static func decode(_ body: Span<UInt8>, encoding: String, bytesMax: Int) -> [UInt8]? {
+    package static func decode(_ body: Span<UInt8>, encoding: String, bytesMax: Int) -> (
+        bytes: [UInt8], isComplete: Bool
+    )? {
         var value = encoding
         let coding = value.withUTF8 { unsafe mocra_coding_add(0, $0.baseAddress, $0.count) }
         guard coding != UInt16(MOCRA_CODING_UNKNOWN.rawValue) else { return nil }
-        guard coding != UInt16(MOCRA_CODING_IDENTITY.rawValue) else { return Array(copying: body) }
+        guard coding != UInt16(MOCRA_CODING_IDENTITY.rawValue) else { return (Array(copying: body), true) }
         var made: OpaquePointer?
         guard unsafe mocra_decoders_create(&made) == MOCRA_OK, let decoders = unsafe made else { return nil }
         defer { unsafe mocra_decoders_destroy(decoders) }
@@ -26,11 +28,13 @@ package enum ContentDecoding {
         defer { unsafe mocra_decoder_destroy(decoder) }
         var out = unsafe mocra_bytes()
         defer { unsafe mocra_bytes_free(&out) }
-        var status = unsafe body.withUnsafeBufferPointer { body in
+        let status = unsafe body.withUnsafeBufferPointer { body in
             unsafe mocra_decoder_feed(decoder, body.baseAddress, body.count, &out)
         }
-        if status == MOCRA_OK { status = unsafe mocra_decoder_finish(decoder, false, &out) }
         guard status == MOCRA_OK || status == MOCRA_ERR_TOO_LARGE.rawValue else { return nil }
-        return unsafe Array(UnsafeBufferPointer(start: out.data, count: out.length))
+        let isFinished = unsafe mocra_decoder_finish(decoder, true, &out) == MOCRA_OK
+        let lacksOnlyTrailer = unsafe mocra_decoder_ending(decoder) == MOCRA_ENDING_NO_TRAILER
+        let bytes = unsafe Array(UnsafeBufferPointer(start: out.data, count: out.length))
+        return (bytes, isFinished || lacksOnlyTrailer)
     }
 }

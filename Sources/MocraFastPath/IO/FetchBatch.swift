@@ -159,7 +159,7 @@ extension RingLoop {
             throw .configuration("a request of 4 GiB or more is too large")
         }
         guard request.content == nil, !request.expectsContinue else {
-            throw .configuration("a prepared request carries its content in `body`, sent at once")
+            throw .configuration("a prepared request must use `body`, without streaming or 100-continue")
         }
         var failure: FetchError?
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: capacity) {

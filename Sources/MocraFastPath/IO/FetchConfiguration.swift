@@ -82,6 +82,12 @@ public struct FetchConfiguration: Sendable, Equatable {
     public var clientKey: String?
     /// Servers that only speak an older version are an error.
     public var tlsMinVersion = TLSVersion.v12
+    /// Whether to accept TLS 1.2 servers without secure renegotiation (RFC 5746), as browsers do. The client
+    /// never renegotiates, but with such a server it cannot detect data that an attacker prepends.
+    public var allowsLegacyTLSServers = false
+    /// Whether the search domains of resolv.conf apply to the host of every request. Enable this only for
+    /// hosts that you configure. They always apply to the host of a proxy.
+    public var usesSearchDomains = false
     /// Which addresses are connected to, whatever name or redirect leads there.
     public var addressPolicy = AddressPolicy.publicOnly
     /// DNS servers as `address` or `address:port`, an IPv6 address with a port in brackets; empty: those of
@@ -134,15 +140,15 @@ public struct FetchConfiguration: Sendable, Equatable {
         ]
         if (clientCert == nil) != (clientKey == nil) {
             let missing = clientCert == nil ? "clientCert" : "clientKey"
-            return "clientCert and clientKey are given together: \(missing) is missing"
+            return "clientCert and clientKey must be set together: \(missing) is missing"
         }
         for (name, path) in [
             ("caFile", caFile), ("crlFile", crlFile), ("clientCert", clientCert), ("clientKey", clientKey),
         ] where path?.isEmpty == true || path?.utf8.contains(0) == true {
-            return "\(name) is no path of a file"
+            return "\(name) is not a valid file path"
         }
         for (name, value, range) in ranges where !range.contains(value) {
-            return "\(name) is \(value), accepted are \(range.lowerBound) to \(range.upperBound)"
+            return "\(name) is \(value), but must be \(range.lowerBound) to \(range.upperBound)"
         }
         if let bindAddress, bindAddress.contains("/") || AddressRange(bindAddress) == nil {
             return "bindAddress is \(bindAddress.debugDescription), which is neither IPv4 nor IPv6"

@@ -11,7 +11,7 @@ extension FetchRequest {
     ///   URL, or would be read as another one; and for CONNECT, extended or not.
     public init(_ request: HTTPRequest, body: [UInt8] = []) throws(FetchError) {
         guard request.method != .connect, request.extendedConnectProtocol == nil else {
-            throw .configuration("CONNECT opens a tunnel, which is no fetch: use a proxy instead")
+            throw .configuration("CONNECT requests are not supported: configure a proxy instead")
         }
         guard let scheme = request.scheme, let authority = request.authority, let path = request.path else {
             throw .configuration("a request needs a scheme, an authority and a path to be fetched")

@@ -62,7 +62,7 @@ public struct FetchProxy: Sendable, Hashable {
         }
         if let slash = rest.firstIndex(where: { "/\\?#".contains($0) }) {
             guard rest[slash...] == "/" else {
-                throw .configuration("the URL of a proxy has no path: give scheme, host and port only")
+                throw .configuration("a proxy URL must not have a path: give scheme, host and port only")
             }
             rest = rest[..<slash]
         }
@@ -132,7 +132,7 @@ public struct FetchProxy: Sendable, Hashable {
         } catch {
             // What stands there may be a password in the wrong place, which the error would quote.
             throw .configuration(
-                "there is no host and port of a proxy where they belong: [user:password@]host:port")
+                "the proxy has no valid host and port: expected [user:password@]host:port")
         }
     }
 

@@ -25,7 +25,7 @@ public struct HeaderField: Sendable, Hashable {
         guard isValid else {
             // The value may be a secret.
             throw .configuration(
-                "the header field \(name.debugDescription) is none: its name is no token, or its value has"
+                "the header \(name.debugDescription) is invalid: its name is not a token, or its value has"
                     + " control characters")
         }
     }
@@ -71,10 +71,16 @@ public struct FetchRequest: Sendable {
     public var bodyBytesMax: Int?
     /// Whether an idempotent request is sent again, once and at once, when the pooled connection that it went
     /// over turns out to have been closed (RFC 9112 §9.3.1), and any request that an HTTP/2 server turned
-    /// away unread (RFC 9113 §8.7).
+    /// away unread (RFC 9113 §8.7). After an HTTP/2 protocol error an idempotent request is resent over
+    /// HTTP/1.1; if this is false it fails with the retryable code `HTTP2_FALLBACK` instead.
     public var resendsOverFreshConnection = true
     /// Which proxy it goes through, if any.
     public var proxy = FetchProxyChoice.asConfigured
+    /// Applies the search domains of resolv.conf to this host, whatever the configuration says.
+    package var usesSearchDomains = false
+    /// The largest audio, video, image, font, document or archive body to download. A response that declares
+    /// a larger one ends after its headers, and one without a length is truncated here. Nil: no such limit.
+    package var mediaBytesMax: Int?
 
     /// Only finds out where it would go.
     var isLookup = false

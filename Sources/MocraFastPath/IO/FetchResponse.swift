@@ -82,7 +82,7 @@ public struct FetchResponse: ~Copyable, Sendable {
     public let wireBytes: Int
     /// Decoded.
     public let bodyBytes: Int
-    /// The body was cut at `maxResponseSizeBytes`, or its end was not authenticated by TLS.
+    /// The body was cut at `maxResponseSizeBytes`, or TLS or its content coding did not confirm its end.
     public let isTruncated: Bool
     /// Came over HTTP/2.
     public let isHTTP2: Bool
@@ -98,6 +98,11 @@ public struct FetchResponse: ~Copyable, Sendable {
         self.lease = lease
     }
 
+    /// The body is truncated because of `FetchRequest.mediaBytesMax`.
+    package var isBodySkipped: Bool {
+        unsafe lease.response.pointee.flags & UInt32(MOCRA_RESPONSE_SKIPPED) != 0
+    }
+
     /// How long its phases took.
     public var timing: FetchTiming { unsafe FetchTiming(lease.response) }
 
@@ -108,7 +113,7 @@ public struct FetchResponse: ~Copyable, Sendable {
     public var remoteAddress: InternetAddress? { unsafe InternetAddress(lease.response.pointee.address) }
 
     /// The value of the first field with this name (in lower case), bytes beyond ASCII taken as UTF-8 and
-    /// repaired.
+    /// repaired. In `Location` and `Refresh`, bytes that are not UTF-8 are percent-encoded instead.
     ///
     /// Complexity: linear in the fields; allocates no more than the value, and nothing for one of up to 15
     /// bytes.
@@ -117,20 +122,16 @@ public struct FetchResponse: ~Copyable, Sendable {
             let data = unsafe lease.response.pointee.head_data
         else { return nil }
         // A string that is given to C as it is would be copied to the heap first.
-        let index = unsafe name.withCString { bytes in
+        let field = unsafe name.withCString { bytes in
             unsafe mocra_http1_find(head, data, bytes, name.utf8.count)
         }
-        guard index >= 0 else { return nil }
-        return unsafe ResponseLease.value(head, data, index)
+        guard field.name.length > 0 else { return nil }
+        return unsafe ResponseLease.value(head, data, field, named: name)
     }
 
     /// Visits the fields in the order in which they came.
     public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
-        guard let head = unsafe lease.response.pointee.head else { return }
-        for index in 0..<Int(unsafe head.pointee.header_count) {
-            let (name, value) = lease.field(index)
-            visit(name, value)
-        }
+        unsafe ResponseLease.forEachField(of: lease.response, visit)
     }
 
     /// Status line and fields as they came, with the empty line; over HTTP/2 as HTTP/1.1 would have them.
@@ -188,34 +189,34 @@ struct ResponseLease: ~Copyable, Sendable {
         unsafe UnsafePointer(bitPattern: address)!
     }
 
-    func field(_ index: Int) -> (String, String) {
+    static func forEachField(of response: UnsafePointer<mocra_response>, _ visit: (String, String) -> Void) {
         guard let head = unsafe response.pointee.head, let data = unsafe response.pointee.head_data else {
-            return ("", "")
+            return
         }
-        return unsafe Self.field(head, data, Int32(index))
-    }
-
-    static func field(
-        _ head: UnsafePointer<mocra_http1_head>, _ data: UnsafePointer<UInt8>, _ index: Int32
-    ) -> (String, String) {
-        unsafe (text(data, mocra_header_at(head, index).name), value(head, data, index))
+        var cursor = 0
+        var field = mocra_header()
+        while unsafe mocra_http1_next(head, data, &cursor, &field) {
+            let name = unsafe String(decoding: bytes(data, field.name), as: UTF8.self)
+            visit(name, unsafe value(head, data, field, named: name))
+        }
     }
 
     static func value(
-        _ head: UnsafePointer<mocra_http1_head>, _ data: UnsafePointer<UInt8>, _ index: Int32
+        _ head: UnsafePointer<mocra_http1_head>, _ data: UnsafePointer<UInt8>, _ field: mocra_header,
+        named name: String
     ) -> String {
-        let value = unsafe text(data, mocra_header_at(head, index).value)
-        return unsafe head.pointee.folded ? unfolded(value) : value
+        let raw = unsafe bytes(data, field.value)
+        let text = unsafe String(decoding: raw, as: UTF8.self)
+        let mayHaveControls = unsafe head.pointee.folded
+        if !mayHaveControls, text.utf8Span.isKnownASCII || !text.unicodeScalars.contains("\u{FFFD}") {
+            return text
+        }
+        return HeaderField(name, received: unsafe Array(raw)).value
     }
 
-    /// The line ends of a folded value as spaces (RFC 9112 §5.2).
-    private static func unfolded(_ value: String) -> String {
-        String(decoding: value.utf8.map { $0 == 13 || $0 == 10 ? 32 : $0 }, as: UTF8.self)
-    }
-
-    private static func text(_ data: UnsafePointer<UInt8>, _ span: mocra_span) -> String {
-        let bytes = unsafe UnsafeBufferPointer(start: data + Int(span.offset), count: Int(span.length))
-        return unsafe String(decoding: bytes, as: UTF8.self)
+    private static func bytes(_ data: UnsafePointer<UInt8>, _ span: mocra_span) -> UnsafeBufferPointer<UInt8>
+    {
+        unsafe UnsafeBufferPointer(start: data + Int(span.offset), count: Int(span.length))
     }
 
     deinit {

@@ -48,7 +48,7 @@ private final class StreamOwner: Sendable {
             expected: false, desired: true, ordering: .acquiringAndReleasing)
         guard isMine else {
             throw FetchError.configuration(
-                "the pieces of a body go to one reader at a time, and another one waits for the next")
+                "a response body supports one reader at a time, and another is already waiting")
         }
         defer { isBusy.store(false, ordering: .releasing) }
         return try await stream.mailbox.nextPiece()
@@ -84,7 +84,7 @@ extension FetchContent {
             expected: false, desired: true, ordering: .acquiringAndReleasing)
         guard isMine else {
             throw FetchError.configuration(
-                "content from a sequence is sent by one fetch, and another one has it")
+                "a streamed request body can be sent only once, and another fetch has used it")
         }
         defer { isBusy.store(false, ordering: .releasing) }
         return try await iterator.next()

@@ -136,7 +136,7 @@ final class StreamMailbox: Sendable {
             if let error { throw error }
             guard !isOver else {
                 throw FetchError(
-                    kind: .internal, code: "STREAM", message: "the answer ended without a head",
+                    kind: .internal, code: "STREAM", message: "the response ended without headers",
                     isRetryable: false)
             }
             await waitUntil { $0.head != nil || $0.isOver }

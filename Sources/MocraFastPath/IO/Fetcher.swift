@@ -12,7 +12,7 @@ public final class Fetcher: Sendable {
     /// - Errors: `.config` when a value is out of range, or a file that it names is not readable.
     public init(_ configuration: FetchConfiguration, loops count: Int = 1) throws(FetchError) {
         guard (1...1024).contains(count) else {
-            throw .configuration("\(count) loops were asked for, accepted are 1 to 1024")
+            throw .configuration("the number of loops is \(count), but must be 1 to 1024")
         }
         var loops: [RingLoop] = []
         for index in 0..<count {

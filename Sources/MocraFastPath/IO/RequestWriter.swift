@@ -46,10 +46,10 @@ struct RequestWriter: Sendable {
             throw .configuration("the method \(request.method.debugDescription) is not a token")
         }
         guard request.content == nil || request.body.isEmpty else {
-            throw .configuration("a request has its content in `body` or in `content`, not in both")
+            throw .configuration("a request can set `body` or `content`, but not both")
         }
         guard request.content?.length ?? 0 >= 0 else {
-            throw .configuration("the length of a request's content is not negative")
+            throw .configuration("the length of a request's content must not be negative")
         }
         var output = unsafe Output(memory: memory)
         output.append(request.method)
@@ -63,12 +63,12 @@ struct RequestWriter: Sendable {
             guard field.isValid else {
                 // The value may be a secret.
                 throw .configuration(
-                    "the header \(field.name.debugDescription) is not valid: its name is no token, or its"
+                    "the header \(field.name.debugDescription) is invalid: its name is not a token, or its"
                         + " value has control characters")
             }
             guard given.note(field, bodyBytes: request.contentLength) else {
                 throw .configuration(
-                    "the header \(field.name) contradicts the framing with its value, or is not for an origin"
+                    "the header \(field.name) conflicts with the framing, or must not be sent to an origin"
                 )
             }
         }

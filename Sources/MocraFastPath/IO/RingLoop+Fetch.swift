@@ -161,10 +161,11 @@ extension RingLoop {
     func fetchOptions(_ request: FetchRequest, tag: UInt64) -> mocra_fetch_options {
         // A day, as in the configuration: more is no limit, and less than nothing is none left.
         let totalMs = min(max(request.timeoutMs ?? configuration.timeoutMs, 0), 86_400_000)
+        let isIdempotent = Self.isIdempotent(request.method)
         return unsafe mocra_fetch_options(
             host: nil, host_length: 0, port: request.url.effectivePort, secure: request.url.isSecure,
             head: request.method == "HEAD",
-            repeatable: request.resendsOverFreshConnection && Self.isIdempotent(request.method), tag: tag,
+            repeatable: request.resendsOverFreshConnection && isIdempotent, tag: tag,
             total_ns: UInt64(totalMs) * 1_000_000,
             connect_ns: UInt64(configuration.connectTimeoutMs) * 1_000_000,
             first_byte_ns: UInt64(configuration.firstByteTimeoutMs) * 1_000_000,
@@ -173,7 +174,9 @@ extension RingLoop {
             stream_content: false, content_chunked: false, lookup_only: request.isLookup,
             upgrades: request.upgrades, expect_bytes: 0,
             body_bytes_max: UInt64(max(request.bodyBytesMax ?? 0, 0)),
-            min_bytes_per_s: request.upgrades ? 0 : UInt64(configuration.minRateBytesPerS ?? 0), proxy: nil)
+            min_bytes_per_s: request.upgrades ? 0 : UInt64(configuration.minRateBytesPerS ?? 0), proxy: nil,
+            media_bytes_max: UInt64(max(request.mediaBytesMax ?? 0, 0)), idempotent: isIdempotent,
+            uses_search: request.usesSearchDomains || configuration.usesSearchDomains)
     }
 
     /// RFC 9110 §9.2.2.

@@ -76,15 +76,12 @@ extension RingLoop {
     private func head(_ completion: mocra_completion) -> StreamMailbox.Head? {
         var head = StreamMailbox.Head(status: Int(completion.status))
         guard let response = unsafe mocra_fetch_response(state.loop, completion.token),
-            let parsed = unsafe response.pointee.head, let data = unsafe response.pointee.head_data
+            unsafe response.pointee.head != nil
         else { return nil }
         unsafe head.isHTTP2 = response.pointee.flags & UInt32(MOCRA_RESPONSE_HTTP2) != 0
         head.timing = unsafe FetchTiming(response)
         head.tls = unsafe FetchTLS(response)
-        for index in 0..<Int32(unsafe parsed.pointee.header_count) {
-            let (name, value) = unsafe ResponseLease.field(parsed, data, index)
-            head.headers.append(HeaderField(name, value))
-        }
+        unsafe ResponseLease.forEachField(of: response) { head.headers.append(HeaderField($0, $1)) }
         return head
     }
 

@@ -40,7 +40,7 @@ extension RingLoop {
     private func fail(_ upload: Upload, token: UInt64, _ error: any Error) {
         guard !upload.isOver else { return }
         upload.error = FetchError(
-            kind: .internal, code: "CONTENT", message: "the request's content could not be made: \(error)",
+            kind: .internal, code: "CONTENT", message: "the request body stream failed: \(error)",
             isRetryable: false)
         unsafe mocra_fetch_cancel(state.loop, token)
     }
@@ -60,7 +60,7 @@ extension RingLoop {
 }
 
 private struct WrongLength: Error, CustomStringConvertible {
-    var description: String { "it has another length than it was said to have" }
+    var description: String { "its length differs from the declared length" }
 }
 
 /// The content of one fetch.

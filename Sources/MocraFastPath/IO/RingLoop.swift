@@ -145,7 +145,8 @@ public final class RingLoop: @unchecked Sendable {
             dns_tries: UInt32(configuration.dnsTries),
             dns_families: Self.families(configuration.addressFamilies),
             pool_max_age_ns: UInt64(configuration.poolMaxAgeMs) * 1_000_000,
-            bind_address: nil)
+            bind_address: nil,
+            tls_legacy_servers: configuration.allowsLegacyTLSServers)
         var texts = CTexts()
         unsafe options.ca_file = unsafe texts.keep(configuration.caFile)
         unsafe options.crl_file = unsafe texts.keep(configuration.crlFile)

@@ -57,7 +57,7 @@ public struct WebSocket: ~Copyable, Sendable {
                 if stream.isTruncated() {
                     throw FetchError(
                         kind: .tooLarge, code: "WEBSOCKET_LIMIT",
-                        message: "the server has said more than the request's bodyBytesMax",
+                        message: "the server sent more than the request's bodyBytesMax",
                         isRetryable: false)
                 }
                 throw FetchError(
@@ -91,7 +91,7 @@ public struct WebSocketSender: Sendable {
         guard outbox.push(WebSocketWriter.frame(message)) else {
             throw FetchError(
                 kind: .internal, code: "WEBSOCKET_FULL",
-                message: "the message does not go out: the server takes none, or the connection is closed",
+                message: "the message was not sent: the server is not reading, or the connection is closed",
                 isRetryable: false)
         }
     }
@@ -128,8 +128,8 @@ extension Fetcher {
             throw FetchError(
                 kind: .protocol, code: "WEBSOCKET_REFUSED",
                 message: stream.status == 101
-                    ? "the server speaks another protocol than WebSocket"
-                    : "the server opens no WebSocket here: it answered with status \(stream.status)",
+                    ? "the server switched to a protocol other than WebSocket"
+                    : "the server refused the WebSocket upgrade with status \(stream.status)",
                 isRetryable: stream.status >= 500)
         }
         outbox.open()

@@ -42,13 +42,13 @@ enum WebSocketFault: Error, Sendable, Equatable, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .reservedBits: "a frame has bits of an extension that was not agreed on"
-        case .unknownKind(let kind): "a frame is of the unknown kind \(kind)"
-        case .masked: "a frame of the server is masked"
-        case .control: "a control frame is in parts, or over 125 bytes"
-        case .order: "a message begins within another one, or goes on without a beginning"
-        case .length: "a frame's length is none"
-        case .text: "a text is not UTF-8"
+        case .reservedBits: "a frame uses an extension that was not negotiated"
+        case .unknownKind(let kind): "a frame has the unknown opcode \(kind)"
+        case .masked: "the server sent a masked frame"
+        case .control: "a control frame is fragmented or over 125 bytes"
+        case .order: "message fragments arrived out of order"
+        case .length: "a frame has an invalid length"
+        case .text: "a text message is not UTF-8"
         case .tooLong(let limit): "a message is over \(limit) bytes"
         }
     }

@@ -14,6 +14,7 @@ typedef struct {
     uint32_t renegotiations;  // RFC 5246 §7.4.1.1; the connection is TLS 1.2 if this is not 0
     bool ends_with_answer;    // in one segment with it
     bool notifies;            // and says so before: close_notify (RFC 8446 §6.1)
+    bool is_legacy;           // TLS 1.2 without secure renegotiation (RFC 5746)
 } mocra_tls_peer_plan;
 
 typedef struct {
