@@ -38,6 +38,8 @@ static void require(bool holds, const char *condition, int line) {
 }
 
 static mocra_decoders *decoders;
+// Of the last call of decode.
+static mocra_ending ending;
 
 static int decode(const mocra_decoder_options *with, const uint8_t *data, size_t length, size_t step,
                   mocra_bytes *out) {
@@ -61,6 +63,7 @@ static int decode(const mocra_decoder_options *with, const uint8_t *data, size_t
     REQUIRE(status == MOCRA_OK || finish == status);
     REQUIRE(finish == MOCRA_OK || finish == MOCRA_ERR_DECODE || finish == MOCRA_ERR_BOMB ||
             finish == MOCRA_ERR_TOO_LARGE);
+    ending = finish == MOCRA_ERR_DECODE ? mocra_decoder_ending(decoder) : MOCRA_ENDING_BROKEN;
     mocra_decoder_destroy(decoder);
     return finish;
 }
@@ -90,7 +93,9 @@ static void check(mocra_decoder_options with, const uint8_t *data, size_t size, 
     outcome outcomes[4] = {0};
     size_t all = size > 0 ? size : 1;
     outcomes[0].status = decode(&with, data, size, all, &outcomes[0].bytes);
+    mocra_ending unsplit = ending;
     outcomes[1].status = decode(&with, data, size, step, &outcomes[1].bytes);
+    REQUIRE(ending == unsplit || outcomes[0].status != outcomes[1].status);
     with.gather = true;
     outcomes[2].status = decode(&with, data, size, step, &outcomes[2].bytes);
     with.expected = size;
@@ -141,6 +146,14 @@ static void check_wrapped(mocra_decoder_options with, const uint8_t *data, size_
     REQUIRE(made == 0 || memcmp(whole.data, plain, made) == 0);
     size_t common = streamed.length < made ? streamed.length : made;
     REQUIRE(common == 0 || memcmp(streamed.data, plain, common) == 0);
+    // The content counts as complete if only the trailer is cut, and not if one more byte is.
+    for (size_t cut = GZIP_TRAILER_BYTES; stream_status == MOCRA_OK && cut <= GZIP_TRAILER_BYTES + 1; cut++) {
+        whole.length = 0;
+        with.gather = false;
+        REQUIRE(decode(&with, member, length - cut, length, &whole) == MOCRA_ERR_DECODE);
+        REQUIRE((ending == MOCRA_ENDING_NO_TRAILER) == (cut == GZIP_TRAILER_BYTES));
+        REQUIRE(ending != MOCRA_ENDING_NO_TRAILER || whole.length == made);
+    }
     mocra_bytes_free(&streamed);
     mocra_bytes_free(&whole);
 }

@@ -1,8 +1,8 @@
-// sources: dns_message.c dns_hosts.c dns_servers.c address.c
+// sources: dns_message.c dns_hosts.c dns_search.c dns_servers.c address.c
 // libFuzzer entry for what DNS servers and hosts files say. The first byte chooses: an answer (even: for
-// IPv4, odd: for IPv6 addresses), a hosts file, given addresses, servers, a host name. Checks what must hold
-// for any bytes: no read beside the input, *out untouched on failure, counts and lifetimes within their
-// bounds.
+// IPv4, odd: for IPv6 addresses), a hosts file, given addresses, servers or resolv.conf, a host name. Checks
+// what must hold for any bytes: no read beside the input, *out untouched on failure, counts and lifetimes
+// within their bounds.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,7 @@
 
 #include "mocra_dns_hosts.h"
 #include "mocra_dns_message.h"
+#include "mocra_dns_search.h"
 #include "mocra_dns_servers.h"
 
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
@@ -48,6 +49,23 @@ static void fuzz_name(const uint8_t *data, size_t size) {
     (void)mocra_dns_name_is_local(name, length);
 }
 
+// The host itself is tried exactly once, and every candidate is a valid name that starts with it.
+static void fuzz_search(const char *text) {
+    static mocra_dns_search search;
+    mocra_dns_search_parse(text, NULL, NULL, &search);
+    char name[MOCRA_DNS_NAME_MAX + 1];
+    char checked[MOCRA_DNS_NAME_MAX + 1];
+    uint8_t next = 0;
+    unsigned absolute = 0;
+    for (size_t length;
+         (length = mocra_dns_search_next(&search, (const uint8_t *)"a.test", 6, &next, name)) > 0;) {
+        REQUIRE(mocra_dns_name((const uint8_t *)name, length, checked) == length &&
+                memcmp(name, "a.test", 6) == 0);
+        absolute += length == 6 ? 1 : 0;
+    }
+    REQUIRE(absolute == 1 && next <= MOCRA_DNS_SEARCH_DOMAINS_MAX + 1);
+}
+
 static void fuzz_texts(const uint8_t *data, size_t size, unsigned kind) {
     mocra_hosts *hosts = NULL;
     mocra_addresses found;
@@ -66,6 +84,7 @@ static void fuzz_texts(const uint8_t *data, size_t size, unsigned kind) {
         if (result == MOCRA_OK && mocra_hosts_find(hosts, "a.test", 6, 80, &found)) REQUIRE(found.count > 0);
     }
     if (kind == 4) {
+        fuzz_search(text);
         mocra_dns_servers servers = {0};
         int result = mocra_dns_servers_parse(text, &servers, reason);
         REQUIRE(result == MOCRA_OK || (result == MOCRA_ERR_DNS_SETTINGS && reason[0] != '\0'));

@@ -38,11 +38,11 @@ static void outcome_reset(outcome *result, int status) {
     result->payload_bytes = 0;
 }
 
-// A line that should end in CRLF: its length without that, or SIZE_MAX with *status set. A control character
-// before the end, or a line beyond `bound` bytes with its end, is `error`.
+// A line that should end in CRLF or LF: its length without that, or SIZE_MAX with *status set. A control
+// character before the end, or a line beyond `bound` bytes with its end, is `error`.
 static size_t line_length(const uint8_t *data, size_t length, size_t bound, int error, int *status) {
     for (size_t i = 0; i < length; i++) {
-        bool whole = data[i] == '\r' && i + 1 < length && data[i + 1] == '\n';
+        bool whole = data[i] == '\n' || (data[i] == '\r' && i + 1 < length && data[i + 1] == '\n');
         bool text = data[i] == '\t' || (data[i] >= 0x20 && data[i] != 0x7f);
         bool half = data[i] == '\r' && i + 1 == length;
         // What follows a CR is judged by the bound first, whatever it is.
@@ -98,7 +98,7 @@ static int trailers_read(const uint8_t *data, size_t length, size_t *taken) {
         if (line == SIZE_MAX) {
             return status;
         }
-        at += line + 2;
+        at += line + (data[at + line] == '\r' ? 2 : 1);
         if (line == 0) {
             *taken = at;
             return MOCRA_OK;
@@ -124,8 +124,9 @@ static void chunks_read(const uint8_t *data, size_t length, outcome *result) {
             return;
         }
         size_t paid = LINE_BYTES_USUAL + (size < INPUT_BYTES_MAX ? (size_t)size : INPUT_BYTES_MAX);
-        excess += line + 2 > paid ? line + 2 - paid : 0;
-        at += line + 2;
+        line += data[at + line] == '\r' ? 2 : 1;
+        excess += line > paid ? line - paid : 0;
+        at += line;
         if (excess > MOCRA_HTTP1_CHUNK_EXCESS_BYTES_MAX) {
             result->status = MOCRA_ERR_CHUNK_SYNTAX;
             return;
@@ -140,6 +141,10 @@ static void chunks_read(const uint8_t *data, size_t length, outcome *result) {
         memcpy(result->payload + result->payload_bytes, data + at, have);
         result->payload_bytes += have;
         at += have;
+        if (at < length && data[at] == '\n') {
+            at++;
+            continue;
+        }
         size_t end = length - at < 2 ? length - at : 2;
         if (have == size && memcmp(data + at, "\r\n", end) != 0) {
             result->status = MOCRA_ERR_CHUNK_SYNTAX;

@@ -1,4 +1,4 @@
-// sources: http1.c http1_body.c http1_scan.c error.c
+// sources: http1.c http1_body.c http1_lenient.c http1_scan.c error.c
 // libFuzzer entry for response heads and bodies. Checks what must hold for any bytes: spans inside the head,
 // no more consumed than given, *out untouched on failure, the same outcome however the input was split, and
 // the framing that a slow reader of RFC 9112 §6.3 decides on.
@@ -64,17 +64,18 @@ static bool same_head(const mocra_http1_head *a, const mocra_http1_head *b) {
     return a->content_length == b->content_length && a->head_bytes == b->head_bytes &&
            a->status == b->status && a->header_count == b->header_count &&
            a->minor_version == b->minor_version && a->framing == b->framing && a->coding == b->coding &&
-           a->keep_alive == b->keep_alive && a->folded == b->folded &&
+           a->keep_alive == b->keep_alive && a->folded == b->folded && a->unindexed == b->unindexed &&
            memcmp(&a->reason, &b->reason, sizeof(a->reason)) == 0 &&
            memcmp(a->headers, b->headers, a->header_count * sizeof(a->headers[0])) == 0;
 }
 
 static void head_check(const mocra_http1_head *head, const uint8_t *data, size_t length) {
     REQUIRE(head->head_bytes <= length);
-    REQUIRE(head->head_bytes >= 14);
+    REQUIRE(head->head_bytes >= 12);
     REQUIRE(data[head->head_bytes - 1] == '\n');
     REQUIRE(head->status >= 100 && head->status <= 999);
     REQUIRE(head->minor_version <= 1);
+    REQUIRE(memchr(data, 0, head->head_bytes) == NULL);
     REQUIRE(head->framing <= MOCRA_FRAMING_CLOSE);
     bool known = head->coding != MOCRA_CODING_UNKNOWN;
     for (uint32_t row = head->coding; row != 0 && known; row >>= MOCRA_CODING_BITS) {
@@ -87,24 +88,26 @@ static void head_check(const mocra_http1_head *head, const uint8_t *data, size_t
     REQUIRE((head->framing == MOCRA_FRAMING_LENGTH) == (head->content_length > 0));
     REQUIRE((size_t)head->reason.offset + head->reason.length < head->head_bytes);
     size_t at = head->reason.offset + head->reason.length;
-    for (int i = 0; i < head->header_count; i++) {
-        mocra_span name = head->headers[i].name;
-        mocra_span value = head->headers[i].value;
+    mocra_header field;
+    for (size_t cursor = 0; mocra_http1_next(head, data, &cursor, &field);) {
+        mocra_span name = field.name;
+        mocra_span value = field.value;
         size_t name_end = (size_t)name.offset + name.length;
         REQUIRE(name.offset > at && name.length > 0);
-        REQUIRE(data[name.offset - 1] == '\n');
+        REQUIRE(data[name.offset - 1] == '\n' || (data[name.offset - 1] == '\r' && !head->keep_alive));
         REQUIRE(data[name_end + strspn((const char *)data + name_end, " \t")] == ':');
         REQUIRE(memchr(data + name.offset, ':', name.length) == NULL);
         REQUIRE(value.offset > name_end);
         at = (size_t)value.offset + value.length;
         REQUIRE(at < head->head_bytes);
-        REQUIRE(memchr(data + value.offset, 0, value.length) == NULL);
+        REQUIRE(head->folded ||
+                mocra_scan_text(MOCRA_SCAN_SCALAR, data + value.offset, value.length) == value.length);
         if (value.length > 0) {
             REQUIRE(strchr(" \t\r\n", data[value.offset]) == NULL);
             REQUIRE(strchr(" \t\r\n", data[at - 1]) == NULL);
             // Nothing but white space lies between a value and the end of its line.
             uint8_t behind = data[at];
-            REQUIRE(behind == ' ' || behind == '\t' || behind == '\r' || behind == '\n');
+            REQUIRE(behind <= ' ');
         }
     }
 }
@@ -112,20 +115,23 @@ static void head_check(const mocra_http1_head *head, const uint8_t *data, size_t
 // A value as a string; long ones say nothing about framing.
 static void value_text(const uint8_t *data, mocra_span value, char *out, size_t capacity) {
     size_t length = value.length < capacity - 1 ? value.length : capacity - 1;
-    memcpy(out, data + value.offset, length);
+    for (size_t i = 0; i < length; i++) {
+        out[i] = data[value.offset + i] < ' ' ? ' ' : (char)data[value.offset + i];
+    }
     out[length] = 0;
 }
 
 // What a reader that trusts nothing makes of all values of Content-Length: -1 without one, -2 for nonsense.
 static int64_t lengths_read(const mocra_http1_head *head, const uint8_t *data) {
     int64_t found = -1;
-    for (int i = 0; i < head->header_count; i++) {
-        mocra_span name = head->headers[i].name;
+    mocra_header field;
+    for (size_t cursor = 0; mocra_http1_next(head, data, &cursor, &field);) {
+        mocra_span name = field.name;
         if (name.length != 14 || strncasecmp((const char *)data + name.offset, "content-length", 14) != 0) {
             continue;
         }
         char text[INPUT_BYTES_MAX];
-        value_text(data, head->headers[i].value, text, sizeof(text));
+        value_text(data, field.value, text, sizeof(text));
         char *next = text;
         for (char *part = strsep(&next, ","); part != NULL; part = strsep(&next, ",")) {
             part += strspn(part, " \t");
@@ -146,15 +152,18 @@ static int64_t lengths_read(const mocra_http1_head *head, const uint8_t *data) {
 
 static int transfers_count(const mocra_http1_head *head, const uint8_t *data) {
     int count = 0;
-    for (int i = 0; i < head->header_count; i++) {
-        mocra_span name = head->headers[i].name;
+    mocra_header field;
+    for (size_t cursor = 0; mocra_http1_next(head, data, &cursor, &field);) {
+        mocra_span name = field.name;
         bool named =
             name.length == 17 && strncasecmp((const char *)data + name.offset, "transfer-encoding", 17) == 0;
-        mocra_span value = head->headers[i].value;
-        // Nothing else is accepted.
-        REQUIRE(!named ||
-                (value.length == 7 && strncasecmp((const char *)data + value.offset, "chunked", 7) == 0));
-        count += named ? 1 : 0;
+        if (!named) {
+            continue;
+        }
+        char text[INPUT_BYTES_MAX];
+        value_text(data, field.value, text, sizeof(text));
+        REQUIRE(strcasecmp(text, "chunked") == 0 || !head->keep_alive);
+        count += strcasestr(text, "chunked") != NULL ? 1 : 0;
     }
     return count;
 }
@@ -164,12 +173,13 @@ static void framing_check(const mocra_http1_head *head, const uint8_t *data, boo
     int64_t length = lengths_read(head, data);
     int transfers = transfers_count(head, data);
     REQUIRE(length != -2);
-    REQUIRE(transfers <= 1 && (transfers == 0 || (length == -1 && head->minor_version == 1)));
+    REQUIRE(transfers == 0 || (transfers == 1 && length == -1 && head->minor_version == 1) ||
+            !head->keep_alive);
     bool bodiless = head_request || head->status < 200 || head->status == 204 || head->status == 304;
-    mocra_framing expected = bodiless || length == 0 ? MOCRA_FRAMING_NONE
-                             : transfers == 1        ? MOCRA_FRAMING_CHUNKED
-                             : length > 0            ? MOCRA_FRAMING_LENGTH
-                                                     : MOCRA_FRAMING_CLOSE;
+    mocra_framing expected = bodiless || (length == 0 && transfers == 0) ? MOCRA_FRAMING_NONE
+                             : transfers > 0                             ? MOCRA_FRAMING_CHUNKED
+                             : length > 0                                ? MOCRA_FRAMING_LENGTH
+                                                                         : MOCRA_FRAMING_CLOSE;
     REQUIRE(head->framing == expected);
     REQUIRE(expected != MOCRA_FRAMING_LENGTH || head->content_length == (uint64_t)length);
 }

@@ -144,6 +144,8 @@ static fetch *begin(unsigned kind) {
     item->content_open = item->streams_content = false;
     item->content_chunked = false;
     item->body_bytes_max = loop->options.body_bytes_max;
+    item->media_bytes_max = 16;
+    item->idempotent = (kind & 1) != 0;
     item->min_bytes_per_s = 0;
     item->held_bytes = 0;
     item->notify_requested = false;
