@@ -7,36 +7,36 @@ internal import MocraFastPath
 struct FetchCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fetch",
-        abstract: "Fetches one URL, once, and shows what came.",
+        abstract: "Fetch one URL and print the response.",
         discussion: """
-            Redirects are not followed and robots.txt is not asked.
+            Redirects are not followed and robots.txt is not checked.
 
-            Examples:
-              mocra fetch https://example.org/ --show headers --show timing
-              mocra fetch https://example.org/ --http2 --resolve example.org:443:192.0.2.7
-              mocra fetch https://example.org/ --proxy socks5h://user:password@proxy.example.org
+            Example: mocra fetch https://example.org/ --show headers --show timing
+            Example: mocra fetch https://example.org/ --http2 --resolve example.org:443:192.0.2.7
+            Example: mocra fetch https://example.org/ --proxy socks5h://user:password@proxy.example.org
             """)
 
     enum View: String, ExpressibleByArgument, CaseIterable {
         case headers, body, links, timing
     }
 
-    @Argument(help: ArgumentHelp("What to fetch.", valueName: "url"))
+    @Argument(help: ArgumentHelp("URL to fetch.", valueName: "url"))
     var url: String
     @Option(
         name: .customShort("H"), parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("Send this header field, as 'Name: value'. Repeatable.", valueName: "field"))
+        help: ArgumentHelp("Request header, as 'Name: value'. Repeatable.", valueName: "field"))
     var header: [String] = []
     @Option(
         name: .customShort("X"),
-        help: ArgumentHelp("The method (default: GET, or POST with -d).", valueName: "method"))
+        help: ArgumentHelp("HTTP method (default: GET, or POST with -d).", valueName: "method"))
     var method: String?
     @Option(
         name: .customShort("d"), parsing: .unconditional,
-        help: ArgumentHelp("Send this text as the request's body.", valueName: "text"))
+        help: ArgumentHelp("Request body.", valueName: "text"))
     var data: String?
     @Option(
-        help: ArgumentHelp("headers, body (the default), links or timing. Repeatable.", valueName: "what"))
+        help: ArgumentHelp(
+            "What to print: headers, body (default), links or timing. Repeatable.", valueName: "what"))
     var show: [View] = []
     @Option(
         help: ArgumentHelp(
@@ -45,37 +45,37 @@ struct FetchCommand: AsyncParsableCommand {
     @Option(
         parsing: .singleValue,
         help: ArgumentHelp(
-            "Take this address for a host and port, whatever DNS says; port * is any. Repeatable.",
+            "Use this address for a host and port instead of DNS; port * matches any. Repeatable.",
             valueName: "host:port:address"))
     var resolve: [String] = []
     @Option(
         parsing: .singleValue,
         help: ArgumentHelp(
-            "Ask this DNS server, as address or address:port, instead of the system's. Repeatable.",
+            "Use this DNS server, as address or address:port, instead of the system's. Repeatable.",
             valueName: "server"))
     var dnsServer: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Go through this proxy: [http|socks5|socks5h://][user:password@]host[:port]. Without it the"
-                + " environment's http_proxy, https_proxy, all_proxy and no_proxy count.",
+            "Proxy URL: [http|socks5|socks5h://][user:password@]host[:port]. Defaults to the"
+                + " http_proxy, https_proxy, all_proxy and no_proxy environment variables.",
             valueName: "url"))
     var proxy: String?
-    @Flag(help: "Fail unless the answer comes over HTTP/2, which is offered to every https server.")
+    @Flag(help: "Fail unless the response uses HTTP/2, which is offered to every https server.")
     var http2 = false
     @Flag(name: .customLong("http1"), help: "Do not offer HTTP/2.")
     var http1 = false
-    @Flag(help: "Also connect to loopback, private and other special addresses.")
+    @Flag(help: "Allow loopback, private and other non-public addresses.")
     var allowPrivate = false
 
     func validate() throws {
-        guard !http1 || !http2 else { throw ValidationError("--http1 and --http2 exclude each other") }
+        guard !http1 || !http2 else { throw ValidationError("--http1 and --http2 cannot be combined") }
     }
 
     func run() async throws {
         let request = try fetchRequest()
         guard !http2 || request.url.isSecure else {
             throw Ending(
-                Ending.wrongUse, "--http2 takes an https URL: HTTP/2 is agreed on in the TLS handshake")
+                Ending.wrongUse, "--http2 requires an https URL: HTTP/2 is negotiated in the TLS handshake")
         }
         var configuration = FetchConfiguration()
         configuration.caFile = caFile
@@ -84,6 +84,8 @@ struct FetchCommand: AsyncParsableCommand {
         configuration.addressPolicy = allowPrivate ? .any : .publicOnly
         configuration.proxy = try proxyRules()
         configuration.http2 = !http1
+        configuration.allowsLegacyTLSServers = true
+        configuration.usesSearchDomains = true
         let output: [UInt8]
         do throws(FetchError) {
             let fetcher = try Fetcher(configuration)
@@ -112,7 +114,12 @@ struct FetchCommand: AsyncParsableCommand {
         guard response.isHTTP2 || !http2 else {
             throw FetchError(
                 kind: .protocol, code: "HTTP2_PROTOCOL",
-                message: "the answer came over HTTP/1.1, and --http2 asks for HTTP/2", isRetryable: false)
+                message: "the response used HTTP/1.1, but --http2 requires HTTP/2", isRetryable: false)
+        }
+        if response.isTruncated {
+            Terminal.printError(
+                "mocra: the body may be truncated after \(response.bodyBytes) bytes: it reached the size"
+                    + " limit, or the server did not mark its end")
         }
         var output: [UInt8] = []
         for view in show.isEmpty ? [.body] : show {
@@ -145,8 +152,8 @@ struct FetchCommand: AsyncParsableCommand {
         guard !target.hasCredentials else {
             throw Ending(
                 Ending.wrongUse,
-                "\(target.withoutCredentials.href): a name and password in a URL are not sent;"
-                    + " give -H 'Authorization: …'")
+                "\(target.withoutCredentials.href): credentials in a URL are not sent;"
+                    + " use -H 'Authorization: …'")
         }
         let fields = try header.map { line in
             do throws(FetchError) {

@@ -5,41 +5,43 @@ internal import MocraEngine
 struct ReplayCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "replay",
-        abstract: "Makes items of the pages that a web archive has, without fetching anything.",
+        abstract: "Extract items from WARC files, offline.",
         discussion: """
-            The items are those that the crawl wrote beside the archive; with other --select flags, what it \
-            would have written with them. Pages that were never answered are in no archive. Archives of \
-            other programs work too.
+            Replay produces the items that the original crawl wrote, or new ones with other --select flags, \
+            without using the network. Requests that got no response are not archived.
+
+            WARC files from other tools work too. Damaged records are skipped and reported, with exit code 1.
 
             Example: mocra replay --warc pages.warc.gz --select 'price=css:.price::text' -o prices.csv
             """)
 
-    @Option(help: ArgumentHelp("A WARC file, packed or not. Repeatable.", valueName: "file"))
+    @Option(help: ArgumentHelp("WARC file, plain or gzip-compressed. Repeatable.", valueName: "file"))
     var warc: [String] = []
     @Option(
         name: .shortAndLong,
         help: ArgumentHelp(
-            "Where items go, as for mocra crawl (default: -). Repeatable.", valueName: "file"))
+            "Output for items, as for mocra crawl (default: -). Repeatable.", valueName: "file"))
     var output: [String] = []
     @Option(
         name: .long, parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("As for mocra crawl: NAME=css:SELECTOR. Repeatable.", valueName: "field"))
+        help: ArgumentHelp(
+            "Field to extract, as for mocra crawl: NAME=css:SELECTOR. Repeatable.", valueName: "field"))
     var select: [String] = []
     @Option(
         help: ArgumentHelp(
-            "Let the module of this TOML or YAML file read the pages: the crawl's own, or a mended one.",
+            "Parse pages with the module in this TOML or YAML file.",
             valueName: "file"))
     var module: String?
     @Option(
         help: ArgumentHelp(
-            "The module's node that reads the pages, where the archive is that of a plain crawl (default: the"
-                + " first).", valueName: "key"))
+            "Module step that parses pages archived by another crawl (default: the first).", valueName: "key")
+    )
     var node: String?
-    @Option(help: ArgumentHelp("The columns of .csv files, as url,status,title.", valueName: "names"))
+    @Option(help: ArgumentHelp("CSV columns, for example url,status,title.", valueName: "names"))
     var fields: String?
-    @Flag(help: "The crawl was one with --sitemap.")
+    @Flag(help: "Set this if the crawl used --sitemap.")
     var sitemap = false
-    @Flag(help: "Say nothing unless something is wrong.")
+    @Flag(help: "Print only warnings and errors.")
     var quiet = false
 
     func run() async throws {
@@ -51,7 +53,7 @@ struct ReplayCommand: AsyncParsableCommand {
             moreOutputs: output.count > 1 ? Array(output.dropFirst()) : nil, fields: fields, module: module)
         let outputs = try CrawlOutputs(plan)
         guard !outputs.hasArchive else {
-            throw Ending(Ending.wrongUse, "an archive is made by a crawl: give a .jsonl or .csv file with -o")
+            throw Ending(Ending.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
         }
         let summary: ArchiveReplay.Summary
         do {
@@ -67,12 +69,18 @@ struct ReplayCommand: AsyncParsableCommand {
         }
         for warning in summary.warnings { Terminal.printError("warning: \(warning)") }
         for notice in summary.notices { Terminal.printError("mocra: \(notice)") }
+        let hasLosses = summary.damaged + summary.missing + summary.failed > 0
+        if hasLosses {
+            Terminal.printError(
+                "mocra: incomplete replay (damaged sections: \(summary.damaged), unreadable responses:"
+                    + " \(summary.missing), module errors: \(summary.failed))")
+        }
         if !quiet { Terminal.printError("\(summary.pages) pages, \(summary.items) items") }
         if summary.items == 0, module != nil, node == nil, !quiet {
             Terminal.printError(
-                "pages of a plain crawl go to the module's first node: name another with --node")
+                "pages from another crawl go to the module's first step: choose another with --node")
         }
-        if summary.items == 0 || summary.failed > 0 || summary.missing > 0 { throw Ending(Ending.failed) }
+        if summary.items == 0 || hasLosses { throw Ending(Ending.failed) }
     }
 
     private func replay(_ plan: CrawlPlan) throws -> ArchiveReplay {
@@ -84,13 +92,13 @@ struct ReplayCommand: AsyncParsableCommand {
             throw Ending(
                 Ending.wrongUse,
                 modules.count == 1
-                    ? "the file of --module says what is taken from pages: leave --select and --sitemap out"
-                    : "--module: the file has several modules that are enabled: leave one")
+                    ? "--module cannot be combined with --select or --sitemap"
+                    : "--module: the file enables several modules; enable only one")
         }
         var replay = try ArchiveReplay(first)
         guard let node else { return replay }
         guard replay.readOthers(by: NodeKey(node)) else {
-            throw Ending(Ending.wrongUse, "--node: module \"\(first.name)\" has no node \"\(node)\"")
+            throw Ending(Ending.wrongUse, "--node: module \"\(first.name)\" has no step \"\(node)\"")
         }
         return replay
     }

@@ -134,6 +134,25 @@ struct SinksWARCReaderTests {
         }
     }
 
+    @Test(arguments: [false, true]) func `damage to one record spares the others`(isPacked: Bool) throws {
+        var random = SeededRandom(seed: 11)
+        let directory = try TemporaryDirectory()
+        let records = (0..<5).map { record($0, bytes: 200) }
+        let intact = try records.map { isPacked ? try packed($0.bytes) : $0.bytes }
+        for round in 0..<400 {
+            var parts = intact
+            let start = Int.random(in: 0..<parts[2].count, using: &random)
+            let end = round % 3 == 0 ? parts[2].count : min(parts[2].count, start + round % 7)
+            let noise = (0..<round % 5).map { _ in UInt8.random(in: 0...255, using: &random) }
+            parts[2].replaceSubrange(start..<end, with: noise)
+            var reader = try WARCReader(path: try directory.write("a.warc", Array(parts.joined())))
+            var blocks: [[UInt8]] = []
+            while let entry = try reader.nextIntact().entry { blocks.append(entry.record.block) }
+            let lost = [0, 1, 3, 4].filter { !blocks.contains(records[$0].block) }
+            #expect(lost == [], "round \(round), bytes \(start)..<\(end)")
+        }
+    }
+
     @Test(
         arguments: [
             ("5\r\nhello\r\n0\r\n\r\n", "hello"), ("5;x=y\r\nhello\r\n3\r\nabc\r\n0\r\n\r\n", "helloabc"),
@@ -141,7 +160,8 @@ struct SinksWARCReaderTests {
             ("ffffffffffffffff\r\nhello", nil), ("FFFFFFF\r\nhello", "hello"),
         ] as [(String, String?)])
     func `chunks of other archives are undone`(body: String, data: String?) {
-        #expect(HTTPHead.unchunked(Array(body.utf8)).map { String(decoding: $0, as: UTF8.self) } == data)
+        #expect(
+            HTTPHead.unchunked(Array(body.utf8)).map { String(decoding: $0.bytes, as: UTF8.self) } == data)
     }
 
     @Test(

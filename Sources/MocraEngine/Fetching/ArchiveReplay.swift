@@ -22,7 +22,9 @@ public struct ArchiveReplay: Sendable {
         public var missing = 0
         /// Pages with which the module failed.
         public var failed = 0
-        /// What is to be told of both and of files that break off; the first ones.
+        /// Damaged sections that were skipped, each of one or more records.
+        public var damaged = 0
+        /// The first ten messages about these and about truncated files.
         public var notices: [String] = []
 
         /// What the module reported, such as values that failed to convert.
@@ -40,7 +42,7 @@ public struct ArchiveReplay: Sendable {
     private struct Survey {
         var lastAnswers: [URLFingerprint: Int] = [:]
         /// Records to which others refer for their body.
-        var originals: Set<String> = []
+        var originals = ArchivedOriginals()
         /// Whether pages are there that this module was asked about. It is then not asked about others.
         var hasOwnPages = false
     }
@@ -76,12 +78,13 @@ public struct ArchiveReplay: Sendable {
         return true
     }
 
-    /// Whether a file begins as an archive does.
+    /// Checks that a file starts like an archive and, unless it is empty, has an intact record.
     ///
     /// Errors: `WARCError`.
     public static func check(_ path: String) throws(WARCError) {
         var reader = try WARCReader(path: path, blockBytesMax: 0)
-        _ = try reader.next()
+        let (entry, skipped) = try reader.nextIntact()
+        if entry == nil, let skipped { throw skipped }
     }
 
     /// Reads the archives, in order, and closes the sinks.
@@ -90,27 +93,27 @@ public struct ArchiveReplay: Sendable {
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
         let survey = try survey(paths)
         var summary = Summary()
-        var places: [String: (path: String, offset: Int)] = [:]
         var number = 0
         for path in paths {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
             while let answer = try answers.next() {
                 number += 1
-                if let id = answer.record.field("WARC-Record-ID"), survey.originals.contains(id) {
-                    places[id] = (answer.path, answer.offset)
-                }
-                guard let turn = turn(of: answer), let identity = identity(of: answer),
-                    survey.lastAnswers[identity] == number,
+                guard isPage(answer), survey.lastAnswers[identity(of: answer)] == number,
                     !survey.hasOwnPages || answer.facts?.module == module.name
                 else { continue }
-                let original = answer.record.field("WARC-Refers-To").flatMap { places[$0] }
-                guard let items = try await items(of: answer, turn, original, &summary) else {
+                switch try ArchivedResponse(answer.record, originals: survey.originals) {
+                case .read(let url, let response):
+                    let items = await items(of: answer, url, response, &summary)
+                    for sink in sinks where !items.isEmpty { try await sink.write(items) }
+                case .unreadable(let reason):
                     summary.missing += 1
-                    summary.note("\(answer.record.url ?? "a page"): its body is not here")
-                    continue
+                    let url = (answer.record.url ?? "").debugDescription
+                    summary.note(
+                        "\(path.debugDescription), byte \(answer.place.offset): skipped \(url): \(reason)")
                 }
-                for sink in sinks where !items.isEmpty { try await sink.write(items) }
             }
+            summary.damaged += answers.damageCount
+            for error in answers.damage { summary.note("\(error); skipped to the next valid record") }
             if let truncation = answers.truncation { summary.note(truncation.description) }
         }
         for sink in sinks { try await sink.close() }
@@ -125,48 +128,45 @@ public struct ArchiveReplay: Sendable {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 64 << 10)
             while let answer = try answers.next() {
                 number += 1
-                if let id = answer.record.field("WARC-Refers-To") { survey.originals.insert(id) }
-                guard turn(of: answer) != nil, let identity = identity(of: answer) else { continue }
-                survey.lastAnswers[identity] = number
+                guard isPage(answer) else { continue }
+                survey.originals.expect(answer.record)
+                survey.lastAnswers[identity(of: answer)] = number
                 if answer.facts?.module == module.name { survey.hasOwnPages = true }
             }
         }
+        try survey.originals.locate(in: paths)
         return survey
     }
 
-    /// What a node is to make of an answer; nil where the crawl made nothing of it either.
-    private func turn(of answer: ArchivedAnswers.Answer) -> ArchivedFacts.Turn? {
-        if let facts = answer.facts { return facts.turn }
-        guard let head = HTTPHead.read(answer.record.block) else { return nil }
-        // A crawler's own errand is no page.
-        if answer.record.url?.hasSuffix("/robots.txt") ?? true { return nil }
-        return 200..<300 ~= head.status ? .parse : .status
+    /// False for a response that the crawl gave to no module.
+    private func isPage(_ answer: ArchivedAnswers.Answer) -> Bool {
+        if let facts = answer.facts { return facts.turn != nil }
+        return !(answer.record.url?.hasSuffix("/robots.txt") ?? false)
     }
 
-    private func identity(of answer: ArchivedAnswers.Answer) -> URLFingerprint? {
-        guard let url = answer.record.url else { return nil }
-        let facts = answer.facts
-        return URLFingerprint(Array("\(facts?.module ?? "") \(facts?.node ?? "") \(url)".utf8).span)
+    /// Of the responses with one identity only the last is replayed. A 304 or an unreadable record of another
+    /// tool has its own, so that it does not hide an earlier capture of the page.
+    private func identity(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
+        let (record, facts) = (answer.record, answer.facts)
+        let hasContent = facts != nil || record.kind != .response || (record.httpHead?.status ?? 304) != 304
+        let text =
+            "\(facts?.module ?? "") \(facts?.node ?? "") \(hasContent) \(record.url ?? "\(answer.place)")"
+        return URLFingerprint(Array(text.utf8).span)
     }
 
     // MARK: One page
 
-    /// What the node makes of the answer; nil where a part of that is missing.
+    /// What the node makes of the answer.
     private func items(
-        of answer: ArchivedAnswers.Answer, _ turn: ArchivedFacts.Turn,
-        _ original: (path: String, offset: Int)?, _ summary: inout Summary
-    ) async throws -> ItemBatch? {
+        of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ summary: inout Summary
+    ) async -> ItemBatch {
         let facts = answer.facts ?? ArchivedFacts()
-        guard let url = answer.record.url.flatMap({ try? WebURL($0) }),
-            let head = HTTPHead.read(answer.record.block), let body = try body(of: answer, head, original)
-        else { return nil }
+        let turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
         let own = facts.module == module.name ? module.nodeIndex(NodeKey(stringLiteral: facts.node)) : nil
         let nodeIndex = own ?? othersNode
         let node = module.nodes[nodeIndex]
-        var owned = OwnedAnswer(
-            status: head.status,
-            headers: HTTPHead.asReceived(head.fields).map { HeaderField($0.name, $0.value) }, body: body)
-        owned.isTruncated = facts.isTruncated
+        var owned = stored
+        if answer.facts != nil { owned.isTruncated = facts.isTruncated }
         if let wireBytes = facts.wireBytes { owned.wireBytes = wireBytes }
         var request = Request(url)
         if !facts.notes.isEmpty { request.meta = facts.notes }
@@ -197,18 +197,6 @@ public struct ArchiveReplay: Sendable {
             summary.note("\(url.href): the module failed: \(error)")
             return ItemBatch()
         }
-    }
-
-    private func body(
-        of answer: ArchivedAnswers.Answer, _ head: HTTPHead.Parsed, _ original: (path: String, offset: Int)?
-    ) throws(WARCError) -> [UInt8]? {
-        guard answer.record.kind == .revisit else { return head.body(in: answer.record.block) }
-        guard let original else { return nil }
-        var reader = try WARCReader(path: original.path, from: original.offset)
-        guard let record = try reader.next()?.record, let head = HTTPHead.read(record.block) else {
-            return nil
-        }
-        return head.body(in: record.block)
     }
 
     /// What the crawl did about pages that do not want to be indexed.

@@ -15,9 +15,10 @@ enum HTTPHead {
     /// - Parameter bodyBytes: Nil where the length is not about this body, as for HEAD.
     static func forDecodedBody(_ head: [UInt8], bodyBytes: Int?) -> [UInt8] {
         var lines: [ArraySlice<UInt8>] = []
-        var changes = false
+        // Other readers expect the status line at the very start.
+        var changes = head.first != UInt8(ascii: "H")
         var hasLength = false
-        for line in self.lines(head) {
+        for line in self.lines(head).lines {
             switch name(of: line) {
             case "transfer-encoding": break
             case "content-encoding" where value(of: line).lowercased() != "identity": break
@@ -53,42 +54,35 @@ enum HTTPHead {
         /// Where the body begins.
         var end: Int
 
-        private func value(_ name: String) -> String? {
+        func value(_ name: String) -> String? {
             let values = fields.filter { $0.name.lowercased() == name }.map(\.value)
             return values.isEmpty ? nil : values.joined(separator: ", ")
         }
-
-        /// The body below it, with what others store as it came undone; nil where that is damaged.
-        func body(in message: [UInt8]) -> [UInt8]? {
-            var body = Array(message[min(end, message.count)...])
-            if value("transfer-encoding")?.lowercased().hasSuffix("chunked") ?? false {
-                // Some store the field without the chunks.
-                body = HTTPHead.unchunked(body) ?? body
-            }
-            guard let encoding = value("content-encoding") else { return body }
-            return ContentDecoding.decode(body.span, encoding: encoding, bytesMax: 1 << 30)?.bytes
-        }
     }
 
-    /// Status and fields, and where the body begins; nil where this is no answer.
+    /// The final response's status and fields, and where its body begins; nil if this is not a response.
     static func read(_ message: [UInt8]) -> Parsed? {
-        let lines = lines(message)
-        guard let first = lines.first, first.starts(with: "HTTP/".utf8) else { return nil }
-        let words = first.split(separator: 0x20, maxSplits: 2)
-        guard words.count > 1, let status = Int(text(words[1])), 100...999 ~= status else { return nil }
+        var head = read(message, from: 0)
+        while let interim = head, interim.status < 200, let next = read(message, from: interim.end) {
+            head = next
+        }
+        return head
+    }
+
+    private static func read(_ message: [UInt8], from start: Int) -> Parsed? {
+        let (lines, end) = lines(message, from: start)
+        guard let first = lines.first, text(first.prefix(5)).uppercased() == "HTTP/" else { return nil }
+        let code = first.drop { $0 > 0x20 }.drop { $0 <= 0x20 }.prefix { 48...57 ~= $0 }
+        guard let status = Int(text(code)), 100...999 ~= status else { return nil }
         var fields: [(name: String, value: String)] = []
-        var end = first.endIndex
         for line in lines.dropFirst() {
-            end = line.endIndex
             if line.first == 0x20 || line.first == 0x09, !fields.isEmpty {
                 fields[fields.count - 1].value += " " + text(line)
             } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
-                fields.append((text(line[..<colon]), text(line[(colon + 1)...])))
+                let field = HeaderField(text(line[..<colon]), received: Array(trimmed(line[(colon + 1)...])))
+                fields.append((field.name, field.value))
             }
         }
-        // The empty line is none of them.
-        if end < message.count, message[end] == 0x0D { end += 1 }
-        if end < message.count, message[end] == 0x0A { end += 1 }
         return Parsed(status: status, fields: fields, end: end)
     }
 
@@ -104,40 +98,47 @@ enum HTTPHead {
     }
 
     /// The data of chunks (RFC 9112 §7.1), as far as they go; nil where there are none.
-    static func unchunked(_ body: [UInt8]) -> [UInt8]? {
+    static func unchunked(_ body: [UInt8]) -> (bytes: [UInt8], isComplete: Bool)? {
         var data: [UInt8] = []
         var start = 0
         while let feed = body[start...].firstIndex(of: 0x0A) {
             let size = text(body[start..<feed]).prefix { $0 != ";" && $0 != " " }
             guard size.utf8.count <= 8, let length = Int(size, radix: 16), length >= 0 else {
-                return start == 0 ? nil : data
+                return start == 0 ? nil : (data, false)
             }
-            guard length > 0 else { return data }
+            guard length > 0 else { return (data, true) }
             data += body[(feed + 1)..<min(feed + 1 + length, body.count)]
             start = min(feed + 1 + length, body.count)
             // The line end behind the data.
             while start < body.count, body[start] == 0x0D { start += 1 }
             if start < body.count, body[start] == 0x0A { start += 1 }
         }
-        return start == 0 ? nil : data
+        return start == 0 ? nil : (data, false)
     }
 
     /// No server's head is longer.
     private static let bytesMax = 16 << 20
 
-    /// Lines with their ends, up to the empty one.
-    private static func lines(_ message: [UInt8]) -> [ArraySlice<UInt8>] {
+    /// Lines with their ends, and the offset after the empty line. Like the fetch core, it skips leading
+    /// white space or a byte order mark, and ends a line at a CR alone.
+    private static func lines(_ message: [UInt8], from offset: Int = 0) -> (
+        lines: [ArraySlice<UInt8>], end: Int
+    ) {
         let message = message.prefix(bytesMax)
         var lines: [ArraySlice<UInt8>] = []
-        var start = 0
+        var start = message[offset...].prefix(4).prefix { $0 <= 0x20 || $0 >= 0x80 }.endIndex
         while start < message.count {
             let end = message[start...].firstIndex(of: 0x0A).map { $0 + 1 } ?? message.count
-            let line = message[start..<end]
-            if line.allSatisfy({ $0 == 0x0A || $0 == 0x0D }) { break }
-            lines.append(line)
+            var line = message[start..<end]
             start = end
+            if line == [0x0A] || line == [0x0D, 0x0A] { break }
+            while let cr = line.dropLast(2).firstIndex(of: 0x0D) {
+                lines.append(line[...cr])
+                line = line[(cr + 1)...]
+            }
+            lines.append(line)
         }
-        return lines
+        return (lines, start)
     }
 
     private static func name(of line: ArraySlice<UInt8>) -> String {
@@ -150,9 +151,13 @@ enum HTTPHead {
 
     /// Without white space around it.
     static func text(_ bytes: ArraySlice<UInt8>) -> String {
+        String(decoding: trimmed(bytes), as: UTF8.self)
+    }
+
+    private static func trimmed(_ bytes: ArraySlice<UInt8>) -> ArraySlice<UInt8> {
         let isSpace = { (byte: UInt8) in byte == 0x20 || byte == 0x09 || byte == 0x0D || byte == 0x0A }
         let start = bytes.firstIndex { !isSpace($0) } ?? bytes.endIndex
         let end = bytes.lastIndex { !isSpace($0) }.map { $0 + 1 } ?? start
-        return String(decoding: bytes[start..<max(start, end)], as: UTF8.self)
+        return bytes[start..<max(start, end)]
     }
 }

@@ -35,7 +35,7 @@ enum WARCIndex {
     }
 
     /// How a URL is sorted: the host's labels from the last to the first, then the path, without what makes
-    /// two names of one page (`www.`, the order of parameters, capitals, slashes that are too many).
+    /// two names of one page (`www.`, the order of parameters, capitals, extra slashes, session ids).
     static func key(of text: String) -> String {
         guard let url = try? WebURL(text) else { return text }
         var labels = url.host.lowercased().split(separator: ".", omittingEmptySubsequences: true)
@@ -45,18 +45,25 @@ enum WARCIndex {
         let port = url.port.map { ":\($0)" } ?? ""
         let target = url.requestTarget
         let mark = target.firstIndex(of: "?")
-        let path = plain(target[..<(mark ?? target.endIndex)]).lowercased()
-            .split(separator: "/").map { "/" + $0 }.joined()
-        var query = ""
-        if let mark, target.index(after: mark) < target.endIndex {
-            let parameters = plain(target[target.index(after: mark)...]).lowercased()
-                .split(separator: "&", omittingEmptySubsequences: false)
-                .map { $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }
-            query =
-                "?" + parameters.sorted(by: precedes).map { $0.joined(separator: "=") }.joined(separator: "&")
+        let segments = segments(of: plain(target[..<(mark ?? target.endIndex)]).lowercased())
+        let path = WARCSessionIDs.strip(segments: segments).joined(separator: "/")
+        let query = WARCSessionIDs.strip(
+            query: plain(target[(mark ?? target.endIndex)...].dropFirst()).lowercased())
+        let parameters = query.split(separator: "&", omittingEmptySubsequences: false)
+            .map { $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }
+        let sorted = parameters.sorted(by: precedes).map { $0.joined(separator: "=") }.joined(separator: "&")
+        let host = labels.reversed().joined(separator: ",").filter { $0 != "[" && $0 != "]" }
+        return "\(host)\(port))/\(path)\(sorted.isEmpty ? "" : "?")\(sorted)"
+    }
+
+    /// Resolves the dot segments that unescaping revealed, and drops empty ones.
+    private static func segments(of path: String) -> [Substring] {
+        var segments: [Substring] = []
+        for segment in path.dropFirst().split(separator: "/", omittingEmptySubsequences: false)
+        where segment != "." {
+            if segment == "..", !segments.isEmpty { segments.removeLast() } else { segments.append(segment) }
         }
-        let host = labels.reversed().joined(separator: ",") + port
-        return host + ")" + (path.isEmpty ? "/" : path) + query
+        return segments.filter { !$0.isEmpty }
     }
 
     /// By name, then by value, as bytes.

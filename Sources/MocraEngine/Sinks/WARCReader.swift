@@ -18,9 +18,9 @@ public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
         switch self {
         case .cannotRead(let path, let reason): "\(path.debugDescription) cannot be read: \(reason)"
         case .damaged(let path, let offset, let reason):
-            "\(path.debugDescription) is no web archive from byte \(offset) on: \(reason)"
+            "\(path.debugDescription) is not valid WARC at byte \(offset): \(reason)"
         case .truncated(let path, let offset):
-            "\(path.debugDescription) ends within the record at byte \(offset): what is before it counts"
+            "\(path.debugDescription) is truncated in the record at byte \(offset); earlier ones are usable"
         }
     }
 }
@@ -43,6 +43,12 @@ struct WARCReader: ~Copyable {
 
     private static let headBytesMax = 64 << 10
     private static let pieceBytes = 64 << 10
+    private static let magic = Array("WARC/".utf8)
+    private static let terminator: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A]
+    /// Enough to recognise a version line, or a record's terminator with the start of the next record.
+    private static let lookaheadBytes = 16
+    private static let noVersion = "expected a record starting with WARC/"
+    private static let wrongLength = "the record does not match its Content-Length"
 
     private let path: String
     private let descriptor: Int32
@@ -60,6 +66,9 @@ struct WARCReader: ~Copyable {
     private var isInMember = false
     /// A record was read from the member that is being read.
     private var hasRecordBefore = false
+    private var isMemberBroken = false
+    /// How much was read again in search of gzip members.
+    private var rewoundBytes = 0
 
     /// - Parameters:
     ///   - from: Where a record begins.
@@ -79,7 +88,7 @@ struct WARCReader: ~Copyable {
         while input.count < 2, try read() {}
         if input.starts(with: [0x1F, 0x8B]) {
             members = GzipMemberReader()
-            if members == nil { throw .cannotRead(path: path, reason: "there is no memory to unpack it") }
+            if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
         }
     }
 
@@ -88,12 +97,15 @@ struct WARCReader: ~Copyable {
     }
 
     /// The next record; nil at the end of the file.
-    mutating func next() throws(WARCError) -> Entry? {
+    ///
+    /// - Parameter checksLength: Refuses a record that does not end where its Content-Length says.
+    mutating func next(checksLength: Bool = false) throws(WARCError) -> Entry? {
         guard try passBlankLines() else { return nil }
         let isPlain = members == nil
         let start = isPlain ? contentOffset : memberStart
         let sharesMember = !isPlain && hasRecordBefore
         let head = try head(start)
+        if checksLength, isPlain { try checkEnd(of: start, blockBytes: head.length) }
         var record = WARCRecord(fields: head.fields, block: [])
         var rest = head.length
         while rest > 0 {
@@ -106,12 +118,105 @@ struct WARCReader: ~Copyable {
         }
         var entry = Entry(record: record, offset: start, isCut: record.block.count < head.length)
         hasRecordBefore = true
+        if checksLength, !isPlain {
+            while content.count - position < Self.lookaheadBytes, try fill() {}
+            guard Self.isRecordEnd(content[position...].prefix(Self.lookaheadBytes)) else {
+                throw damaged(start, Self.wrongLength)
+            }
+        }
         if isPlain {
             if try endsPlainly() { entry.length = contentOffset - start }
         } else if try endsMember(), !sharesMember {
             entry.length = inputOffset - start
         }
         return entry
+    }
+
+    // MARK: Recovery
+
+    /// The next intact record, and the first error in what was skipped to reach it or the end of the file.
+    ///
+    /// Errors: the file cannot be read, or does not start like an archive.
+    mutating func nextIntact() throws(WARCError) -> (entry: Entry?, skipped: WARCError?) {
+        var skipped: WARCError?
+        while true {
+            do throws(WARCError) {
+                if skipped != nil { try resynchronize() }
+                let entry = try next(checksLength: true)
+                if entry != nil, case .truncated(_, let offset) = skipped {
+                    skipped = damaged(offset, Self.wrongLength)
+                }
+                return (entry, skipped)
+            } catch {
+                if case .cannotRead = error { throw error }
+                if !hasRecordBefore, error == damaged(0, Self.noVersion) { throw error }
+                if skipped == nil { skipped = error }
+            }
+        }
+    }
+
+    /// Looks past the block without consuming it, so that an excessive length swallows no other record.
+    private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) {
+        let lastByte = off_t(contentOffset - 1 + min(blockBytes, 1 << 60))
+        var bytes = [UInt8](repeating: 0, count: 1 + Self.lookaheadBytes)
+        let count = unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
+        if count == 0 { throw .truncated(path: path, offset: start) }
+        // A pipe cannot be read ahead.
+        guard count < 0 || Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
+    }
+
+    private static func isRecordEnd(_ following: ArraySlice<UInt8>) -> Bool {
+        let rest = following.drop { $0 == 0x0A || $0 == 0x0D }
+        return following.starts(with: terminator) || magic.starts(with: rest.prefix(magic.count))
+    }
+
+    private func isVersionLine(at index: Int) -> Bool {
+        guard content[index] == Self.magic[0], content[index...].starts(with: Self.magic) else {
+            return false
+        }
+        let rest = content[index...].prefix(Self.lookaheadBytes).dropFirst(Self.magic.count)
+        let end = rest.drop { 48...57 ~= $0 || $0 == UInt8(ascii: ".") }
+        return end.count < rest.count && (end.first == 0x0D || end.first == 0x0A)
+    }
+
+    /// Advances to the next version line, the next gzip member or the end of the file.
+    private mutating func resynchronize() throws(WARCError) {
+        if isMemberBroken { return try findMember() }
+        repeat {
+            if let found = (position..<content.count).first(where: { isVersionLine(at: $0) }) {
+                position = found
+                return
+            }
+            position = max(position, content.count - Self.lookaheadBytes)
+        } while try fill()
+        position = content.count
+    }
+
+    /// Inflating a broken member may consume the following ones, so the search starts just after its first
+    /// byte. Rereading is limited to a multiple of the progress, which keeps the time linear.
+    private mutating func findMember() throws(WARCError) {
+        (content, position, isInMember, isMemberBroken) = ([], 0, false, false)
+        let target = memberStart + 1
+        let distance = inputOffset - target
+        if rewoundBytes <= 8 * inputOffset + (1 << 20) {
+            rewoundBytes += distance
+            if distance <= inputPosition {
+                inputPosition -= distance
+            } else if lseek(descriptor, off_t(target), SEEK_SET) >= 0 {
+                (input, inputPosition, inputEnd) = ([], 0, target)
+            }
+        }
+        repeat {
+            while inputPosition + 2 < input.count {
+                if input[inputPosition] == 0x1F, input[inputPosition + 1] == 0x8B,
+                    input[inputPosition + 2] == 8
+                {
+                    return
+                }
+                inputPosition += 1
+            }
+        } while try read()
+        inputPosition = input.count
     }
 
     // MARK: Records
@@ -131,7 +236,7 @@ struct WARCReader: ~Copyable {
 
     /// Whether the two empty lines behind a record are there. Writers that forget them are read as well.
     private mutating func endsPlainly() throws(WARCError) -> Bool {
-        for byte in [0x0D, 0x0A, 0x0D, 0x0A] as [UInt8] {
+        for byte in Self.terminator {
             guard try hasContent(), content[position] == byte else { return false }
             position += 1
         }
@@ -153,24 +258,36 @@ struct WARCReader: ~Copyable {
     private mutating func head(
         _ start: Int
     ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
+        guard try startsRecord() else { throw damaged(start, Self.noVersion) }
         var end = endOfHead(from: position)
-        while end == nil {
-            guard content.count - position <= Self.headBytesMax else {
-                throw damaged(start, "its fields are longer than \(Self.headBytesMax) bytes")
-            }
+        while end == nil, content.count - position <= Self.headBytesMax {
             // The end may lie across two pieces.
             let known = max(0, content.count - position - 3)
             guard try fill() else {
-                guard content.starts(with: "WARC/".utf8.prefix(content.count)) else {
-                    throw damaged(start, "a record begins with WARC/")
-                }
+                position = content.count
                 throw .truncated(path: path, offset: start)
             }
             end = endOfHead(from: known)
         }
-        guard let end else { preconditionFailure("a head without an end was taken for whole") }
-        defer { position = end }
-        return try fields(Array(content[position..<end]), start)
+        do throws(WARCError) {
+            guard let end else {
+                throw damaged(start, "the record header is longer than \(Self.headBytesMax) bytes")
+            }
+            let head = try fields(Array(content[position..<end]), start)
+            position = end
+            return head
+        } catch {
+            // A writer that crashed inside a header may have appended the next record to it.
+            let limit = end ?? content.count
+            position = (position + 1..<limit).last { isVersionLine(at: $0) } ?? limit
+            throw error
+        }
+    }
+
+    /// Whether the content continues with `WARC/`, as far as it continues.
+    private mutating func startsRecord() throws(WARCError) -> Bool {
+        while content.count - position < Self.magic.count, try fill() {}
+        return Self.magic.starts(with: content[position...].prefix(Self.magic.count))
     }
 
     /// Behind the first empty line, if it is there.
@@ -189,7 +306,6 @@ struct WARCReader: ~Copyable {
     private func fields(
         _ head: [UInt8], _ start: Int
     ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
-        guard head.starts(with: "WARC/".utf8) else { throw damaged(start, "a record begins with WARC/") }
         var fields: [(name: String, value: String)] = []
         for line in head.split(separator: 0x0A).dropFirst() {
             if line.first == 0x20 || line.first == 0x09, !fields.isEmpty {
@@ -198,10 +314,13 @@ struct WARCReader: ~Copyable {
                 fields.append((HTTPHead.text(line[..<colon]), HTTPHead.text(line[(colon + 1)...])))
             }
         }
+        guard fields.count(where: { $0.name.lowercased() == "warc-type" }) <= 1 else {
+            throw damaged(start, "the record header is cut off by another record")
+        }
         let lengths = fields.filter { $0.name.lowercased() == "content-length" }
         guard lengths.count == 1, lengths[0].value.utf8.allSatisfy({ 48...57 ~= $0 }),
             let length = Int(lengths[0].value)
-        else { throw damaged(start, "a record has one Content-Length, a number") }
+        else { throw damaged(start, "the record needs exactly one numeric Content-Length") }
         return (fields.filter { $0.name.lowercased() != "content-length" }, length)
     }
 
@@ -268,13 +387,15 @@ struct WARCReader: ~Copyable {
         let before = content.count
         while isInMember, content.count == before {
             if inputPosition == input.count, try !read() {
+                isMemberBroken = true
                 throw .truncated(path: path, offset: memberStart)
             }
             let bytes = input
             let piece = bytes.span.extracting(inputPosition..<bytes.count)
             guard let progress = members?.read(piece, into: &content, room: Self.pieceBytes) else { break }
             inputPosition += progress.consumed
-            guard !progress.isCorrupt else { throw damaged(memberStart, "its packing is damaged") }
+            isMemberBroken = progress.isCorrupt
+            guard !progress.isCorrupt else { throw damaged(memberStart, "the gzip data is corrupt") }
             if progress.isEnd { isInMember = false }
         }
         return content.count > before

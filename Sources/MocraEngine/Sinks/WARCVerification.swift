@@ -21,7 +21,7 @@ package struct WARCVerification: Sendable {
                     digest.hasPrefix("sha1:"), digest.count == found.count, digest != found
                 {
                     fault =
-                        "\(path.debugDescription): the record at byte \(entry.offset) has another digest"
+                        "\(path.debugDescription): the record at byte \(entry.offset) fails its digest check"
                     return
                 }
                 records += 1
