@@ -21,6 +21,7 @@ struct PageOptions: ParsableArguments {
     func fetcher() throws -> Fetcher {
         var configuration = FetchConfiguration()
         configuration.caFile = caFile
+        configuration.allowsLegacyTLSServers = true
         configuration.addressPolicy = allowPrivate ? .any : .publicOnly
         do throws(FetchError) {
             return try Fetcher(configuration)
@@ -51,10 +52,11 @@ struct PageOptions: ParsableArguments {
             let url = request.url
             let page: FixturePage
             do throws(FetchError) {
-                let response = try await fetcher.fetch(
-                    FetchRequest(
-                        url, method: request.method,
-                        headers: request.headers + (url.origin == home ? fields : []), body: request.body))
+                var fetch = FetchRequest(
+                    url, method: request.method,
+                    headers: request.headers + (url.origin == home ? fields : []), body: request.body)
+                fetch.usesSearchDomains = url.host == (try? WebURL(home))?.host
+                let response = try await fetcher.fetch(fetch)
                 var headers: [HeaderField] = []
                 response.forEachHeader { headers.append(HeaderField($0, $1)) }
                 page = FixturePage(url, status: response.status, headers: headers, body: response.bodyCopy())

@@ -236,7 +236,7 @@ struct BackupTests {
             "sed -i 's,>Page /2,>Qage /2,' pages/*.warc; sed -i 's/{/z/' runs/*/run.json", in: data)
         let verified = try await Mocra.run(["verify", data])
         expectEnded(verified, ExitCode.disk)
-        for words in ["has another digest", "run.json is damaged"] {
+        for words in ["fails its digest check", "run.json is damaged"] {
             #expect(verified.standardOutput.contains(words), "\(verified.standardOutput)")
         }
     }

@@ -122,6 +122,9 @@ extension EngineConfiguration {
             },
             "Minimum TLS version."),
         ConfigurationKey(
+            "download_config.tls_allow_legacy_servers", .boolean(\.download.fetch.allowsLegacyTLSServers),
+            "Accept TLS 1.2 servers without secure renegotiation (RFC 5746). mocra never renegotiates."),
+        ConfigurationKey(
             "download_config.address_policy",
             .choice(["public", "any"]) { configuration in
                 configuration.download.fetch.addressPolicy == .publicOnly ? "public" : "any"

@@ -60,6 +60,7 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public init() {
         fetch = FetchConfiguration()
         fetch.userAgent = ""
+        fetch.allowsLegacyTLSServers = true
     }
 
     /// The product token that robots.txt groups are looked up by, unless the user agent begins with another.

@@ -51,21 +51,19 @@ public struct FixturePage: Sendable {
     public static func archived(in path: String) throws(WARCError) -> [FixturePage] {
         var pages: [WebURL: FixturePage] = [:]
         var order: [WebURL] = []
-        var bodies: [String: [UInt8]] = [:]
+        var originals = ArchivedOriginals()
+        var records: [WARCRecord] = []
         var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
         while let answer = try answers.next() {
-            guard let url = answer.record.url.flatMap({ try? WebURL($0) }),
-                let head = HTTPHead.read(answer.record.block)
-            else { continue }
-            // A body that is stored once stands with the page that had it first.
-            let body =
-                answer.record.kind == .revisit
-                ? answer.record.field("WARC-Refers-To").flatMap { bodies[$0] }
-                : head.body(in: answer.record.block)
-            guard let body else { continue }
-            if let id = answer.record.field("WARC-Record-ID") { bodies[id] = body }
-            let fields = HTTPHead.asReceived(head.fields).map { HeaderField($0.name, $0.value) }
-            let page = FixturePage(url, status: head.status, headers: fields, body: body)
+            originals.expect(answer.record)
+            records.append(answer.record)
+        }
+        if let error = answers.damage.first { throw error }
+        try originals.locate(in: [path])
+        for record in records {
+            let response = try ArchivedResponse(record, originals: originals)
+            guard case .read(let url, let stored) = response else { continue }
+            let page = FixturePage(url, status: stored.status, headers: stored.headers, body: stored.body)
             if pages.updateValue(page, forKey: url) == nil { order.append(url) }
         }
         return order.compactMap { pages[$0] }
