@@ -93,6 +93,7 @@ struct NodeAddress: ParsableArguments {
         _ request: FetchRequest, _ base: String, caFile: String?
     ) async throws -> (status: Int, bytes: [UInt8], retryAfter: String?) {
         var configuration = FetchConfiguration()
+        configuration.usesSearchDomains = true
         // A node is on this machine more often than not.
         configuration.addressPolicy = .any
         configuration.caFile = caFile

@@ -169,6 +169,7 @@ public struct ProxyDeclaration: Sendable, Equatable {
     /// Lines of a service; those that name no proxy are left out.
     private static func list(of provider: WebURL, isTrusted: Bool) async throws -> [FetchProxy] {
         var configuration = FetchConfiguration()
+        configuration.usesSearchDomains = true
         configuration.addressPolicy = .any
         let fetcher = try Fetcher(configuration)
         let response: FetchResponse

@@ -120,6 +120,7 @@ private final class HTTPReceiver: ItemReceiver {
                 reason: "credentials in a URL are not sent; put Authorization in the header file")
         }
         var configuration = FetchConfiguration()
+        configuration.usesSearchDomains = true
         configuration.userAgent = "mocra/\(Engine.version)"
         configuration.caFile = options.caFile
         configuration.timeoutMs = options.timeoutMs

@@ -48,6 +48,7 @@ final class OTLPExporter: Sendable {
         throws(NodeError)
     {
         var fetch = FetchConfiguration()
+        fetch.usesSearchDomains = true
         // A collector is on this machine more often than not.
         fetch.addressPolicy = .any
         fetch.timeoutMs = Self.timeoutMs
