@@ -81,7 +81,7 @@ static bool is_disabled(mocra_html_search *search, uint32_t node) {
     if (has(search, node, "disabled")) return true;
     uint32_t parent = parent_of(search, node);
     if (is_named(search, node, "option optgroup"))
-        return element_of(search, parent) == MOCRA_HTML_OPTGROUP && has(search, parent, "disabled");
+        return is_named(search, parent, "optgroup select") && is_disabled(search, parent);
     for (; parent != 0; node = parent, parent = parent_of(search, node))
         if (element_of(search, parent) == MOCRA_HTML_FIELDSET && has(search, parent, "disabled") &&
             !is_first_legend(search, node))
@@ -99,8 +99,10 @@ static bool is_selected(mocra_html_search *search, uint32_t option, const test *
     bool is_drop_down = size.length == 0 || is_one_of(size, "0 1");
     for (uint32_t node = list; (node = next_within(search, node, list)) != 0;) {
         if (element_of(search, node) != MOCRA_HTML_OPTION) continue;
-        if (has(search, node, "selected") || (chosen == 0 && is_drop_down && !is_disabled(search, node)))
-            chosen = node;
+        uint32_t group = parent_of(search, node);
+        bool is_first = chosen == 0 && is_drop_down && !has(search, node, "disabled") &&
+                        (group == list || !has(search, group, "disabled"));
+        if (is_first || has(search, node, "selected")) chosen = node;
     }
     return selector_remember(search, test, list, chosen) == option;
 }

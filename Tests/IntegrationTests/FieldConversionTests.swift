@@ -24,6 +24,9 @@ struct FieldConversionTests {
             $10 - $20 | null | conversion_failed
             1,23,4 | null | conversion_failed
             ($5.50) | null | conversion_failed
+            (1,234.00) | null | conversion_failed
+            5.00- EUR | null | conversion_failed
+            $5 B&B | null | conversion_failed
             1½ | null | conversion_failed
             Call us | null | conversion_failed
             """
@@ -34,6 +37,7 @@ struct FieldConversionTests {
             In stock (22 available) | 22
             1,234 reviews | 1234
             1.234.567,- | 1234567
+            1.299,- € | 1299
             1.1k | 1100
             $2.5M | 2500000
             1.2万円 | 12000
@@ -53,6 +57,7 @@ struct FieldConversionTests {
             "$1,299.50 | 1299.5\n12,5 € | 12.5\n1 299,5 € | 1299.5\n48.13,11.57 | 48.13\nSold out | null"
         ),
         ("type = 'int', match = '[0-9]+'", "$12.50 | 12\n£1,299 | 1299\n100,200 | 100 | partial_number"),
+        ("type = 'float', match = '[0-9.]+'", "$1 299.5 | 1299.5\n1,299 EUR | null | ambiguous_value"),
         ("type = 'int', match = '([0-9]+),'", "$1,299 | 1"),
         ("type = 'bool', default = false", "Yes | true\nperhaps | false | conversion_failed"),
         (
@@ -71,6 +76,12 @@ struct FieldConversionTests {
             2024年3月5日 下午3:20 | 2024-03-05T15:20
             25/12/2024 | 2024-12-25T00:00
             12/25/2024 12am | 2024-12-25T00:00
+            20240305T101500Z | 2024-03-05T10:15
+            PM 3:00 5 Mar 2024 | 2024-03-05T15:00
+            Mar 5, 2024 10:00 -05:00 | 2024-03-05T15:00
+            Tues, 5 Mar 24 1:2:0 GMT | 2024-03-05T01:02
+            2024-03-05+01:00 | null | conversion_failed
+            5 Mar 2024 noon | null | conversion_failed
             1709632800 | 2024-03-05T10:00
             01/02/2024 | null | ambiguous_value
             31/02/2024 | null | conversion_failed

@@ -105,14 +105,14 @@ struct MarkupExtractionTests {
         let page = """
             <ul id=u lang=de-Latn-CH><li id=a class=s>1<b id=b>2</b>3<li id=c><li id=d class=s dir=rtl></ul>
             <form><fieldset id=e disabled><legend><input id=f required></legend><input id=g></fieldset>
-            <select><option id=h disabled><option id=i></select><input id=j type=checkbox checked>
+            <select disabled><option id=h disabled><option id=i></select><input id=j type=checkbox checked>
             <input id=k type=radio name=r><textarea id=l placeholder=x></textarea><button id=m></button>
             </form><a id=n href=/></a><a id=o></a><details id=p open></details><x-y id=q></x-y>
             """
         let selectors = [
             ":has(> li b)": "u", "li:has(+ .s, b)": "ac", "li:not(:has(~ li))": "d",
             ":nth-child(2 of .s)": "d",
-            ":nth-last-child(2 of .s)": "a", "b:lang(fr, de-CH)": "b", ":dir(rtl)": "d", ":disabled": "egh",
+            ":nth-last-child(2 of .s)": "a", "b:lang(fr, de-CH)": "b", ":dir(rtl)": "d", ":disabled": "eghi",
             "input:enabled": "fjk", ":checked": "ij", ":default": "jm", ":indeterminate": "k",
             ":required": "f",
             "input:optional": "gjk", ":read-write": "fl", "input:read-only": "gjk", ":placeholder-shown": "l",

@@ -2,19 +2,21 @@
 /// `2024年3月5日`, ISO 8601, RFC 822 or a Unix timestamp.
 struct DateReader {
     private static let bytesMax = 256
-    /// In `10:00-12:00` the second time is not an offset, so a negative one needs seconds or four digits.
+    /// In `10:00-12:00` the second time is not an offset, so a negative offset needs more evidence.
     private static let time = TextPattern(
         literal: #"""
-            (?x) ^(?<before>.*?) (?:(?<leadinghalf>上午|下午|晚上|午前|午後|오전|오후)\s?)?
-            (?<![0-9]) (?<hour>[0-9]{1,2})
-            (?: (?: : | \s?h\s? | [時时시]\s? | \.(?=[0-9]{2}\s?(?:[ap]m|uhr)) ) (?<minute>[0-9]{2}) [分분]?
-                (?: :(?<second>[0-9]{2}) (?:[.,](?<fraction>[0-9]+))? )? (?![0-9])
+            (?x) ^(?<before>.*?) (?:(?<leadinghalf>\bpm|上午|下午|晚上|午前|午後|오전|오후)\s?)?
+            (?<![0-9+]) (?<!-[0-9]{2}-) (?<hour>[0-9]{1,2})
+            (?: (?: : | \s?h\s? | [時时시]\s? | \.(?=[0-9]{2}\s?(?:[ap]m|uhr)) )
+                (?<minute>[0-9]{2} | [0-9](?=[:分분])) [分분]?
+                (?: :(?<second>[0-9]{1,2}) (?:[.,](?<fraction>[0-9]+))? )? (?![0-9])
               | (?=\s?(?:[ap]\.?m|uhr)\b) )
             (?: \s?(?<half>[ap])\.?\s?m\b\.? )?
-            (?: \s? (?: \(?(?:gmt|utc)\s? | (?(second)|(?=\+|-[01][0-9]{3})) )
+            (?: \s? (?: \(?(?:gmt|utc)\s? | (?(second)|(?=\+|-[01][0-9]{3}|(?<=\s)-0)) )
                 (?<offset>[+-][0-9]{1,2}(?::?[0-9]{2})?) (?![0-9]) )?
             (?<after>.*)$
             """#)
+    private static let basicISO = TextPattern(literal: #"^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d.*)"#)
     private static let numericDate = TextPattern(
         literal: #"[0-9]+(?:\s?([-/.])\s?[0-9]+\s?\1|\s?[年년]\s?[0-9]+\s?[月월])\s?[0-9]"#)
     /// Words that may follow the time. Any other may be a time zone, which must not be ignored.
@@ -32,10 +34,14 @@ struct DateReader {
 
     func read(_ original: String) -> Conversion<WallClockInstant> {
         guard var text = Self.normalized(original) else { return Conversion(nil) }
+        if let match = Self.basicISO.firstMatch(in: text) {
+            text = zip(1...6, ["-", "-", "t", ":", ":", ""]).map { (match[$0] ?? "") + $1 }.joined()
+        }
         let bytes = Array(text.utf8)
         if let instant = CalendarDate.w3c(bytes.span) { return Conversion(instant) }
         if text.allSatisfy(\.isASCIIDigit) { return Conversion(Self.instant(digits: text)) }
         var parts = DateParts()
+        if Self.words(text).contains(where: { $0 == "noon" || $0 == "midnight" }) { return Conversion(nil) }
         if let match = Self.time.firstMatch(in: text) {
             let after = match["after"] ?? ""
             guard parts.setTime(match), setZone(Self.words(after), &parts) else { return Conversion(nil) }

@@ -80,11 +80,17 @@ struct NumberReader {
             return Conversion(nil)
         }
         let numeral = Numeral(characters[range])
+        // Accountants write a negative amount as (12.00); shops write counts and ratings as (12) and (4.5).
+        if before == "(", after == ")", numeral.whole == nil, numeral.groups.last?.count == 2 {
+            return Conversion(nil)
+        }
         let signed = { (digits: String) in sign + digits + (exponent == 0 ? "" : "e\(exponent)") }
         guard let whole = numeral.whole, let fractional = numeral.fractional else {
             return Conversion((numeral.whole ?? numeral.fractional).map(signed))
         }
         let mark = numeral.separators[0]
+        // In 1.299,- the dash stands for the decimals.
+        if after.hasPrefix(mark == "." ? ",-" : ".-") { return Conversion(signed(whole)) }
         if let locale { return Conversion(signed(mark == locale.decimalSeparator ? fractional : whole)) }
         let currency = (context + before).split { $0.isWhitespace || "-+(:>".contains($0) }.last ?? ""
         if mark == ",", exponent == 0, wantsInteger || Self.commaGroupingCurrencies.contains(String(currency))
@@ -123,11 +129,14 @@ struct NumberReader {
         else { return literal }
         let isFractional = numeral.whole == nil
         if wantsInteger, isFractional, cuts.allSatisfy({ $0 == numeral.separators.last }) { return literal }
-        let neighbours = text[..<range.lowerBound].suffix(2) + text[range.upperBound...].prefix(2)
+        let followsCurrency = text[..<range.lowerBound].suffix(2).contains(where: \.isCurrencySymbol)
+        let unit = text[range.upperBound...].drop { $0 == " " }.prefix(3)
+        let isMoney =
+            followsCurrency || unit.first?.isCurrencySymbol == true || unit.count(where: \.isUppercase) == 3
         let isClear =
             cuts.contains(" ")
-            ? isFractional && numeral.separators.last == "," && !wantsInteger
-            : isFractional || neighbours.contains(where: \.isCurrencySymbol)
+            ? isFractional && !wantsInteger && (followsCurrency || numeral.separators.last == ",")
+            : isFractional || isMoney || (!wantsInteger && numeral.fractional == nil)
         guard isClear || locale != nil else { return Conversion(literal.value, .partialMatch) }
         return read(String(text[extended]), after: String(text[..<extended.lowerBound]))
     }
@@ -165,7 +174,8 @@ struct NumberReader {
             ["R", "Rs", "Rp", "RM", "kr"].contains(letters)
             || (letters.count == 3 && letters.allSatisfy(\.isUppercase))
         let isBracketedMoney = before.contains("(") && (before + after).contains(where: \.isCurrencySymbol)
-        guard letters.isEmpty || isCurrency, after != "-", !isBracketedMoney else { return nil }
+        guard letters.isEmpty || isCurrency, after.prefix(while: { $0 != " " }) != "-", !isBracketedMoney
+        else { return nil }
         guard let dash = before.lastIndex(of: "-") else { return "" }
         let (label, gap) = (before[..<dash], before[dash...].dropFirst())
         // The dash belongs to the label in "Pre-order 5".
@@ -185,7 +195,7 @@ struct NumberReader {
         if rest[word.endIndex...].first?.isNumber == true { return 0 }
         let key = word.lowercased().filter { !"円元원人件".contains($0) }
         let isMoney = (before + after).contains(where: \.isCurrencySymbol)
-        if let exponent = moneyExponents[key], isMoney { return exponent }
+        if let exponent = moneyExponents[key], isMoney, after.first != " " { return exponent }
         if let exponent = exponents[key], word != "K" { return exponent }
         return doubtfulWord.firstMatch(in: key) == nil ? 0 : nil
     }
