@@ -562,6 +562,10 @@ extension CrawlLane {
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? module.timeoutMs
         fetch.bodyBytesMax = module.nodes[pending.nodeIndex].bodyBytesMax
+        if fetch.bodyBytesMax == nil, context.archive == nil {
+            fetch.mediaBytesMax = context.review.mediaBytesMax(for: module)
+        }
+        fetch.usesSearchDomains = context.coordinator.isSeedHost(request.url.host)
         // A request that is sent twice in a row would come without the host's delay; the frontier tries
         // again.
         fetch.resendsOverFreshConnection = !isPaced

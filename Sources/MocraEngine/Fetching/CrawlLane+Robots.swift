@@ -68,6 +68,7 @@ extension CrawlLane {
 
     private func robotsRequest(_ url: WebURL) -> FetchRequest {
         var request = FetchRequest(url)
+        request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         // As for a page: a second request in a row would come without the host's delay.
         request.resendsOverFreshConnection = !frontier.isPaced(hostOf: url)
         request.timeoutMs = context.frontierLimits.robotsTimeoutMs

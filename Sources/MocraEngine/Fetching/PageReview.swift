@@ -33,6 +33,7 @@ struct PageReview: Sendable {
     func reportTruncation(_ output: inout NodeOutput, of response: borrowing Response, readsAllTypes: Bool) {
         let isHTML = response.isHTML
         guard response.isSuccess, readsAllTypes || isHTML else { return }
+        if response.isBodySkipped, response.contentType?.essence != "application/octet-stream" { return }
         output.warn(.responseTooLarge(response.url, limit: bodyBytesMax))
     }
 

@@ -51,6 +51,8 @@ extension Response {
     public var meta: [String: String] { request.meta }
     public var status: Int { download.status }
     var isHTTP2: Bool { download.isHTTP2 }
+    /// Whether a large media body was not downloaded.
+    var isBodySkipped: Bool { download.isBodySkipped }
     /// Decoded bytes.
     public var bodyBytes: Int { download.bodyBytes }
     /// Head and body as they were received.
