@@ -33,6 +33,19 @@ struct TrapCrawlTests {
         #expect(run.codes == [])
     }
 
+    @Test("Identical list pages are followed while their entries differ", arguments: [true, false])
+    func pagedList(isNumeric: Bool) async throws {
+        let crawl = try ResumableCrawl { request in
+            if let page = request.number(after: "/list/") {
+                return .sitePage("list", links: ["/part/\(page)", "/list/\(min(page + 1, Self.count))"])
+            }
+            guard let part = request.number(after: "/part/") else { return nil }
+            let name = String(part, radix: 2).map { $0 == "1" ? "long" : "short" }.joined(separator: " ")
+            return .sitePage("part", isNumeric ? "\(part * 7).50" : name)
+        }
+        #expect(try await crawl.start(["--no-state"], path: "/list/1").items.count == 2 * Self.count)
+    }
+
     @Test("Two patterns that generate each other end")
     func alternating() async throws {
         let crawl = try ResumableCrawl { request in

@@ -124,12 +124,12 @@ struct EngineCrawlTests {
     }
 
     @Test func `a start that redirects out of the scope is told by name`() async throws {
-        let site = FakeSite(["http://a.test/": .redirect(301, "http://www.a.test/")])
+        let site = FakeSite(["http://a.test/": .redirect(301, "http://www.b.test/")])
         let crawled = try await crawl(site, from: ["http://a.test/"], lanes: 2)
         let notice = try #require(crawled.summary.notices.first)
         #expect(crawled.summary.notices.count == 1)
         #expect(notice.url == "http://a.test/" && notice.kind == "scope")
-        #expect(notice.message.contains("www.a.test"))
+        #expect(notice.message.contains("www.b.test"))
     }
 
     // MARK: Failures and retries

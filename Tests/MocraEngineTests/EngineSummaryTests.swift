@@ -35,7 +35,7 @@ struct EngineSummaryTests {
                 limited by max_pages: 12,345 pages, 5.0 MiB in 1:05, 189.9 pages/s
                 status   2xx 2, 3xx 1, 4xx 1, other 1
                 fetches  12,400 (7 retries), 1.5 KiB received, 12,350 items
-                slowest  a.test 30 ms (most 50)
+                slowest  a.test 30 ms (max 50)
                 errors   connect 3, bomb 2, dns 2
                 skipped  scope 9
                 ledger   discovered 20 = done 11 + queued 0 + leased 0 + filtered 9 + dead 0, duplicates 0

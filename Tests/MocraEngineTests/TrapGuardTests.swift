@@ -23,7 +23,7 @@ private struct GuardedHost {
         finding = nil
         guard guardMachine.started(url, depth: fetched) else { return true }
         read += 1
-        let reading = guardMachine.read(url, PageText(Array(html.utf8).span, of: url))
+        let reading = guardMachine.read(url, PageText(Array(html.utf8).span, of: url), parent: url)
         finding = reading.finding
         if let repetition = reading.repetition {
             finding = guardMachine.generated(by: url, repetition, parent: url, depth: fetched)

@@ -48,7 +48,7 @@ extension FrontierMachine {
     /// What the page of a leased request says, whose entry asks for it. Returns what that says of its host.
     mutating func pageRead(_ id: RequestID, _ text: PageText) -> TrapGuardMachine.Finding? {
         table[id].isTextWanted = false
-        let reading = hosts[table[id].host].traps?.read(table[id].url, text)
+        let reading = hosts[table[id].host].traps?.read(table[id].url, text, parent: table[id].subject.parent)
         table[id].repetition = reading?.repetition
         return reading?.finding
     }

@@ -43,6 +43,8 @@ struct TrapGuardMachine: Sendable {
         var watched: UInt8 = 0
         /// Pages with new figures since the last of them that counted.
         var figurePages: UInt8 = 0
+        /// How many more pages count as having new figures, because a page that it led to had some.
+        var figureCredit: UInt8 = 0
         /// Whether a page without new text led to a new URL.
         var generates = false
         var depthMin = UInt32.max
@@ -119,12 +121,16 @@ struct TrapGuardMachine: Sendable {
     }
 
     /// A page was read. Returns whether it repeats earlier pages, and what to persist.
-    mutating func read(_ url: WebURL, _ text: PageText) -> (repetition: Repetition?, finding: Finding?) {
+    mutating func read(_ url: WebURL, _ text: PageText, parent: WebURL?) -> (
+        repetition: Repetition?, finding: Finding?
+    ) {
         let shape = URLShape(url)
         // A page that was on its way when its shape was closed says nothing against the wider ones.
         guard !isClosed(shape), let key = bearer(of: shape), var crowd = crowds[key] else {
             return (nil, nil)
         }
+        // The pages of a list may all look alike while their entries differ.
+        let list = parent.flatMap { bearer(of: URLShape($0)) }.flatMap { $0 == key ? nil : $0 }
         if !text.saysEnough || learn(text, in: shape.area) {
             crowd.watched -= min(crowd.watched, 1)
             crowds[key] = crowd
@@ -137,10 +143,16 @@ struct TrapGuardMachine: Sendable {
                 // Less is not remembered.
                 if repeats >= Self.findingGap { lowered[key] = left }
             }
+            if text.saysEnough, let list, let repeats = crowds[list]?.repeats {
+                crowds[list]?.repeats = 0
+                if repeats >= Self.findingGap { lowered[list] = 0 }
+            }
             return (nil, lowered.isEmpty ? nil : .suspected(lowered))
         }
         crowds[key]?.watched = Self.watchedMax
-        return (learn(text.figures) ? .exact : .newFigures, nil)
+        if learn(text.figures) { return (.exact, nil) }
+        if let list { crowds[list]?.figureCredit = Self.watchedMax }
+        return (.newFigures, nil)
     }
 
     /// A page that repeats earlier ones was the first to link to some URL. Returns what to persist.
@@ -152,7 +164,8 @@ struct TrapGuardMachine: Sendable {
         guard var crowd = crowds[key], depth > crowd.depthMin,
             isClosed(source) || bearer(of: source).flatMap({ crowds[$0] })?.generates == true
         else { return nil }
-        if repetition == .newFigures {
+        if repetition == .newFigures || crowd.figureCredit > 0 {
+            crowd.figureCredit -= min(crowd.figureCredit, 1)
             crowd.figurePages = (crowd.figurePages + 1) % Self.figurePagesPerRepeat
             crowds[key] = crowd
             guard crowd.figurePages == 0 else { return nil }
