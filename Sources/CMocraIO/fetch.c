@@ -1,5 +1,6 @@
 // Fetch slots: from the written request to the completion. A fetch resolves its host, waits for a connection,
 // is served by it, and holds what it received until the caller releases it.
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -297,6 +298,9 @@ void fetch_finish(mocra_loop *loop, fetch *item, int error) {
                  item->connection == MOCRA_NONE);
     mocra_timers_clear(&loop->timers, item->index);
     if (error != MOCRA_OK && item->downgraded) http2_fallback_failed(loop, item, error);
+    if (error == MOCRA_ERR_HEADER_TOO_LARGE)
+        snprintf(item->response.reason, sizeof(item->response.reason), "%u bytes (max_header_size raises it)",
+                 loop->options.header_bytes_max);
     // What came over a connection of another protocol stands for itself, whatever its end.
     bool is_kept = item->upgrades && item->response.head != NULL;
     if (error != MOCRA_OK && !is_kept) fetch_reset_response(loop, item);

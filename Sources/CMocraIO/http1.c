@@ -7,7 +7,7 @@
 //   the reader to replace each control character by a space.
 // - Any other malformed line goes to http1_lenient.c. A NUL is an error.
 // - Chunked takes precedence over Content-Length (§6.3). Invalid or conflicting lengths are an error, even
-//   where no body follows.
+//   where no body follows. An empty length or -1 means that the server does not know it.
 // - If a proxy on the way could have framed the response differently, the connection is not reused, so that
 //   leftover bytes cannot be read as the next response.
 #include "mocra_http1.h"
@@ -37,6 +37,7 @@ typedef struct facts {
     uint32_t lengths;  // values of Content-Length
     uint16_t coding;
     bool chunked;
+    bool length_unknown;  // Content-Length is empty or -1
     bool length_bad;
     bool transfer_bad;
     bool close;
@@ -188,11 +189,13 @@ static bool length_parse(const uint8_t *data, mocra_span digits, uint64_t *out) 
 }
 
 static void content_length_read(const uint8_t *data, mocra_span value, facts *facts) {
+    if (value.length == 0 || EQUALS(data, value, "-1")) {
+        facts->length_unknown = facts->close = true;
+        return;
+    }
     mocra_span element;
-    bool any = false;
     while (list_next(data, &value, &element)) {
         uint64_t length = 0;
-        any = true;
         if (!length_parse(data, element, &length) || (facts->lengths > 0 && length != facts->length)) {
             facts->length_bad = true;
             return;
@@ -200,9 +203,8 @@ static void content_length_read(const uint8_t *data, mocra_span value, facts *fa
         facts->length = length;
         facts->lengths++;
     }
-    // An empty value, or a comma that nothing follows.
-    bool comma_last = any && data[value.offset - 1] == ',';
-    facts->length_bad = facts->length_bad || !any || comma_last;
+    // A comma that nothing follows.
+    facts->length_bad = facts->length_bad || data[value.offset - 1] == ',';
 }
 
 static void connection_read(const uint8_t *data, mocra_span value, facts *facts) {
@@ -220,23 +222,6 @@ static bool equals_any(const uint8_t *data, mocra_span span, const char *const *
         }
     }
     return false;
-}
-
-static void transfer_encoding_read(const uint8_t *data, mocra_span value, facts *facts) {
-    static const char *const no_codings[] = {"", "identity", "none", "binary", "8bit", "7bit", NULL};
-    if (!facts->chunked && EQUALS(data, value, "chunked")) {
-        facts->chunked = true;
-        return;
-    }
-    facts->close = true;
-    mocra_span element;
-    while (list_next(data, &value, &element)) {
-        if (EQUALS(data, element, "chunked")) {
-            facts->chunked = true;
-        } else if (!equals_any(data, element, no_codings)) {
-            facts->transfer_bad = true;
-        }
-    }
 }
 
 // A value such as "none" or "UTF-8" names no coding and is ignored. A real coding without a decoder is
@@ -284,6 +269,33 @@ uint16_t mocra_coding_add(uint16_t coding, const uint8_t *value, size_t length) 
     return coding;
 }
 
+// Ignoring a misspelt "chunked" would leave the chunk sizes in the body.
+static bool resembles_chunked(const uint8_t *data, mocra_span name) {
+    uint32_t length = sizeof("chunk") - 1;
+    for (uint32_t i = 0; i + length <= name.length; i++) {
+        if (equals(data, (mocra_span){name.offset + i, length}, "chunk", length)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void transfer_encoding_read(const uint8_t *data, mocra_span value, facts *facts) {
+    if (!facts->chunked && EQUALS(data, value, "chunked")) {
+        facts->chunked = true;
+        return;
+    }
+    facts->close = true;
+    mocra_span element;
+    while (list_next(data, &value, &element)) {
+        if (EQUALS(data, element, "chunked")) {
+            facts->chunked = true;
+        } else if (coding_named(data, element) != MOCRA_CODING_IDENTITY || resembles_chunked(data, element)) {
+            facts->transfer_bad = true;
+        }
+    }
+}
+
 // Reads the headers that decide on framing, connection and coding. False when one of them is
 // doubtful.
 static bool field_read(const uint8_t *data, const mocra_header *field, bool doubtful, facts *facts) {
@@ -321,7 +333,7 @@ static bool field_read(const uint8_t *data, const mocra_header *field, bool doub
 
 // RFC 9112 §6.3, with the choices at the top of this file.
 static int framing_decide(const facts *facts, bool head_request, mocra_http1_head *head) {
-    if (facts->length_bad) {
+    if (facts->length_bad || (facts->length_unknown && facts->lengths > 0)) {
         return MOCRA_ERR_FRAMING_AMBIGUOUS;
     }
     bool chunked = facts->chunked;

@@ -208,8 +208,8 @@ enum HeadTables {
     ].map { .refuses("HEADER_SYNTAX", "HTTP/1.1 200 OK\r\n\($0)\r\n") }
 
     private static let framing: [HeadCase] = [
-        "Content-Length: 5\r\nContent-Length: 6\r\n", "Content-Length: 5, 6\r\n", "Content-Length: \r\n",
-        "Content-Length: -1\r\n", "Content-Length: +1\r\n", "Content-Length: 1 2\r\n",
+        "Content-Length: 5\r\nContent-Length: 6\r\n", "Content-Length: 5, 6\r\n",
+        "Content-Length: -2\r\n", "Content-Length: +1\r\n", "Content-Length: 1 2\r\n",
         "Content-Length: 0x10\r\n", "Content-Length: 5,\r\n", "Content-Length: ,5\r\n",
         "Content-Length: 5,,5\r\n", "Content-Length: 5;\r\n", "Content-Length: 1.0\r\n",
         "Content-Length: \"5\"\r\n", "Content-Length: 1e3\r\n", "Content-Length: \u{b2}\r\n",

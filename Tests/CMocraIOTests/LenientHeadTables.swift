@@ -2,7 +2,13 @@
 import CMocraIO
 
 enum LenientHeadTables {
-    static let all: [HeadCase] = statusLines + ignoredLines + repairedLines + chunked
+    static let all: [HeadCase] = statusLines + ignoredLines + repairedLines + chunked + unknownLengths
+
+    private static let unknownLengths: [HeadCase] = ["", "-1"].map { (value: String) in
+        .accepts(
+            "unknown length \(value)", "HTTP/1.1 200 OK\r\nContent-Length: \(value)\r\n\r\n",
+            ParsedHead(headers: [["Content-Length", value]]))
+    }
 
     private static let statusLines: [HeadCase] = [
         " HTTP/1.1 200 OK", "http/1.1 200 OK", "HTTP/2 200 OK", "HTTP/2.0 200 OK", "HTTP/1.1\t200\tOK",
@@ -21,6 +27,7 @@ enum LenientHeadTables {
         line("Content-Length:\r\n 2", [["Content-Length", "2"]]),
         line("Content-Length : 2", [["Content-Length", "2"]], folded: false),
         line("Transfer-Encoding: identity", [["Transfer-Encoding", "identity"]], folded: false),
+        line("Transfer-Encoding: utf-8", [["Transfer-Encoding", "utf-8"]], folded: false),
         line("Transfer-Encoding:", [["Transfer-Encoding", ""]], folded: false),
     ]
 

@@ -390,10 +390,13 @@ struct FetchDNSTests {
     func settings() throws {
         let cases: [(String, (inout FetchConfiguration) -> Void)] = [
             (
-                "dnsServers: the DNS server \"dns.test\" is no address",
+                "dnsServers: the DNS server \"dns.test\" is not an IP address",
                 { $0.dnsServers = ["1.1.1.1", "dns.test"] }
             ),
-            ("resolve: the given address \"a.test:80\" is not of the form", { $0.resolve = ["a.test:80"] }),
+            (
+                "resolve: the address override \"a.test:80\" is not of the form",
+                { $0.resolve = ["a.test:80"] }
+            ),
             ("dnsTimeoutMs is 0", { $0.dnsTimeoutMs = 0 }),
             ("dnsTries is 100", { $0.dnsTries = 100 }),
             ("dnsCacheMax is -1", { $0.dnsCacheMax = -1 }),

@@ -170,7 +170,7 @@ struct FetchFailureTests {
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\nhello\r\n0\r\n\r\n",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhelloX0\r\n\r\n",
             "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nffffffffffffffffff\r\nhello\r\n0\r\n\r\n",
-            "HTTP/1.1 200 OK\r\nTransfer-Encoding: banana\r\n\r\nhello",
+            "HTTP/1.1 200 OK\r\nTransfer-Encoding: compress\r\n\r\nhello",
         ])
     func protocolErrors(answer: String) async throws {
         let origin = try ScriptedOrigin { _ in [.text(answer), .close] }

@@ -132,6 +132,10 @@ static int64_t lengths_read(const mocra_http1_head *head, const uint8_t *data) {
         }
         char text[INPUT_BYTES_MAX];
         value_text(data, field.value, text, sizeof(text));
+        if (text[0] == 0 || strcmp(text, "-1") == 0) {
+            REQUIRE(!head->keep_alive && head->framing != MOCRA_FRAMING_LENGTH);
+            continue;
+        }
         char *next = text;
         for (char *part = strsep(&next, ","); part != NULL; part = strsep(&next, ",")) {
             part += strspn(part, " \t");
