@@ -58,6 +58,16 @@ static int on_header(nghttp2_session *nghttp2, const nghttp2_frame *frame, const
     return owner->stream_error == MOCRA_OK ? 0 : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
 
+// Without this callback some versions of nghttp2 silently drop an invalid field, which may be a Location. A
+// protocol error leads to HTTP/1.1, where the field can be read.
+static int on_invalid_header(nghttp2_session *nghttp2, const nghttp2_frame *frame, const uint8_t *name,
+                             size_t name_length, const uint8_t *value, size_t value_length, uint8_t flags,
+                             void *context) {
+    (void)nghttp2, (void)frame, (void)name, (void)name_length;
+    (void)value, (void)value_length, (void)flags, (void)context;
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+}
+
 // The answer is whole, or cut at its limit.
 static void complete(http2_session *session, fetch *owner, bool cut) {
     int result = receive_finish_body(owner, cut);
@@ -209,6 +219,9 @@ static int on_stream_close(nghttp2_session *nghttp2, int32_t stream, uint32_t co
 
 static int on_sent(nghttp2_session *nghttp2, const nghttp2_frame *frame, void *context) {
     http2_session *session = context;
+    // Recent versions of nghttp2 detect some floods before the session's own limit is reached.
+    if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code == NGHTTP2_ENHANCE_YOUR_CALM)
+        session->fault = MOCRA_ERR_FLOOD;
     if (frame->hd.type != NGHTTP2_HEADERS) return 0;
     fetch *owner = owner_of(nghttp2, frame->hd.stream_id);
     if (owner == NULL) return 0;
@@ -245,6 +258,7 @@ static void make_callbacks(void) {
     }
     nghttp2_session_callbacks_set_on_begin_headers_callback(shared_callbacks, on_begin_headers);
     nghttp2_session_callbacks_set_on_header_callback(shared_callbacks, on_header);
+    nghttp2_session_callbacks_set_on_invalid_header_callback(shared_callbacks, on_invalid_header);
     nghttp2_session_callbacks_set_on_frame_recv_callback(shared_callbacks, on_frame);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(shared_callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(shared_callbacks, on_stream_close);

@@ -107,7 +107,7 @@ struct FetchDNSHostileTests {
                 == "DNS_FAILED")
     }
 
-    @Test("Garbage behind a right number and question fails; other garbage is as good as silence")
+    @Test("A malformed response fails the lookup or is ignored")
     func garbage() async throws {
         let origin = try origin()
         #expect(
@@ -126,7 +126,9 @@ struct FetchDNSHostileTests {
         for bytes in [[], [1], [UInt8](repeating: 0xff, count: 300), [UInt8](repeating: 0, count: 12)]
             as [[UInt8]]
         {
-            #expect(try await outcome(origin) { _ in .bytes(bytes) } == "DNS_TIMEOUT")
+            // c-ares 1.18 ignores a datagram that it cannot parse, and 1.34 fails the query.
+            let code = try await outcome(origin) { _ in .bytes(bytes) }
+            #expect(code == "DNS_TIMEOUT" || code == "DNS_FAILED")
         }
         #expect(origin.counts.accepted == 0)
     }
