@@ -32,8 +32,7 @@ struct EmbeddingGuideTests {
         let ids = UUIDv7Generator()
         let id = ids.next()
         var envelope = Envelope(
-            .request, namespace: "shop", module: "catalogue", node: "detail", id: id, created: id.milliseconds
-        )
+            .request, namespace: "shop", module: "books", node: "detail", id: id, created: id.milliseconds)
         var message = RequestMessage()
         message.url = "https://docs.example.org/"
         try envelope.setMessage(message, .messagePack)  // must match the envelope's kind

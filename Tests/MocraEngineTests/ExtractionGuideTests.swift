@@ -14,7 +14,7 @@ struct Books: Spider {
     func parse(_ page: borrowing Response, into output: inout Output<Item>) throws {
         for book in page.css("article.book") {
             let title = try book.css("h3 a::attr(title)").first()
-            let price = try book.xpath(".//p[@class='price']").regex("[0-9.]+").first()
+            let price = try book.xpath(".//p[@class='price']").regex("[0-9.,]+").first()
             try output.emit(Item(title: title, price: price, id: book["data-id"]))
         }
         output.follow(page.css("li.next a"))
