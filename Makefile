@@ -1,5 +1,6 @@
 # The front door: each target is one script, so that all of them also work without make.
-.PHONY: help run test test-full build install docs lint format sanitize fuzz bench soak package verify size clean
+.PHONY: help run test test-full build install docs lint format sanitize fuzz
+.PHONY: bench soak package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
