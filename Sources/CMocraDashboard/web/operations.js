@@ -136,7 +136,7 @@ async function refreshDeadLetters() {
  * A run ID starts with a timestamp, so its end tells runs apart best.
  * @type {(run: Run) => string}
  */
-const runLabel = run => `${run.modules.join('+')} …${run.id.slice(-6)}`;
+const runLabel = run => `${run.modules.join('+')}\u00a0#${run.id.slice(-6)}`;
 
 /** @type {(run: Run) => Row[]} */
 function warningRows(run) {

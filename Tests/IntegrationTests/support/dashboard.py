@@ -205,8 +205,8 @@ async def check_appearance(page):
         if node.get("role", {}).get("value") in roles and not node.get("ignored"):
             assert node.get("name", {}).get("value"), f"no accessible name: {node}"
     backgrounds = {
-        await page.picture("dashboard", 1200, 1040, "light"),
-        await page.picture("dashboard-dark", 1200, 1040, "dark"),
+        await page.picture("dashboard", 1200, 1074, "light"),
+        await page.picture("dashboard-dark", 1200, 1074, "dark"),
     }
     assert len(backgrounds) == 2, "the light and dark themes are the same"
     await page.picture("dashboard-phone", 390, 844, "dark")
