@@ -203,7 +203,7 @@ struct CrawlStateTests {
             try Data(cut).write(to: URL(fileURLWithPath: crawl.output))
             let result = try await Mocra.run(crawl.resume(["--max-pages", "99"]))
             expectEnded(result, ExitCode.failed)
-            expectOneClearLine(result, mentions: [crawl.output, "put it back"])
+            expectOneClearLine(result, mentions: [crawl.output, "restore it"])
             #expect(try readBytes(crawl.output) == cut, "it is left as it was found")
         }
         // More than was committed is the end of a process that died; it is cut off.
