@@ -147,7 +147,7 @@ struct FetchCommand: AsyncParsableCommand {
         do throws(URLError) {
             target = try WebURL(url)
         } catch {
-            throw Ending(Ending.wrongUse, "\(url.debugDescription): \(error)")
+            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
         }
         guard !target.hasCredentials else {
             throw Ending(

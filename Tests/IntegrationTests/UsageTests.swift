@@ -56,7 +56,7 @@ struct UsageTests {
         let isField = arguments.contains("--header") || arguments.contains("-H")
         let mention =
             isField && !wrong.hasPrefix("User-Agent")
-            ? "header field"
+            ? " header "
             : arguments.count == 1 && arguments != ["no-such-command"] ? "url" : visible(wrong)
         expectOneClearLine(result, mentions: [mention])
     }
@@ -69,6 +69,12 @@ struct UsageTests {
         expectEnded(result, ExitCode.done)
         #expect(result.standardError == "")
         #expect(result.standardOutput.contains("mocra \(command)"))
+    }
+
+    @Test("An invalid URL is reported without its password")
+    func invalidURLHidesPassword() async throws {
+        let result = try await Mocra.run(["fetch", "http://localhost:hunter2/x@127.0.0.1/"])
+        #expect(result.exitCode == 2 && !result.standardError.contains("hunter2"))
     }
 
     @Test("A list of nothing but malformed lines is wrong use")
