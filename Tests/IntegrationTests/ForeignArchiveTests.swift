@@ -84,15 +84,30 @@ struct ForeignArchiveTests {
             record("response", "twice", ["Content-Length: 1"], page("x")),
             String(record("response", "crash", [], "").prefix(80)),
         ]
-        // In one gzip stream, a length that is too large takes the following records with it.
-        if layout != .gzipWhole {
-            bad += [30, 1 << 40].map { record("response", "long", [], page("x"), excess: $0) }
+        // In one gzip stream, a length that is far too large takes the following records with it.
+        for excess in layout == .gzipWhole ? [30, 5_000] : [30, 1 << 40] {
+            bad.append(record("response", "long", [], page("x"), excess: excess))
         }
         let records = bad.enumerated().flatMap { [$1, record("response", "\($0)", [], page("ok"))] }
         let (items, result) = try await replay(layout, records + [record("response", "0", [], "no HTTP")])
         #expect(items == bad.indices.map { "\($0)=ok" }.joined(separator: " "))
         #expect(result.exitCode == 1)
         #expect(result.standardError.contains("damaged sections: \(bad.count), unreadable responses: 1"))
+    }
+
+    @Test("a good capture survives a damaged file start, later failures and a revisit without its original")
+    func repeatedCaptures() async throws {
+        let records = [
+            "\0\0\0\r\n", record("response", "a", [], page("old")), record("response", "a", [], page("new")),
+            record("response", "a", [], "HTTP/1.1 503 Busy\r\n\r\nlater"),
+            record("response", "a", [], Self.head + "\r\n"),
+            record("response", "b", [], page("kept")),
+            record("revisit", "b", ["WARC-Refers-To: <urn:x:1>"], ""),
+        ]
+        let (items, result) = try await replay(.plain, records)
+        #expect(items == "a=new b=kept")
+        #expect(result.standardError.contains("repeated captures skipped: 3"))
+        #expect(result.standardError.contains("damaged sections: 1, unreadable responses: 1"))
     }
 
     @Test("bodies are read however they were stored, and incomplete ones are flagged")

@@ -40,7 +40,7 @@ public struct ArchiveReplay: Sendable {
 
     /// What a first pass finds out: answers are counted over all files.
     private struct Survey {
-        var lastAnswers: [URLFingerprint: Int] = [:]
+        var captures = CaptureSelection()
         /// Records to which others refer for their body.
         var originals = ArchivedOriginals()
         /// Whether pages are there that this module was asked about. It is then not asked about others.
@@ -93,12 +93,17 @@ public struct ArchiveReplay: Sendable {
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
         let survey = try survey(paths)
         var summary = Summary()
+        if survey.captures.superseded > 0 {
+            summary.note(
+                "repeated captures skipped: \(survey.captures.superseded); each URL is replayed once, from"
+                    + " its last successful capture if it has one")
+        }
         var number = 0
         for path in paths {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
             while let answer = try answers.next() {
                 number += 1
-                guard isPage(answer), survey.lastAnswers[identity(of: answer)] == number,
+                guard isPage(answer), survey.captures.contains(answer, number: number),
                     !survey.hasOwnPages || answer.facts?.module == module.name
                 else { continue }
                 switch try ArchivedResponse(answer.record, originals: survey.originals) {
@@ -130,11 +135,12 @@ public struct ArchiveReplay: Sendable {
                 number += 1
                 guard isPage(answer) else { continue }
                 survey.originals.expect(answer.record)
-                survey.lastAnswers[identity(of: answer)] = number
+                survey.captures.add(answer, number: number)
                 if answer.facts?.module == module.name { survey.hasOwnPages = true }
             }
         }
         try survey.originals.locate(in: paths)
+        survey.captures.finish(survey.originals)
         return survey
     }
 
@@ -142,16 +148,6 @@ public struct ArchiveReplay: Sendable {
     private func isPage(_ answer: ArchivedAnswers.Answer) -> Bool {
         if let facts = answer.facts { return facts.turn != nil }
         return !(answer.record.url?.hasSuffix("/robots.txt") ?? false)
-    }
-
-    /// Of the responses with one identity only the last is replayed. A 304 or an unreadable record of another
-    /// tool has its own, so that it does not hide an earlier capture of the page.
-    private func identity(of answer: ArchivedAnswers.Answer) -> URLFingerprint {
-        let (record, facts) = (answer.record, answer.facts)
-        let hasContent = facts != nil || record.kind != .response || (record.httpHead?.status ?? 304) != 304
-        let text =
-            "\(facts?.module ?? "") \(facts?.node ?? "") \(hasContent) \(record.url ?? "\(answer.place)")"
-        return URLFingerprint(Array(text.utf8).span)
     }
 
     // MARK: One page

@@ -35,6 +35,12 @@ struct ArchivedOriginals {
 
     /// The record with the revisit's payload; nil if the archives lack it.
     func original(of revisit: WARCRecord) throws(WARCError) -> WARCRecord? {
+        guard let place = place(ofOriginal: revisit) else { return nil }
+        if let record = cached[place] { return record }
+        return try ArchivedAnswers.record(at: place)
+    }
+
+    func place(ofOriginal revisit: WARCRecord) -> ArchivedAnswers.Place? {
         let keys = Keys(referredToBy: revisit)
         func matches(_ key: URLFingerprint?) -> [Candidate] { key.flatMap { candidates[$0] } ?? [] }
         var found =
@@ -48,9 +54,7 @@ struct ArchivedOriginals {
                 $0.date < $1.date
             }
         }
-        guard let place = found?.place else { return nil }
-        if let record = cached[place] { return record }
-        return try ArchivedAnswers.record(at: place)
+        return found?.place
     }
 
     private mutating func add(_ record: WARCRecord, at place: ArchivedAnswers.Place) {

@@ -67,7 +67,7 @@ struct WARCReader: ~Copyable {
     /// A record was read from the member that is being read.
     private var hasRecordBefore = false
     private var isMemberBroken = false
-    /// How much was read again in search of gzip members.
+    /// How much was read again in search of records and gzip members.
     private var rewoundBytes = 0
 
     /// - Parameters:
@@ -108,20 +108,29 @@ struct WARCReader: ~Copyable {
         if checksLength, isPlain { try checkEnd(of: start, blockBytes: head.length) }
         var record = WARCRecord(fields: head.fields, block: [])
         var rest = head.length
+        var tail: [UInt8] = []
         while rest > 0 {
             let count = min(rest, content.count - position)
             let room = min(count, blockBytesMax - record.block.count)
             record.block += content[position..<position + room]
+            if checksLength, !isPlain {
+                tail += content[position..<position + count].dropFirst(max(0, rest - Self.pieceBytes))
+            }
             position += count
             rest -= count
-            if rest > 0, try !fill() { throw .truncated(path: path, offset: start) }
+            if rest > 0, try !fill() {
+                unread(tail)
+                throw .truncated(path: path, offset: start)
+            }
         }
         var entry = Entry(record: record, offset: start, isCut: record.block.count < head.length)
         hasRecordBefore = true
         if checksLength, !isPlain {
             while content.count - position < Self.lookaheadBytes, try fill() {}
             guard Self.isRecordEnd(content[position...].prefix(Self.lookaheadBytes)) else {
-                throw damaged(start, Self.wrongLength)
+                unread(tail)
+                // The offset is that of the member, which may hold the whole archive.
+                throw damaged(start, "\(Self.wrongLength) (\(record.url?.debugDescription ?? "no URL"))")
             }
         }
         if isPlain {
@@ -136,7 +145,7 @@ struct WARCReader: ~Copyable {
 
     /// The next intact record, and the first error in what was skipped to reach it or the end of the file.
     ///
-    /// Errors: the file cannot be read, or does not start like an archive.
+    /// Errors: the file cannot be read, or has no record in its first MiB.
     mutating func nextIntact() throws(WARCError) -> (entry: Entry?, skipped: WARCError?) {
         var skipped: WARCError?
         while true {
@@ -149,7 +158,11 @@ struct WARCReader: ~Copyable {
                 return (entry, skipped)
             } catch {
                 if case .cannotRead = error { throw error }
-                if !hasRecordBefore, error == damaged(0, Self.noVersion) { throw error }
+                if !hasRecordBefore, error == damaged(0, Self.noVersion),
+                    try !findVersionLine(within: 1 << 20)
+                {
+                    throw error
+                }
                 if skipped == nil { skipped = error }
             }
         }
@@ -182,23 +195,42 @@ struct WARCReader: ~Copyable {
     /// Advances to the next version line, the next gzip member or the end of the file.
     private mutating func resynchronize() throws(WARCError) {
         if isMemberBroken { return try findMember() }
+        _ = try findVersionLine(within: .max)
+    }
+
+    /// Rereading is limited to a multiple of the progress, which keeps the time linear.
+    private var mayRewind: Bool { rewoundBytes <= 8 * inputOffset + (1 << 20) }
+
+    /// Puts back the end of a compressed block whose length was wrong, since other records may start in it.
+    private mutating func unread(_ tail: [UInt8]) {
+        guard mayRewind else { return }
+        rewoundBytes += tail.count
+        content.replaceSubrange(0..<position, with: tail)
+        position = 0
+    }
+
+    private mutating func findVersionLine(within bytesMax: Int) throws(WARCError) -> Bool {
+        var searched = 0
         repeat {
             if let found = (position..<content.count).first(where: { isVersionLine(at: $0) }) {
                 position = found
-                return
+                return true
             }
+            searched += content.count - position
+            if searched >= bytesMax { return false }
             position = max(position, content.count - Self.lookaheadBytes)
         } while try fill()
         position = content.count
+        return false
     }
 
     /// Inflating a broken member may consume the following ones, so the search starts just after its first
-    /// byte. Rereading is limited to a multiple of the progress, which keeps the time linear.
+    /// byte.
     private mutating func findMember() throws(WARCError) {
         (content, position, isInMember, isMemberBroken) = ([], 0, false, false)
         let target = memberStart + 1
         let distance = inputOffset - target
-        if rewoundBytes <= 8 * inputOffset + (1 << 20) {
+        if mayRewind {
             rewoundBytes += distance
             if distance <= inputPosition {
                 inputPosition -= distance
