@@ -27,6 +27,13 @@ struct FieldConversionTests {
             (1,234.00) | null | conversion_failed
             5.00- EUR | null | conversion_failed
             $5 B&B | null | conversion_failed
+            $19<sup>99</sup> | 19.99
+            1.299<sup>95</sup> € | 1299.95
+            <b>1</b><b>2.5</b> | 12.5 | split_number
+            S/.25.5 | 25.5
+            $1.2T | null | conversion_failed
+            5 MEUR | null | conversion_failed
+            (USD 5.00) | null | conversion_failed
             1½ | null | conversion_failed
             Call us | null | conversion_failed
             """
@@ -58,6 +65,7 @@ struct FieldConversionTests {
         ),
         ("type = 'int', match = '[0-9]+'", "$12.50 | 12\n£1,299 | 1299\n100,200 | 100 | partial_number"),
         ("type = 'float', match = '[0-9.]+'", "$1 299.5 | 1299.5\n1,299 EUR | null | ambiguous_value"),
+        ("type = 'float', match = '[0-9.]+'", "-5.2 | 5.2 | partial_number\n$2.5M | 2.5 | partial_number"),
         ("type = 'int', match = '([0-9]+),'", "$1,299 | 1"),
         ("type = 'bool', default = false", "Yes | true\nperhaps | false | conversion_failed"),
         (
@@ -82,6 +90,11 @@ struct FieldConversionTests {
             Tues, 5 Mar 24 1:2:0 GMT | 2024-03-05T01:02
             2024-03-05+01:00 | null | conversion_failed
             5 Mar 2024 noon | null | conversion_failed
+            March 5, 2024 (PST) 9:00 am | 2024-03-05T17:00
+            2024年3月5日 中午1:30 | 2024-03-05T13:30
+            平成30年3月5日 | null | conversion_failed
+            25/12/2567 | null | conversion_failed
+            北京时间2024年3月5日 10:00 | null | conversion_failed
             1709632800 | 2024-03-05T10:00
             01/02/2024 | null | ambiguous_value
             31/02/2024 | null | conversion_failed
@@ -158,15 +171,16 @@ struct FieldConversionTests {
                 headers: {X-Version: 1.10, X-Token: "{{secret.token}}"}
                 nodes:
                   - key: page
-                    request: {json: {zip: 01234, country: no, size: 5}}
+                    request: {json: {zip: 01234, all: no, size: 5}}
                     fields:
                       echo: css:p
                       text: {css: b, default: no}
                       flag: {css: b, type: bool, default: no}
             """)
         let result = try await Mocra.run(["crawl", "--module", path] + ModuleRun.flags)
+        #expect(result.standardError.contains("m.YAML:7: no is sent as false"))
         for part in [
-            "POST /a ", "POST /b ", ": 1.10 ", ": abc ", #"\"01234\",\"country\":\"no\",\"size\":5"#,
+            "POST /a ", "POST /b ", ": 1.10 ", ": abc ", #"\"01234\",\"all\":false,\"size\":5"#,
             #""no","flag":false"#,
         ] {
             #expect(result.standardOutput.contains(part), "\(result.standardError)")

@@ -57,6 +57,15 @@ struct PaginationTests {
         #expect(run.items == Self.items(1...1) && run.messages.contains("pagination_repeated"))
     }
 
+    @Test(arguments: [(3, 3, "pagination_repeated"), (1, 4, "pagination_stalled")])
+    func changingTextInRowsDoesNotHideARepeat(rows: Int, items: Int, warning: String) async throws {
+        let step = "each = 'css:p'\nfields = { id = 'css:b' }\npaginate = { page = 'p' }"
+        let run = try await ModuleRun(step) { request in
+            (1...rows).map { "<p><b>\($0)</b> \(request.index)" }.joined()
+        }
+        #expect(run.items.count == items && run.messages.contains(warning))
+    }
+
     @Test func differentRowsWithEqualFieldsAreNew() async throws {
         let step = "each = 'css:p'\nfields = { id = 'css:b' }\npaginate = { page = 'p', max = 3 }"
         let run = try await ModuleRun(step) { "<p><b>same</b>\($0.target)" }

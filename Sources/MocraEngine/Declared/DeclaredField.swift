@@ -57,6 +57,7 @@ struct DeclaredField: Sendable {
     private struct Found {
         var value: DeclaredValue
         var match: TextMatch?
+        var split: SplitDigits?
     }
 
     private var valueKind: Kind? { kind == .list ? elementKind : kind }
@@ -99,9 +100,20 @@ struct DeclaredField: Sendable {
         case .expression(let expression) where valueKind == .url:
             values = expression.links(in: part, of: page, max: max).prefix(max).map(DeclaredValue.text)
         case .expression(let expression):
-            values = expression.values(in: part, of: page, max: max, keepsNumbers: isNumeric && match == nil)
+            if isNumeric, let selection = expression.selection(in: part, of: page) {
+                let texts = kind == .list ? selection.texts : selection.nodes.prefix(1).map(\.text)
+                return zip(selection.nodes, texts).map { numeric($0, text: $1) }
+            }
+            values = expression.values(in: part, of: page, max: max)
         }
         return (kind == .list ? values.flatMap(\.elements) : values).map { Found(value: $0) }
+    }
+
+    private func numeric(_ node: HTMLNode, text: String) -> Found {
+        if node.isNumber, match == nil, let number = Double(text) { return Found(value: .number(number)) }
+        let split = SplitDigits(in: node)
+        if valueKind == .float, let price = split?.price(in: text) { return Found(value: .text(price)) }
+        return Found(value: .text(text), split: split)
     }
 
     /// After `trim` and `match`; nil if nothing is left.
@@ -116,7 +128,9 @@ struct DeclaredField: Sendable {
                 first = match.firstMatch(in: "<![CDATA[\(found.value.text)]]>", faults: faults)
             }
             guard let first else { return nil }
-            found = Found(value: .text(first.value), match: isNumeric && !splitsNumbers ? first : nil)
+            found = Found(
+                value: .text(first.value), match: isNumeric && !splitsNumbers ? first : nil,
+                split: found.split)
         }
         // An element without a text says nothing.
         return found.value == .null || found.value == .text("") ? nil : found
@@ -143,7 +157,11 @@ struct DeclaredField: Sendable {
     private func number(_ found: Found) -> Conversion<String> {
         guard case .text(let text) = found.value else { return Conversion(found.value.text) }
         let reader = NumberReader(locale: locale, wantsInteger: valueKind == .int)
-        return found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
+        var number = found.match.map { reader.read($0) } ?? reader.read(String(text[...].trimmed))
+        if number.problem == nil, let split = found.split, text.contains(split.joined) {
+            number.problem = .splitDigits
+        }
+        return number
     }
 
     /// Also takes 5.0 and 5e3.
@@ -190,16 +208,11 @@ extension PageExpression {
     /// What it finds in a part of a page, so many at most. In a value of JSON only paths and patterns find
     /// something.
     func values(
-        in part: DeclaredPart, of page: borrowing Response, max: Int = .max, keepsNumbers: Bool = false
+        in part: DeclaredPart, of page: borrowing Response, max: Int = .max
     ) -> [DeclaredValue] {
         switch self {
         case .css, .xpath:
             guard let selection = selection(in: part, of: page) else { return [] }
-            if keepsNumbers, let first = selection.nodes.first, first.isNumber,
-                let number = Double(first.text)
-            {
-                return [.number(number)]
-            }
             let texts = max == 1 ? selection.nodes.prefix(1).map(\.text) : selection.texts
             return texts.map(DeclaredValue.text)
         case .json(let path):
@@ -231,7 +244,7 @@ extension PageExpression {
     }
 
     /// Nil for expressions that are not of HTML, and for parts that are not.
-    private func selection(in part: DeclaredPart, of page: borrowing Response) -> HTMLSelection? {
+    fileprivate func selection(in part: DeclaredPart, of page: borrowing Response) -> HTMLSelection? {
         switch (self, part) {
         case (.css(let selector), .page): page.document.css(selector)
         case (.css(let selector), .element(let node)): node.css(selector)

@@ -52,7 +52,7 @@ public struct DeclaredModule: Sendable {
         return modules
     }
 
-    /// What was guessed or skipped while reading its seed lists.
+    /// What was guessed or skipped while reading its seed lists and requests.
     package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
 
     /// Whether a person is asked about some of its items.

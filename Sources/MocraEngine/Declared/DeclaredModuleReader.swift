@@ -68,6 +68,7 @@ struct DeclaredModuleReader {
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
         nodes[0].starts = starts
+        nodes[0].starts?.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
         let origins = Self.origins(nodes, starts)
         for index in nodes.indices {
             nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
@@ -115,6 +116,20 @@ struct DeclaredModuleReader {
                     table.fault("nodes", "\(way): a link cannot wait for approval; use an edge")
                 }
             }
+        }
+    }
+
+    /// A JSON body takes any type, so YAML's unquoted `no` may be meant as false or as text.
+    private func doubtfulBooleans(in value: FileValue, under path: ArraySlice<String>) -> [String] {
+        switch (value.kind, value.untypedKind) {
+        case (.table(let entries), _):
+            return entries.filter { path.isEmpty || $0.key == path.first }.flatMap {
+                doubtfulBooleans(in: $0.value, under: path.dropFirst())
+            }
+        case (.array(let values), _): return values.flatMap { doubtfulBooleans(in: $0, under: path) }
+        case (.boolean(let flag), .text(let text)):
+            return ["\(file.name):\(value.place.line): \(text) is sent as \(flag); quote it to send text"]
+        default: return []
         }
     }
 

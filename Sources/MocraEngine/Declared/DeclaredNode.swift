@@ -109,7 +109,7 @@ struct DeclaredNode: Sendable {
 
     /// Hashes of what a page lists, by which pagination recognises a repeated page.
     private func entries(_ parts: [DeclaredPart], _ items: [DeclaredItem], of page: borrowing Response)
-        -> [UInt64]
+        -> (all: [UInt64], items: [UInt64])
     {
         var bytesLeft = 8 * page.bodyBytes
         var hashes: [UInt64] = []
@@ -134,7 +134,8 @@ struct DeclaredNode: Sendable {
             writer.endArray()
             hashes.append(PaginationHistory.hash(writer.bytes))
         }
-        return isList ? hashes : [PaginationHistory.hash(Array(page.text().utf8))]
+        guard isList else { return ([PaginationHistory.hash(Array(page.text().utf8))], []) }
+        return (hashes, each == nil || fields.isEmpty ? [] : Array(hashes.suffix(items.count)))
     }
 
     /// The items of a page. Elements without a required field are left out; where all are, so that the page
@@ -297,7 +298,7 @@ private struct DeclaredBudget {
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
     var sitemaps: [WebURL] = []
-    /// What was guessed or skipped while reading seed lists.
+    /// What was guessed or skipped while reading the module and its seed lists.
     var warnings: [String] = []
 
     var isEmpty: Bool { urls.isEmpty && sitemaps.isEmpty }

@@ -215,6 +215,7 @@ struct DeclaredNodeReader {
                 faults.add(path, at: value.place, error.message)
                 return nil
             }
+        case .boolean(let flag): return .value(.boolean(flag))
         default: return DeclaredValue(value.untypedKind).map(DeclaredBody.value)
         }
     }

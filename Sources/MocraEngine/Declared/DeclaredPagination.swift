@@ -50,14 +50,22 @@ struct DeclaredPagination: Sendable {
     private var countsPages: Bool { if case .number = way { true } else { false } }
 
     /// - Parameters:
-    ///   - entries: Hashes of the page's items or links.
+    ///   - entries: Hashes of the page's rows, items and links, and of the items of `each` alone.
     ///   - hasItems: False ends a list of numbered pages.
     func step(
-        after page: borrowing Response, entries: [UInt64], hasItems: Bool, _ request: DeclaredRequest,
+        after page: borrowing Response, entries: (all: [UInt64], items: [UInt64]), hasItems: Bool,
+        _ request: DeclaredRequest,
         _ input: DeclaredInput
     ) throws(DeclaredError) -> Step {
         var step = Step(history: PaginationHistory(page.meta))
-        step.isRepeat = !step.history.add(entries) && !entries.isEmpty
+        step.history.compare(items: entries.items)
+        let isExactRepeat = !step.history.add(entries.all) && !entries.all.isEmpty
+        // Rows may contain a timestamp. Several distinct items do not recur by chance; one or two may.
+        let identical = step.history.identicalPages
+        let areDistinct = entries.items.count >= 3 && Set(entries.items).count == entries.items.count
+        step.isRepeat = isExactRepeat || (identical > 0 && areDistinct)
+        let stale = Swift.max(identical, step.history.stalePages)
+        let staleMax = entries.all.isEmpty ? Self.emptyPagesMax : Self.repeatsMax
         if countsPages, !hasItems { return step }
         let isSecond = step.history.number == 2
         // The site ignored the parameter in the query, so it may expect it in the body.
@@ -66,7 +74,9 @@ struct DeclaredPagination: Sendable {
             && step.history.bodyPosition == nil
             && request.body?.hasParameters == true
         // A repeat is the normal end of numbered pages, unless the parameter never had an effect.
-        if step.isRepeat, !movesToBody, isSecond || !countsPages { step.warning = Self.repeatedPage }
+        if step.isRepeat, !movesToBody, isSecond || !countsPages || !isExactRepeat {
+            step.warning = Self.repeatedPage
+        }
         guard let next = try next(page, request, input, &step.history, movesToBody: movesToBody) else {
             return step
         }
@@ -75,13 +85,13 @@ struct DeclaredPagination: Sendable {
         } else if step.isRepeat, countsPages {
             return step
         } else if step.isRepeat || max == nil,
-            step.history.stalePages >= (step.isRepeat ? Self.repeatsMax : Self.emptyPagesMax)
+            stale >= staleMax
         {
             step.warning = CrawlWarning(
                 code: "pagination_stalled",
                 cause:
-                    "pagination stopped after \(step.history.stalePages) consecutive pages with nothing new",
-                remedy: "check the node's selectors; set `paginate.max` to continue past empty pages")
+                    "pagination stopped after \(stale) consecutive pages with nothing new",
+                remedy: "check the node's selectors; set `paginate.max` to continue past such pages")
         } else if step.history.number < max ?? Self.defaultMax {
             step.history.number += 1
             step.next = next

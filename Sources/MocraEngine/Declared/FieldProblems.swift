@@ -10,6 +10,7 @@ struct FieldProblems {
         var kind: DeclaredField.Kind { field.elementKind ?? field.kind ?? .string }
 
         var code: String {
+            if problem == .splitDigits { return "split_number" }
             guard hasValue else { return problem == .ambiguous ? "ambiguous_value" : "conversion_failed" }
             return problem == .ambiguous ? "ambiguous_decimal" : "partial_number"
         }
@@ -19,6 +20,7 @@ struct FieldProblems {
             case (.ambiguous, true): "the number is ambiguous, and its point was read as a decimal point"
             case (.ambiguous, false): "the value is ambiguous and was not converted to \(kind.rawValue)"
             case (.partialMatch, true): "the pattern matched only part of what may be one number"
+            case (.splitDigits, _): "digits from adjacent elements were read as one number"
             default: "the value could not be converted to \(kind.rawValue)"
             }
         }
@@ -30,7 +32,8 @@ struct FieldProblems {
             }
             return switch problem {
             case .ambiguous: locale
-            case .partialMatch: "include the separators in the pattern, or " + locale
+            case .partialMatch: "remove the pattern, or include the sign, separators and multiplier in it"
+            case .splitDigits: "select one element, or join them with XPath: concat(span[1], '.', span[2])"
             case .invalid: "select the value with `match`, or change the selector or `type`"
             }
         }

@@ -5,6 +5,8 @@ struct PaginationHistory {
     private static let numberKey = "declared_page"
     private static let seenKey = "declared_seen"
     private static let staleKey = "declared_stale"
+    private static let itemsKey = "declared_items"
+    private static let identicalKey = "declared_identical"
     private static let positionKey = "declared_position"
     /// The history keeps this many hashes from the start of the list, and as many from its end: past the
     /// last page, sites serve the first or the last one again.
@@ -16,11 +18,16 @@ struct PaginationHistory {
     var stalePages: Int
     /// The page number or cursor that was sent in the request body, if any.
     var bodyPosition: String?
+    /// Consecutive pages with exactly the items of the page before, whatever else their rows contain.
+    private(set) var identicalPages: Int
+    private var lastItems: String?
     private var seen: [UInt64]
 
     init(_ meta: [String: String]) {
         number = meta[Self.numberKey].flatMap { Int($0) } ?? 1
         stalePages = meta[Self.staleKey].flatMap { Int($0) } ?? 0
+        identicalPages = meta[Self.identicalKey].flatMap { Int($0) } ?? 0
+        lastItems = meta[Self.itemsKey]
         bodyPosition = meta[Self.positionKey]
         seen = (meta[Self.seenKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
     }
@@ -29,10 +36,18 @@ struct PaginationHistory {
         var meta = [Self.numberKey: "\(number)", Self.staleKey: "\(stalePages)"]
         meta[Self.seenKey] = seen.map { String($0, radix: 36) }.joined(separator: " ")
         meta[Self.positionKey] = bodyPosition
+        meta[Self.identicalKey] = "\(identicalPages)"
+        meta[Self.itemsKey] = lastItems
         return meta
     }
 
     static func hash(_ bytes: [UInt8]) -> UInt64 { URLFingerprint(bytes.span).low }
+
+    mutating func compare(items: [UInt64]) {
+        let digest = items.isEmpty ? nil : String(items.reduce(0, &+), radix: 36)
+        identicalPages = digest != nil && digest == lastItems ? identicalPages + 1 : 0
+        lastItems = digest
+    }
 
     /// Adds the hashes of a page's items or links, and returns whether any is new.
     mutating func add(_ entries: [UInt64]) -> Bool {

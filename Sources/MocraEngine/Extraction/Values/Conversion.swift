@@ -5,6 +5,8 @@ enum ConversionProblem: Sendable {
     case ambiguous
     /// A pattern matched only part of what may be one number.
     case partialMatch
+    /// Digits from adjacent elements were read as one number.
+    case splitDigits
 }
 
 /// The result of converting text. It has both a value and a problem if the value is doubtful.

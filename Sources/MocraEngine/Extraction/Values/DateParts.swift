@@ -43,7 +43,7 @@ struct DateParts {
         (hour, minute, second) = (number("hour"), number("minute"), number("second"))
         millisecond = Int(((match["fraction"] ?? "") + "000").prefix(3)) ?? 0
         if let half = match["half"] ?? match["leadinghalf"] {
-            let isAfternoon = ["p", "pm", "下午", "晚上", "午後", "오후"].contains(half)
+            let isAfternoon = ["p", "pm", "下午", "中午", "傍晚", "晚上", "午後", "오후"].contains(half)
             guard hour <= 12 || isAfternoon else { return false }
             if hour <= 12 { hour = hour % 12 + (isAfternoon ? 12 : 0) }
         }

@@ -5,7 +5,7 @@ struct DateReader {
     /// In `10:00-12:00` the second time is not an offset, so a negative offset needs more evidence.
     private static let time = TextPattern(
         literal: #"""
-            (?x) ^(?<before>.*?) (?:(?<leadinghalf>\bpm|上午|下午|晚上|午前|午後|오전|오후)\s?)?
+            (?x) ^(?<before>.*?) (?:(?<leadinghalf>\bpm|上午|下午|中午|傍晚|晚上|午前|午後|오전|오후)\s?)?
             (?<![0-9+]) (?<!-[0-9]{2}-) (?<hour>[0-9]{1,2})
             (?: (?: : | \s?h\s? | [時时시]\s? | \.(?=[0-9]{2}\s?(?:[ap]m|uhr)) )
                 (?<minute>[0-9]{2} | [0-9](?=[:分분])) [分분]?
@@ -17,6 +17,10 @@ struct DateReader {
             (?<after>.*)$
             """#)
     private static let basicISO = TextPattern(literal: #"^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d.*)"#)
+    /// Times in words, zones named after a place, and years of other calendars: eras, Buddhist years.
+    private static let unsupported = TextPattern(
+        literal: #"\b(?:noon|midnight|(?:ist|[ecmp]t)(?=\)? \d+:))\b|晚上\s?12|中午\s?1[01]|夜"#
+            + #"|(?:北京|当地|美东|香港|台北|日本|現地)[时時]|昭和|平成|令和|民[國国]|(?<![\d.,])25\d\d(?!\d)"#)
     private static let numericDate = TextPattern(
         literal: #"[0-9]+(?:\s?([-/.])\s?[0-9]+\s?\1|\s?[年년]\s?[0-9]+\s?[月월])\s?[0-9]"#)
     /// Words that may follow the time. Any other may be a time zone, which must not be ignored.
@@ -41,10 +45,13 @@ struct DateReader {
         if let instant = CalendarDate.w3c(bytes.span) { return Conversion(instant) }
         if text.allSatisfy(\.isASCIIDigit) { return Conversion(Self.instant(digits: text)) }
         var parts = DateParts()
-        if Self.words(text).contains(where: { $0 == "noon" || $0 == "midnight" }) { return Conversion(nil) }
+        if Self.unsupported.firstMatch(in: text) != nil { return Conversion(nil) }
         if let match = Self.time.firstMatch(in: text) {
             let after = match["after"] ?? ""
             guard parts.setTime(match), setZone(Self.words(after), &parts) else { return Conversion(nil) }
+            // A zone may also stand between the date and the time.
+            let between = Self.words(String((match["before"] ?? "").drop { !$0.isASCIIDigit }))
+            parts.offsetMinutes = parts.offsetMinutes ?? between.compactMap { DateParts.zones[$0] }.first
             text = (match["before"] ?? "") + " " + after
         }
         let numbers = text.split { !$0.isASCIIDigit }

@@ -52,6 +52,7 @@ struct NumberReader {
     private static let doubtfulWord = TextPattern(
         literal:
             "^(?:(?:[kmb]|mi|mn|mil|mila|md|mds|mld|cr|lacs?|bin|rb|ribu|jt|juta|tn|tr|tis|тис"
+            + "|mill|mia|[kmt](?:eur|usd|chf|sek|nok|dkk|gbp|kr)|مليون|مليار|ألف|लाख|करोड़"
             + "|triệu|tỷ|nghìn)$|[mb]il(?:l?i[oaóö]|l[oó]|[hjy])|mille|trill|hundred|dozen|thousand"
             + "|тысяч|милли[оа]|[百千万萬亿億兆천만억조])"
     )
@@ -81,7 +82,9 @@ struct NumberReader {
         }
         let numeral = Numeral(characters[range])
         // Accountants write a negative amount as (12.00); shops write counts and ratings as (12) and (4.5).
-        if before == "(", after == ")", numeral.whole == nil, numeral.groups.last?.count == 2 {
+        if before.hasPrefix("("), after.hasSuffix(")"), numeral.whole == nil,
+            numeral.groups.last?.count == 2 || numeral.groups.count > 2
+        {
             return Conversion(nil)
         }
         let signed = { (digits: String) in sign + digits + (exponent == 0 ? "" : "e\(exponent)") }
@@ -101,9 +104,23 @@ struct NumberReader {
         return Conversion(isPlain ? text : nil, .ambiguous)
     }
 
-    /// Reads what a pattern matched. `[0-9.]+` stops at the comma of `$1,299.00`: such a match is extended if
-    /// the text is clearly one number, and reported if it may be.
+    /// Reads what a pattern matched, and reports a sign or multiplier that it left out.
     func read(_ match: TextMatch) -> Conversion<String> {
+        var number = readExtending(match)
+        guard number.problem == nil else { return number }
+        let context = match.context
+        let lead = context.before.suffix(3).compactMap(\.simplified).filter { !$0.isCurrencySymbol }
+        let losesSign = context.startsMatch && lead.last == "-" && " (".contains(lead.dropLast().last ?? " ")
+        let rest = String(context.after.drop { $0.isASCIIDigit || ".,".contains($0) })
+        let exponent = Self.exponent(String(context.before.suffix(1)), rest)
+        let losesMultiplier = context.endsMatch && (exponent.map { $0 > 0 } ?? (rest.first != " "))
+        if losesSign || losesMultiplier { number.problem = .partialMatch }
+        return number
+    }
+
+    /// `[0-9.]+` stops at the comma of `$1,299.00`: such a match is extended if the text is clearly one
+    /// number, and reported if it may be.
+    private func readExtending(_ match: TextMatch) -> Conversion<String> {
         let context = match.context
         let literal = read(String(match.value[...].trimmed), after: context.before)
         guard
@@ -156,9 +173,9 @@ struct NumberReader {
                 allowsSpace = text[end] == " "
                 end = digits.endIndex
             }
-            // The point belongs to ".5", but not to "Rs.5" or "...5".
+            // The point belongs to ".5", but not to "Rs.5", "S/.5" or "...5".
             if start > 0, ".,".contains(text[start - 1]),
-                start == 1 || !(text[start - 2].isLetter || text[start - 2] == ".")
+                start == 1 || !(text[start - 2].isLetter || "./".contains(text[start - 2]))
             {
                 start -= 1
             }
@@ -197,6 +214,8 @@ struct NumberReader {
         let isMoney = (before + after).contains(where: \.isCurrencySymbol)
         if let exponent = moneyExponents[key], isMoney, after.first != " " { return exponent }
         if let exponent = exponents[key], word != "K" { return exponent }
+        // Other letters attached to a price, as in $1.2T.
+        if before.last?.isCurrencySymbol == true, after.first?.isCased == true, word.count <= 2 { return nil }
         return doubtfulWord.firstMatch(in: key) == nil ? 0 : nil
     }
 }
