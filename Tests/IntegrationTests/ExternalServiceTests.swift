@@ -91,6 +91,8 @@ struct ExternalServiceTests {
             hook + [try folder.write("b", "Bearer hunter2:x")], hook + ["Authorization: Bearer hunter2"],
             crawl + ["-o", "postgres:t", "--output-secret", "postgresql://u:hunter2@127.0.0.1:1/d"],
             crawl + ["-o", "http://127.0.0.1:x/hunter2"], crawl + ["http://u:hunter2/@127.0.0.1/"],
+            crawl + ["--header", "Authorization Basic hunter2:x"],
+            ["shell", "http://localhost:hunter2/x@127.0.0.1/"],
             ["runs", "--api", "http://u:hunter2@127.0.0.1:1"],
             ["config", "check", try folder.write("c.yaml", "api:\n  api_key: hunter2\n  api_key: hunter2")],
             ["config", "check", try folder.write("d.toml", "sinks = ['http://127.0.0.1/hunter2']")],

@@ -17,7 +17,8 @@ struct TextFilesTests {
         "# seeds\r@A  # home\r\r@B", "URL\n\"@A\"\n@B\n", "@A\tHome\n@B\n", "\t@A\n@B\t\n",
         "url,name\n@A,Home\n@B,About\n", "name;price;link\nx;1,5;@A\n;;\ny;2,5;@B\n",
         "Site audit,,\n,,\nid,Address,note\n1,@A,\"two\nlines, \"\"quoted\"\"\"\n2,@B,\n",
-        "sep=;\n@A;x\n@B;y\n", "1,@A\n2,@B\n", "#1,@A\n#2,@B\n", "@A,Home page\n@B,About\n",
+        "sep=;\n@A;x\n@B;y\n", "1,@A\n2,@B\n", "#1,@A\n#2,@B\n", "@A #home\n@B",
+        "name,url\n#1 Shop,@A\n# note, x\n#N/A,@B\n", "#,Referrer,URL\n1,@B,@A\n2,@A,@B",
         "image,url\nhttp://c.test/i,@A\nhttp://c.test/j,@B\n", "url,n\n@A,\"5 inch\n@B,\"x\"\n",
         "url,n\n@A,1\n\u{FEFF}url,n\n@B,2\n", "名前,リンク\nあ,@A\nい,@B\n",
     ]
@@ -38,6 +39,14 @@ struct TextFilesTests {
             ("a.CSV", "http://a.test/1,2", "http://a.test/1", 0),
             ("a.csv", "url\nhttp://a.test/1,2", "http://a.test/1,2", 0),
             ("a.csv", "htp://b.test/,x\nhttp://a.test/,y", "http://a.test/", 1),
+            ("a.csv", "http://a.test/?f=x|y", "http://a.test/?f=x|y", 1),
+            ("a.csv", "http://a.test/a;id=1", "http://a.test/a;id=1", 1),
+            ("a.csv", "http://a.test/a;Home", "http://a.test/a", 1),
+            ("a", "http://a.test/Paris, Texas", "http://a.test/Paris,%20Texas", 1),
+            ("a", "http://a.test/?ids=1,2,", "http://a.test/?ids=1,2,", 1),
+            ("a", "http://a.test/?q=is http", "http://a.test/?q=is%20http", 0),
+            ("a", "url,n\nhttp://a.test/a,b,1\n#http://b.test/,2", "http://a.test/a", 1),
+            ("a", "Domain,Page URL\na.test,http://a.test/p", "http://a.test/p", 1),
             ("a", "from,to\na.test,b.test", "https://a.test/", 1),
             ("a", "My list\na.test\n1.5\nme@b.test\nindex.html", "https://a.test/", 4),
         ]
@@ -77,6 +86,15 @@ struct TextFilesTests {
         let file = CookieImport(try textFile(domains.map { "\($0)\tFALSE\t/\tFALSE\t0\ta\tb\n" }.joined()))
         #expect(file.cookies.map(\.domain) == ["localhost", "localhost", "127.0.0.1", "[::1]"])
         #expect(file.problems.count == 1)
+    }
+
+    @Test func multilineDSN() throws {
+        let folder = try TemporaryDirectory()
+        let path = try folder.write("a", "host=h\nuser=u # crawler\npassword='a #b'\nsslmode=require\n")
+        let expected = ["host": "h", "user": "u", "password": "a #b", "sslmode": "require"]
+        #expect(try PostgresDSN(path: path).parameters == expected)
+        try folder.write("a", "host=h\nusr=u\nsslmode=require\n")
+        #expect(throws: TextFileError.self) { try PostgresDSN(path: path) }
     }
 
     @Test func proxyLists() throws {

@@ -16,7 +16,7 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     mutating func next() -> Row? {
         while let line = lines.popFirst() {
-            if line.isBlankOrComment, !startsWithRank(line.text) { continue }
+            if line.isBlankOrComment, !isDataDespiteHash(line.text) { continue }
             var row = Row(line: line)
             var rest = (delimiter == nil ? line.withoutComment : line.text[...]).utf8
             repeat {
@@ -28,10 +28,13 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         return nil
     }
 
-    /// `#1,example.org` is data, not a comment.
-    private func startsWithRank(_ text: String) -> Bool {
-        let digits = text.utf8.dropFirst().prefix(while: ASCII.isDigit)
-        return delimiter != nil && !digits.isEmpty && text.utf8[digits.endIndex...].first == delimiter
+    /// A table row can start with `#1` or `#N/A`. It is a comment if a space or a URL follows the `#`.
+    private func isDataDespiteHash(_ text: String) -> Bool {
+        guard let delimiter, text.first == "#", let end = text.utf8.firstIndex(of: delimiter) else {
+            return false
+        }
+        let first = String(decoding: text.utf8[..<end].dropFirst(), as: UTF8.self)
+        return first.first != " " && !SeedList.looksLikeURL(first)
     }
 
     private func plainCell(_ rest: inout Substring.UTF8View) -> String {

@@ -30,14 +30,22 @@ struct SeedLayout {
         }
         if let best = tables.max(by: { $0.score < $1.score }) { return best }
         // Commas and semicolons are legal in URLs, so only the file name can decide what remains.
-        guard plain.header.isEmpty, let best = candidates.max(by: { $0.score < $1.score }),
+        guard plain.header.isEmpty, var best = candidates.max(by: { $0.score < $1.score }),
             best.splitRows * 2 > best.data.count
         else { return plain }
-        if isNamedTable { return best }
+        if isNamedTable, best.delimiter == UInt8(ascii: ",") { return best }
+        // A comma-separated file leaves semicolons and bars in URL parameters unquoted.
+        let splitsParameters = best.data.allSatisfy { row in
+            row.cells.count == 1 || row.cells[0].contains("?") || row.cells[1].contains("=")
+        }
+        if isNamedTable, !splitsParameters {
+            best.warning = "each line was split into columns; if the lines are whole URLs, add the header url"
+            return best
+        }
         if best.splitRows == best.data.count {
             plain.warning =
                 "each line was read as one URL, including its commas or other separators; if the file is a"
-                + " table, name it .csv or add a header row such as url,name"
+                + " table, add a header row such as url,name"
         }
         return plain
     }
@@ -77,8 +85,10 @@ struct SeedLayout {
     /// - Parameter counts: URL-like cells per column, with full URLs weighted above bare domains.
     private mutating func chooseColumn(_ counts: [Int: Int]) {
         let header = header
-        let ranked = counts.map { index, count in
-            (index < header.count ? Self.rank(ofName: header[index]) : .unrelated, -count, index)
+        let ranked = counts.map { index, count -> (NameMatch, Int, Int) in
+            let name = index < header.count ? header[index].lowercased() : ""
+            // A report's domain column only summarises its page URLs.
+            return (name == "domain" || name == "host" ? .partial : Self.rank(ofName: name), -count, index)
         }.sorted(by: <)
         guard let best = ranked.first else { return }
         column = best.2
@@ -104,7 +114,7 @@ struct SeedLayout {
             let first = row.cells[0]
             let afterScheme = first[(first.firstRange(of: "://")?.upperBound ?? first.startIndex)...]
             return !SeedList.looksLikeURL(first) || !afterScheme.contains { "/?#".contains($0) }
-                || row.cells.last == "" || row.line.withoutComment.contains { $0 == " " || $0 == "\"" }
+                || row.line.text.first == "\"" || row.line.text.last == "\""
         }
         return evident * 2 > data.count || evident > 0 && splitRows == data.count
     }

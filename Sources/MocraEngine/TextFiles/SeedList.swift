@@ -32,16 +32,25 @@ package struct SeedList: Sendable {
         if let warning = layout.warning { warnings.append(warning) }
         var invalid = 0
         var guessedLine: Int?
+        var wideLine: Int?
         for row in DelimitedRows(lines: file.lines[...], delimiter: layout.delimiter) {
             let number = row.line.number
             if row.cells == layout.header { continue }
+            if row.line.isBlankOrComment, !row.cells.contains(where: Self.looksLikeURL) { continue }
+            if !layout.header.isEmpty,
+                row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty })
+            {
+                wideLine = wideLine ?? number
+            }
             let isPreamble = urls.isEmpty && !row.line.text.contains("/")
             if number < layout.headerLine, !row.line.text.contains("://") { continue }
             var cell = layout.column < row.cells.count ? row.cells[layout.column] : ""
             // Without a header, indentation or a missing rank can shift a row's URL.
             if cell.isEmpty, layout.header.isEmpty { cell = row.cells.first(where: Self.looksLikeURL) ?? "" }
             do throws(InvalidURL) {
-                guard !cell.contains("\n"), !cell.contains("\t"), !cell.contains(" http") else {
+                guard !cell.contains("\n"), !cell.contains("\t"), !cell.contains(" http://"),
+                    !cell.contains(" https://")
+                else {
                     throw InvalidURL(message: "expected a single URL; put each on its own row")
                 }
                 urls.append(try Self.url(Self.addingScheme(to: cell) ?? cell))
@@ -58,6 +67,9 @@ package struct SeedList: Sendable {
             }
         }
         if invalid > Self.messagesMax { problems.append("\(invalid - Self.messagesMax) more invalid rows") }
+        if let wideLine {
+            warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
+        }
         if let guessedLine {
             warnings.append(
                 "line \(guessedLine) is not UTF-8 and was read as Windows-1252; if that is wrong, save the"

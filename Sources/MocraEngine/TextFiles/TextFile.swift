@@ -22,12 +22,12 @@ package struct TextFile: Sendable {
 
         var isBlankOrComment: Bool { text.first { !$0.isWhitespace } ?? "#" == "#" }
 
-        /// The trimmed text before any `#` that has white space on both sides.
+        /// The trimmed text before any `#` that follows white space.
         var withoutComment: Substring {
             var rest = text[...]
             while let mark = rest.utf8.firstIndex(of: UInt8(ascii: "#")) {
                 rest = text[text.utf8.index(after: mark)...]
-                if text[..<mark].last?.isWhitespace == true, rest.first?.isWhitespace ?? true {
+                if text[..<mark].last?.isWhitespace == true {
                     return text[..<mark].trimmed
                 }
             }

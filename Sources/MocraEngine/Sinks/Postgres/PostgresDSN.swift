@@ -13,11 +13,14 @@ struct PostgresDSN {
         for (index, line) in file.entries.enumerated() {
             let text = String(line.text[...].trimmed)
             let isURI = text.hasPrefix("postgres://") || text.hasPrefix("postgresql://")
-            let parsed = Self.parse(text)
-            // Later lines can also be notes or an alternative DSN.
-            if index > 0, isURI || parsed?.keys.contains(where: { parameters[$0] != nil }) ?? true { break }
+            let bare = String(line.withoutComment)
+            // A quoted value may contain a `#`.
+            let parsed = isURI ? Self.parse(bare) : Self.parse(text) ?? Self.parse(bare)
+            // A one-line DSN can be followed by notes or by an unused alternative.
+            if index > 0, isURI || !bare.contains("=") { continue }
+            if index == 1, parsed?["host"] != nil, parameters["host"] != nil { break }
             try file.requireUnicode([line])
-            guard let parsed, !parsed.contains(where: Self.mayHoldPassword), !(isURI && Self.hasStrayAt(text))
+            guard let parsed, !parsed.contains(where: Self.mayHoldPassword), !(isURI && Self.hasStrayAt(bare))
             else {
                 throw TextFileError(
                     path: path,
