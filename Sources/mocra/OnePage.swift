@@ -38,7 +38,7 @@ struct PageOptions: ParsableArguments {
         do throws(URLError) {
             url = try WebURL(text)
         } catch {
-            throw Ending(Ending.wrongUse, "\(text.debugDescription): \(error)")
+            throw Ending(Ending.wrongUse, Redaction.describe(error, in: text))
         }
         return try await page(Request(url), fetcher, home: home)
     }

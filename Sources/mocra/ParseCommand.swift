@@ -65,8 +65,10 @@ struct ParseCommand: AsyncParsableCommand {
         let request: Request
         do {
             request = try declared.request(to: try WebURL(url), node: node)
+        } catch let error as MocraFastPath.URLError {
+            throw Ending(Ending.wrongUse, Redaction.describe(error, in: url))
         } catch {
-            throw Ending(Ending.wrongUse, "\(url): \(error)")
+            throw Ending(Ending.wrongUse, "\(Redaction.text(url)): \(error)")
         }
         let fetcher = try options.fetcher()
         do {

@@ -31,7 +31,7 @@ struct WhyCommand: AsyncParsableCommand {
         do throws(MocraFastPath.URLError) {
             url = try WebURL(self.url)
         } catch {
-            throw Ending(Ending.wrongUse, "\(self.url.debugDescription): \(error)")
+            throw Ending(Ending.wrongUse, Redaction.describe(error, in: self.url))
         }
         if state == nil, node.isGiven { return try await askNode(url) }
         let path = try StatePath.find(state, near: [url])

@@ -23,7 +23,8 @@ public struct HeaderField: Sendable, Hashable {
         let end = value.lastIndex { $0 != " " && $0 != "\t" }.map(value.index(after:)) ?? value.startIndex
         self.init(String(line[..<colon]), String(value[..<end]))
         guard isValid else {
-            // The value may be a secret.
+            // The value may be a secret, and so may the end of the name if its colon is missing.
+            let name = self.name.prefix { $0 != " " && $0 != "=" }
             throw .configuration(
                 "the header \(name.debugDescription) is invalid: its name is not a token, or its value has"
                     + " control characters")
