@@ -72,11 +72,11 @@ soak:
 	@scripts/soak
 
 package:
-	@scripts/bootstrap
+	@scripts/bootstrap --package
 	@scripts/package
 
 verify:
-	@scripts/bootstrap
+	@scripts/bootstrap --package
 	@ls .build/package/mocra_*.deb >/dev/null 2>&1 || scripts/package
 	@scripts/check-container
 

@@ -3,7 +3,7 @@
 FROM swift:6.3-bookworm AS build
 WORKDIR /source
 COPY . .
-RUN scripts/bootstrap && apt-get install -y --no-install-recommends dpkg-dev && scripts/package
+RUN scripts/bootstrap --package && scripts/package
 
 FROM debian:12-slim
 # Create the user first so that its UID is fixed for mounted files. Delete the generated API key,

@@ -78,7 +78,7 @@ struct EmbedExampleTests {
         let result = try await run(
             program, ["--output", output, "--from", list, "--rate", "20", "--allow-private"] + other)
         expectEnded(result, 0)
-        #expect(result.standardOutput == "21 answers, 2 failures, 0 not asked\n")
+        #expect(result.standardOutput == "21 responses, 2 failures, 0 not requested\n")
         let values = try await EmbedExample.values(output)
         #expect(Set(values.map(\.url)) == Set(pages + other) && values.count == 23)
         for value in values where pages.contains(value.url) {
@@ -113,7 +113,7 @@ struct EmbedExampleTests {
         process.kill(signal)
         let ending = try await process.ended(withinMs: 30_000)
         #expect(ending == .exited(1), "\(process.standardError)")
-        #expect(process.standardOutput == "1 answers, 0 failures, 49 not asked\n")
+        #expect(process.standardOutput == "1 responses, 0 failures, 49 not requested\n")
         #expect(try await EmbedExample.values(output).count == 1)
     }
 

@@ -50,7 +50,7 @@ struct SaturationTests {
         let refused = flooded.standardOutput.firstMatch(of: /(\d+) 4xx/).flatMap { Int($0.1) } ?? 0
         let served = flooded.standardOutput.firstMatch(of: /(\d+) 2xx/).flatMap { Int($0.1) } ?? 0
         #expect(refused > 0 && served > 50 && served < 500, "\(flooded.standardOutput)")
-        #expect(after > before, "the crawl stands still")
+        #expect(after > before + 100, "the crawl stands still")
 
         try await node.stop()
     }

@@ -60,10 +60,9 @@ struct StoppingTests {
         // Two signals that come together count as one: the second one waits for the answer to the first.
         #expect(try await eventually { process.standardError != before })
         #expect(process.isRunning)
-        let start = monotonicNanoseconds()
         process.kill(SIGINT)
+        // The deadline is shorter than the grace period of the first signal.
         #expect(try await process.ended(withinMs: 20_000) == .exited(ExitCode.forced))
-        #expect(monotonicNanoseconds() - start < 3_000_000_000)
         if FileManager.default.fileExists(atPath: file) {
             let text = try readText(file)
             #expect(text.isEmpty || text.hasSuffix("\n"))

@@ -246,7 +246,7 @@ struct ResponseCacheTests {
         #expect(try count() == 0)
     }
 
-    @Test func `a page from the cache costs its host no delay`() async throws {
+    @Test(.timeLimit(.minutes(3))) func `a page from the cache costs its host no delay`() async throws {
         let origin = Origin { request in
             let links = (0..<50).map { "<a href=/\($0)>x</a>" }.joined()
             return OwnedAnswer(
@@ -255,12 +255,12 @@ struct ResponseCacheTests {
                 body: request.url.path == "/" ? Array(links.utf8) : [])
         }
         let store = MemoryStore()
-        for delayMs in [0, 10_000] {
+        for delayMs in [0, 600_000] {
             let engine = try Engine(configuration: quickConfiguration { $0.politeness.delayMs = delayMs })
             try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
             let cache = ResponseCache(Reopened(store), ResponseCache.Options())
             let summary = try await engine.run(downloader: CachingDownloader(origin.downloader, cache))
-            #expect(summary.ledger.done == 51 && summary.durationMs < 10_000)
+            #expect(summary.ledger.done == 51)
         }
         #expect(origin.visits.withLock { $0.count } == 52)
     }

@@ -49,7 +49,7 @@ struct Main {
         await fetcher.shutdown()
         if let failure = summary.writeFailure { throw failure }
         try await file.close()
-        print("\(summary.answers) answers, \(summary.failures) failures, \(summary.left) not asked")
+        print("\(summary.answers) responses, \(summary.failures) failures, \(summary.left) not requested")
         return summary.left == 0
     }
 
