@@ -1,4 +1,4 @@
-# Container image for a node. See docs/guides/operations.md. Build from the repository root:
+# Container image for a node. See docs/guides/containers.md. Build from the repository root:
 #   docker build -f deploy/Dockerfile -t mocra .
 FROM swift:6.3-bookworm AS build
 WORKDIR /source

@@ -1,4 +1,4 @@
-# A node with Prometheus and Grafana, published on loopback only. See docs/guides/operations.md.
+# A node with Prometheus and Grafana, published on loopback only. See docs/guides/containers.md.
 # Needs Docker Compose 2.23.1 or later for the inline configs.
 services:
   node:
