@@ -43,9 +43,9 @@ struct ParseCommand: AsyncParsableCommand {
         for warning in output.warnings { Terminal.printError("warning: \(warning)") }
         for request in output.requests {
             Terminal.printError(
-                "→ \(request.node?.name ?? "the same node"): \(request.method) \(request.url.href)")
+                "→ \(request.node?.name ?? "the same step"): \(request.method) \(request.url.href)")
         }
-        for (node, _) in output.inputs { Terminal.printError("→ \(node?.name ?? "the next nodes"): an item") }
+        for (node, _) in output.inputs { Terminal.printError("→ \(node?.name ?? "the next steps"): an item") }
         if output.items.isEmpty, output.requests.isEmpty, output.inputs.isEmpty {
             throw Ending(Ending.failed, "the module found no items or links on this page")
         }

@@ -206,7 +206,7 @@ struct DeclaredHostileTests {
     @Test(
         "Ways on which everything would fail are refused",
         arguments: [
-            ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first node cannot receive items"),
+            ("[[modules.edges]]\nfrom = \"b\"\nto = \"a\"", "the first step cannot receive items"),
             ("[[modules.edges]]\nfrom = \"b\"\nto = \"b\"", "forms a cycle"),
             ("follow = { css = \"a\", to = \"b\" }", "a link has no {{input"),
             ("fields = { x = { css = \"a\", match = ['x'] } }", "accepted: a regular expression"),

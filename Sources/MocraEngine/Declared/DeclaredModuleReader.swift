@@ -61,7 +61,7 @@ struct DeclaredModuleReader {
         table.finish()
         if name == nil { table.fault("name", "missing") }
         var nodes = reader.nodes(listed)
-        if listed.isEmpty { table.fault("nodes", "missing: declare at least one node") }
+        if listed.isEmpty { table.fault("nodes", "missing: declare at least one step") }
         reader.add(edges, to: &nodes)
         if starts.isEmpty, table.value("start") == nil, let first = nodes.first, first.request.url == nil {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
@@ -96,12 +96,12 @@ struct DeclaredModuleReader {
     private static func checkWays(_ nodes: [DeclaredNode], _ graph: WorkflowGraph, _ table: TableReader) {
         let places = Dictionary(nodes.enumerated().map { ($1.key, $0) }) { first, _ in first }
         let needsInput = nodes.map { $0.request.needsInput || $0.keepsInput }
-        if needsInput[0] { table.fault("nodes", "the first node has no input, so it cannot use {{input.…}}") }
+        if needsInput[0] { table.fault("nodes", "the first step has no input, so it cannot use {{input.…}}") }
         for (from, node) in nodes.enumerated() {
             for to in node.edges.compactMap({ places[$0.to] }) {
                 if to == 0 {
                     table.fault(
-                        "edges", "\(node.key) → \(nodes[to].key): the first node cannot receive items")
+                        "edges", "\(node.key) → \(nodes[to].key): the first step cannot receive items")
                 } else if graph.passage(from: from, to: to) == .back, nodes[to].lapsMax == 0 {
                     table.fault(
                         "edges",

@@ -62,7 +62,7 @@ struct DeclaredNodeReader {
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
         if node.wait != nil, node.join != nil {
-            table.fault("wait", "cannot be combined with merge: move wait to the preceding nodes")
+            table.fault("wait", "cannot be combined with merge: move wait to the preceding steps")
         }
         if let value = table.value("loop"), var loop = TableReader(value, table.path(of: "loop"), faults) {
             node.lapsMax = loop.count("max", 1...10_000) ?? 0
@@ -321,10 +321,10 @@ struct DeclaredNodeReader {
                     table.fault("key", "missing: set the join key, such as \"{{input.id}}\"")
                 }
             } else if joinKey != nil {
-                table.fault("key", "requires merge on the target node")
+                table.fault("key", "requires merge on the target step")
             }
             if nodes[target].request.url == nil {
-                table.fault("to", "node \"\(nodes[target].key)\" has no request.url")
+                table.fault("to", "step \"\(nodes[target].key)\" has no request.url")
             }
             nodes[from].edges.append(edge)
         }

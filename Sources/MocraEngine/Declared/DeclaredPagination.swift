@@ -91,7 +91,7 @@ struct DeclaredPagination: Sendable {
                 code: "pagination_stalled",
                 cause:
                     "pagination stopped after \(stale) consecutive pages with nothing new",
-                remedy: "check the node's selectors; set `paginate.max` to continue past such pages")
+                remedy: "check the step's selectors; set `paginate.max` to continue past such pages")
         } else if step.history.number < max ?? Self.defaultMax {
             step.history.number += 1
             step.next = next

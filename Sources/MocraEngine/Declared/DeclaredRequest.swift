@@ -66,7 +66,7 @@ struct DeclaredRequest: Sendable {
     }
 
     private func address(_ input: DeclaredInput, _ page: String?) throws(DeclaredError) -> WebURL {
-        guard let url else { throw DeclaredError(message: "the node's request has no url") }
+        guard let url else { throw DeclaredError(message: "the step's request has no url") }
         let text = try url.text(input, page: page, isURL: true)
         do {
             return try WebURL(text)

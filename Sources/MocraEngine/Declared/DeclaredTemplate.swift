@@ -133,7 +133,7 @@ struct DeclaredTemplate: Sendable {
         if let value = input.fields[name], value != .null { return value }
         if name == "url", let page = input.page { return .text(page) }
         throw DeclaredError(
-            message: "the input has no \"\(name)\": make the field required in the node that extracts it")
+            message: "the input has no \"\(name)\": make the field required in the step that extracts it")
     }
 }
 
