@@ -55,6 +55,9 @@ public struct DeclaredModule: Sendable {
     /// What was guessed or skipped while reading its seed lists and requests.
     package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
 
+    /// The field names of the steps that emit items, in order and with repeats.
+    package var itemFields: [String] { nodes.filter(\.emits).flatMap(\.fields).map(\.name) }
+
     /// Whether a person is asked about some of its items.
     public var asksPersons: Bool { nodes.contains { $0.wait != nil } }
 

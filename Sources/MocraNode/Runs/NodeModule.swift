@@ -13,6 +13,8 @@ public struct NodeModule: Sendable {
     /// Changes with what it does, as far as that can be told: a file's module by its text, another one by its
     /// version.
     let digest: String
+    /// Nil for a compiled module, whose fields are not known in advance.
+    private(set) var itemFields: [String]?
     let register: @Sendable (Engine) throws(EngineError) -> Void
 
     /// A module that a file declares.
@@ -22,6 +24,7 @@ public struct NodeModule: Sendable {
         cron = module.cron
         graph = module.graph
         digest = module.digest
+        itemFields = module.itemFields
         register = { engine throws(EngineError) in try engine.register(module) }
     }
 

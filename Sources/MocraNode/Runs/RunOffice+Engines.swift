@@ -34,12 +34,13 @@ extension RunOffice {
                 of: WallClockInstant(
                     milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
             directory: directory)
+        let fields = setup.modules.filter { record.modules.contains($0.name) }.map(\.itemFields)
         let isBegun = KeptRun.hasBegunOutput(directory)
         for (number, (name, sink)) in setup.usedSinks.enumerated() {
             let (log, pulse) = (log, pulse)
             try engine.add(
                 sink.open(
-                    for: place, number: number, appending: isBegun,
+                    for: place, number: number, appending: isBegun, columns: CSVColumns(declared: fields),
                     capacity: configuration.channel.capacity,
                     allowsPrivate: configuration.download.fetch.addressPolicy == .any
                 ) { reason in
