@@ -13,7 +13,7 @@ struct CrawlOutputs {
 
     private let outputs: [(path: String, format: Format)]
     private let fields: [String]?
-    private let selected: [String]
+    private var columns = CSVColumns.ofFirstItems
     private let rotateBytes: Int?
     private let plan: CrawlPlan
 
@@ -24,7 +24,7 @@ struct CrawlOutputs {
         if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
             throw Ending(Ending.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
         }
-        selected = (plan.select ?? []).map(SiteField.name(in:))
+        let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
         if fields != nil, !outputs.contains(where: { $0.format == .table }) {
             throw Ending(Ending.wrongUse, "--fields selects CSV columns: add -o FILE.csv")
@@ -47,6 +47,12 @@ struct CrawlOutputs {
             throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
         }
         try checkServers()
+        if let fields {
+            columns = .only(fields)
+        } else if outputs.contains(where: { $0.format == .table }) {
+            let declared: [String] = try plan.declaredModules()?.flatMap(\.itemFields) ?? known
+            columns = CSVColumns(declared: [declared])
+        }
     }
 
     /// Refuses flags for servers where they mean nothing, or would give one server what is for another.
@@ -106,10 +112,6 @@ struct CrawlOutputs {
                     try JSONLinesSink(
                         path: path, appending: appending, capacity: capacity, rotateBytes: rotateBytes))
             case .table:
-                // Modules of a file have items of their own.
-                let columns =
-                    fields.map(CSVColumns.only)
-                    ?? (plan.module == nil ? .atLeast(SiteModule.itemFields + selected) : .ofFirstItems)
                 let sink = try CSVSink(
                     path: path, columns: columns, appending: appending, capacity: capacity,
                     rotateBytes: rotateBytes)

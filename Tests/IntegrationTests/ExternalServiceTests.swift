@@ -161,6 +161,36 @@ struct ExternalServiceTests {
         expectEnded(try await crawl(options + ["--fresh"]), ExitCode.done)
     }
 
+    @Test func csvHasAColumnForEveryDeclaredField() async throws {
+        let rows = String(repeating: "<p>x</p>", count: 150)
+        let shop = try ScriptedOrigin { _ in .html(rows + "<a href=/d>9</a>") }
+        let module = """
+            [[modules]]
+            name = "shop"
+            start = ["\(shop.url())"]
+            [[modules.nodes]]
+            key = "list"
+            each = "css:p"
+            fields = { name = "xpath:." }
+            follow = [{ css = "a", to = "detail" }]
+            [[modules.nodes]]
+            key = "detail"
+            fields = { name = "css:p", price = "css:a" }
+            """
+        let options = ["--module", try folder.write("m.toml", module), "-o", folder.file("cli.csv")]
+        let result = try await Mocra.run(
+            ["crawl", "--allow-private", "--delay", "0"] + options, environment: ["MOCRA_DEBUG_INFO": "1"])
+        expectEnded(result, ExitCode.done)
+        let node = try await node("[[sinks]]\ntype = 'csv'\npath = '\(folder.path)/{run}.csv'\n" + module)
+        let run = try await node.dispatch("shop")
+        #expect(try await node.completes(run))
+        try await node.stop()
+        for name in ["cli", run] {
+            let text = try readText(folder.file(name + ".csv"))
+            #expect(text.hasPrefix("name,price,_other\r\n") && text.contains("x,9,\r\n"))
+        }
+    }
+
     @Test func webhookUsesProxyVariables() async throws {
         let proxy = try ScriptedOrigin { _ in .response(200) }
         let hook = try ScriptedOrigin { _ in .response(200) }

@@ -170,7 +170,10 @@ public struct ConfigurationLayers: Sendable {
     /// Whether a variable means something else: those that other documents name do, and what Kubernetes sets
     /// for services that are called `mocra`, `mocra-web` and so on.
     private static func isOther(_ name: Substring) -> Bool {
-        if ["RING_DISABLE", "API", "API_KEY_FILE", "API_CA_FILE"].contains(name) || name.hasPrefix("TEST_") {
+        let others: [Substring] = [
+            "RING_DISABLE", "API", "API_KEY_FILE", "API_CA_FILE", "DEBUG_INFO", "WARNINGS_AS_ERRORS",
+        ]
+        if others.contains(name) || name.hasPrefix("TEST_") {
             return true
         }
         let parts = name.split(separator: "_", omittingEmptySubsequences: false)

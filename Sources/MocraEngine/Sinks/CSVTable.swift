@@ -8,6 +8,13 @@ public enum CSVColumns: Sendable, Equatable {
     case atLeast([String])
     /// Those of the first items, and `_other`.
     case ofFirstItems
+
+    /// A column for each field that modules declare. If a module's fields are nil, the first items decide.
+    package init(declared fields: [[String]?]) {
+        var seen: Set<String> = [CSVTable.restName]
+        let names = fields.flatMap { $0 ?? [] }.filter { seen.insert($0).inserted }
+        self = names.isEmpty || fields.contains { $0 == nil } ? .ofFirstItems : .atLeast(names)
+    }
 }
 
 /// Makes rows of items.

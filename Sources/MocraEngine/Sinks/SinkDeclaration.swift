@@ -139,7 +139,8 @@ public struct SinkDeclaration: Sendable, Equatable {
     ///   - number: Its place among the run's sinks.
     ///   - onTrouble: Hears why a server takes nothing, and nil when it does again.
     package func open(
-        for place: Place, number: Int, appending: Bool, capacity: Int, allowsPrivate: Bool,
+        for place: Place, number: Int, appending: Bool, columns: CSVColumns = .ofFirstItems, capacity: Int,
+        allowsPrivate: Bool,
         onTrouble: @escaping @Sendable (String?) -> Void
     ) throws(SinkError) -> any Sink {
         let path = path(for: place)
@@ -151,7 +152,7 @@ public struct SinkDeclaration: Sendable, Equatable {
                 path: path, appending: appending, capacity: capacity, rotateBytes: rotateBytes)
         case .csv:
             return try CSVSink(
-                path: path, columns: .ofFirstItems, appending: appending, capacity: capacity,
+                path: path, columns: columns, appending: appending, capacity: capacity,
                 rotateBytes: rotateBytes)
         case .warc: return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes)
         case .http:
