@@ -58,6 +58,19 @@ struct FirstCrawlTests {
         #expect(run.items.count == 6 && run.codes == ["session_ids"])
     }
 
+    @Test("robots.txt behind a cookie gate is obeyed")
+    func gatedRobots() async throws {
+        let crawl = try ResumableCrawl { request in
+            guard request.header("cookie") == "seen=1" else {
+                return .response(
+                    302, headers: [("Location", request.target), ("Set-Cookie", "seen=1; Path=/")])
+            }
+            if request.target == "/robots.txt" { return .html("User-agent: *\nDisallow: /b") }
+            return .sitePage(request.target, links: ["/a", "/b"])
+        }
+        #expect(try await crawl.start(["--no-state"]).titles == ["/", "/a"])
+    }
+
     private static let forwards: [(Script, String)] = [
         (.sitePage("wait", headers: [("Refresh", "0; url=/home")]), "/home"),
         (.response(headers: [("refresh", "3,URL='home?a=1'")]), "/home?a=1"),

@@ -58,6 +58,14 @@ struct IncompleteCrawlTests {
         Site(
             code: "robots_unavailable", mention: "--robots ignore", exitCode: ExitCode.failed,
             pages: ["/robots.txt": .garbage]),
+        Site(
+            code: "response_incomplete", mention: "ended early",
+            pages: [
+                "/": .response(
+                    headers: [("Content-Type", "text/html"), ("Content-Encoding", "gzip")],
+                    // A gzip header and one stored block that is not the last.
+                    body: [31, 139, 8, 0, 0, 0, 0, 0, 0, 3, 0, 1, 0, 254, 255, 97, 0, 0, 0, 255, 255])
+            ]),
         Site(code: "sitemap_missing", mention: "/sitemap.xml", options: ["--sitemap"], pages: [:]),
         Site(
             code: "sitemap_unreadable", mention: "status 404", options: ["--sitemap"],

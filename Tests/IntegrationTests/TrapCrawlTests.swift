@@ -46,6 +46,14 @@ struct TrapCrawlTests {
         #expect(try await crawl.start(["--no-state"], path: "/list/1").items.count == 2 * Self.count)
     }
 
+    @Test("A URL that grows past the length limit is no lost page")
+    func growing() async throws {
+        let crawl = try ResumableCrawl { .sitePage("login", links: ["/login?next=\($0.target)\($0.target)"]) }
+        let run = try await crawl.start(["--no-state"])
+        expectEnded(run.process, ExitCode.done)
+        #expect(run.codes == ["growing_url"])
+    }
+
     @Test("Two patterns that generate each other end")
     func alternating() async throws {
         let crawl = try ResumableCrawl { request in

@@ -16,6 +16,7 @@ struct CrawlReviewTests {
         ("/a?PHPSESSID=$;topic=1", "/a?topic=1"), ("/a?zenid=$&osCsid=$", "/a"),
         ("/a?t=1&sid=$ /a?sid=$&t=2", "/a?t=1 /a?t=2"), ("/a?sid=$1 /a?sid=$2", "/a?sid=$1 /a?sid=$2"),
         ("/a?sid=$ /a?sid=$#top", "/a?sid=$ /a?sid=$"), ("/a?sid=7 /b?sid=7", "/a?sid=7 /b?sid=7"),
+        ("/seller?sid=$ /b?sid=$", "/seller?sid=$ /b?sid=$"), ("/a;jsessionid=$own", "/a;jsessionid=$own"),
         ("/a?s=$own /b?s=$own", "/a?s=$own /b?s=$own"), ("/a?id=$ /b?id=$", "/a?id=$ /b?id=$"),
     ]
 
@@ -24,7 +25,8 @@ struct CrawlReviewTests {
         let requests = try links.replacing("$", with: Self.token).split(separator: " ").map {
             try Request(String($0), base: page)
         }
-        let result = SessionIDs.removal(from: requests, on: page)?.requests ?? requests
+        let cookies = links.contains("seller") ? "visit=1" : "id=\(Self.token)"
+        let result = SessionIDs.removal(from: requests, on: page, cookies: { cookies })?.requests ?? requests
         let targets = result.map(\.url.requestTarget).joined(separator: " ")
         #expect(targets.replacing(Self.token, with: "$") == expected)
     }
@@ -42,7 +44,8 @@ struct CrawlReviewTests {
             let hasScript = StubPage(bytes.span)?.hasScript == true
             #expect(!hasScript || text.contains("<script"))
             let request = try Request("http://a.test/" + text)
-            guard let url = SessionIDs.removal(from: [request], on: page)?.requests[0].url else { continue }
+            guard let url = SessionIDs.removal(from: [request], on: page, cookies: { "" })?.requests[0].url
+            else { continue }
             #expect(url.host == "a.test" && url.href.count < request.url.href.count)
         }
     }
@@ -62,14 +65,16 @@ struct CrawlReviewTests {
     @Test func `a blocking host is paused, and abandoned in the end`() {
         var block = HostBlockMachine<Int>()
         for page in 0..<11 {
-            block.refused()
+            block.refused(path: "/user/1")
             block.finished(page)
         }
         #expect(block.takeBlockedPages() == [])
-        block.refused()
+        block.refused(path: "/user/1")
         #expect(block.takeBlockedPages() == Array(0..<11))
         #expect(block.pauseMs(delayMs: 1_000) > 4_000 && !block.isAbandoned)
-        for _ in 12..<500 { block.refused() }
+        for _ in 12..<500 { block.refused(path: "/user/1") }
+        #expect(!block.isAbandoned)
+        block.refused(path: "/topic/1")
         #expect(block.isAbandoned)
     }
 

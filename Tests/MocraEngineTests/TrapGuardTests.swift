@@ -153,6 +153,20 @@ struct TrapGuardTests {
         #expect(!host.guardMachine.refuses(url, parent: index))
     }
 
+    @Test func `a trap ends even if each page links to a leaf with new text`() throws {
+        var host = GuardedHost()
+        for month in 0..<2_000 {
+            guard try host.visit("/month/\(month)", filler) else { break }
+            let (leaf, parent) = (
+                try WebURL("http://a.test/login/\(month)"), try WebURL("http://a.test/month/1")
+            )
+            guard host.guardMachine.started(leaf, depth: month) else { continue }
+            let html = Array((filler + name(month)).utf8)
+            _ = host.guardMachine.read(leaf, PageText(html.span, of: leaf), parent: parent)
+        }
+        #expect((1_000...1_700).contains(host.fetched))
+    }
+
     @Test func `traps side by side leave what is beside them open`() throws {
         var host = GuardedHost()
         for number in 0..<1_000 {

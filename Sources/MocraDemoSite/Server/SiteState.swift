@@ -159,11 +159,11 @@ final class SiteState: Sendable {
             return PlannedResponse(status: 200, fields: [json], body: log.json())
         case Self.resetPath where request.method == "POST":
             resetAttempts()
-            return .text(200, "the counters of tries are reset")
+            return .text(200, "the attempt counters are reset")
         case Self.resetPath + "?log" where request.method == "POST":
             resetAttempts()
             log.clear()
-            return .text(200, "the counters of tries are reset, the log is empty")
+            return .text(200, "the attempt counters are reset, the log is empty")
         case Self.resetPath, Self.resetPath + "?log":
             return .text(405, "use POST", [HeaderField("Allow", "POST")])
         default:

@@ -25,7 +25,7 @@ extension CrawlLane {
             }
             return step
         }
-        forbidden[host, default: HostBlockMachine()].refused()
+        forbidden[host, default: HostBlockMachine()].refused(path: url.path)
         guard let block = forbidden[host], block.isBlocked else { return step }
         let count = block.streak == HostBlockMachine<ForbiddenPage>.blockedAfter ? block.streak : 1
         counters.warnings.add(.hostBlocked(url, count: count, isPersistent: context.durable != nil))

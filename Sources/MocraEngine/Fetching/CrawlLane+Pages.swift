@@ -461,7 +461,7 @@ extension CrawlLane {
     func bury(_ id: RequestID, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord) {
         let pending = frontier.entry(id).payload
         let module = context.modules[pending.moduleIndex]
-        let message = "module \"\(module.name)\", node \"\(module.nodes[pending.nodeIndex].key)\": \(reason)"
+        let message = "module \"\(module.name)\", step \"\(module.nodes[pending.nodeIndex].key)\": \(reason)"
         context.events.tell(.failure(eventPage(id), kind, message: message))
         count(kind)
         weigh(kind, module: pending.moduleIndex)

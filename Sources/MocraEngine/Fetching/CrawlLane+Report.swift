@@ -143,8 +143,8 @@ extension CrawlLane {
         }
         note(
             url: from.href, kind: reason.rawValue,
-            "it redirects to \(candidate.url.href), whose host is not in the scope: start there, or allow the"
-                + " host \(candidate.url.host)")
+            "it redirects to \(candidate.url.href), whose host is out of scope: use that URL as the seed,"
+                + " or allow the host \(candidate.url.host)")
     }
 }
 
@@ -155,6 +155,6 @@ extension ErrorThresholdMachine.Stop {
         if let index = module { text = "module \"\(modules[index].name)\": " + text }
         return RunNotice(
             url: "", kind: limit.rawValue,
-            message: text + "; its rest was not begun: see to what the notes below name, then go on")
+            message: text + "; its remaining work is queued: fix the errors below, then resume")
     }
 }

@@ -92,7 +92,7 @@ extension CrawlLane {
         countFault(kind, module: generation.moduleIndex, node: generation.nodeIndex)
         let name = context.modules[generation.moduleIndex].name
         let key = context.modules[generation.moduleIndex].nodes[generation.nodeIndex].key
-        let message = "module \"\(name)\", node \"\(key)\": \(reason)"
+        let message = "module \"\(name)\", step \"\(key)\": \(reason)"
         let url = generation.parent?.href ?? ""
         var facts = FailureFacts(kind)
         facts.phase = .generate
@@ -258,7 +258,9 @@ extension CrawlLane {
                 if reason == .scope { outOfScope.count(candidate.url.host) }
                 if reason == .trap {
                     counters.warnings.add(
-                        .urlTooLong(candidate.url, limit: context.frontierLimits.maxURLLength))
+                        .urlTooLong(
+                            candidate.url, parent: candidate.payload.parent,
+                            limit: context.frontierLimits.maxURLLength))
                 }
                 if candidate.payload.isStart { note(candidate, filtered: reason) }
             }

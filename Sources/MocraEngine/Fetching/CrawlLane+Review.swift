@@ -12,7 +12,7 @@ extension CrawlLane {
             let readsAll = context.modules[module].media != .unread || context.archive != nil
             context.review.reportTruncation(&output, of: response, readsAllTypes: readsAll)
         }
-        context.review.removeSessionIDs(&output, of: response)
+        if context.sessions?.isUsed[module] != true { context.review.removeSessionIDs(&output, of: response) }
         let hasData =
             !context.modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, requests: output.requests) {

@@ -20,9 +20,9 @@ extension CrawlLane {
         var found = RobotsAnswer()
         do throws(FetchError) {
             let download = try await fetch(
-                robotsRequest(ticket.url), of: nil, requested: departure(of: ticket))
+                robotsRequest(ticket), of: nil, requested: departure(of: ticket))
             inFlight -= 1
-            if context.archive != nil { file(robotsRequest(ticket.url), download) }
+            if context.archive != nil { file(robotsRequest(ticket), download) }
             frontier.robotsFetchEnded(
                 ticket, sentAt: download.timing.requestLeft(before: .now()),
                 isSpared: download.origin == .cache)
@@ -30,7 +30,7 @@ extension CrawlLane {
             if case .status(_, _, .some(let waitMs)) = answer {
                 hold(ticket.url, forMs: waitMs, from: .now())
             }
-            step = machine.step(ticket, answer, random: random.next())
+            step = machine.step(withCookies(ticket, of: download), answer, random: random.next())
             found.freshMs = freshMs(download)
             if step == .readRules { found.rules = readRules(download) }
             warn(of: step, ticket, reason: "status \(download.status)")
@@ -66,8 +66,25 @@ extension CrawlLane {
         counters.warnings.add(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
-    private func robotsRequest(_ url: WebURL) -> FetchRequest {
+    private func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
+        guard Redirects.statuses.contains(download.status), ticket.url.origin == ticket.home.origin
+        else { return ticket }
+        var ticket = ticket
+        download.forEachHeader { name, value in
+            guard name.lowercased() == "set-cookie", ticket.cookies.count < 8 else { return }
+            let pair = value.prefix { $0 != ";" }
+            if pair.utf8.count <= 1_024 { ticket.cookies[String(pair.prefix { $0 != "=" })] = String(pair) }
+        }
+        return ticket
+    }
+
+    private func robotsRequest(_ ticket: RobotsTicket) -> FetchRequest {
+        let url = ticket.url
         var request = FetchRequest(url)
+        if !ticket.cookies.isEmpty, url.origin == ticket.home.origin {
+            request.headers.append(
+                HeaderField("Cookie", ticket.cookies.values.sorted().joined(separator: "; ")))
+        }
         request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         // As for a page: a second request in a row would come without the host's delay.
         request.resendsOverFreshConnection = !frontier.isPaced(hostOf: url)

@@ -10,6 +10,8 @@ struct PageReview: Sendable {
 
     /// A media body up to this size is cheaper to receive than a new connection. Units: bytes.
     private static let unreadBytesMax = 1 << 20
+    /// A larger page is checked for missing content only if it is a seed. Units: bytes.
+    private static let stubBytesMax = 256 << 10
 
     private let stripsSessionIDs: Bool
     private let bodyBytesMax: Int
@@ -29,19 +31,27 @@ struct PageReview: Sendable {
         }
     }
 
-    /// Warns about a body that was cut at the size limit, unless nothing would have read the rest.
+    /// Warns about a body that is truncated, unless nothing would have read the rest.
     func reportTruncation(_ output: inout NodeOutput, of response: borrowing Response, readsAllTypes: Bool) {
         let isHTML = response.isHTML
         guard response.isSuccess, readsAllTypes || isHTML else { return }
         if response.isBodySkipped, response.contentType?.essence != "application/octet-stream" { return }
-        output.warn(.responseTooLarge(response.url, limit: bodyBytesMax))
+        let (url, size) = (response.url, max(response.bodyBytes, response.wireBytes))
+        let isLimited = response.isBodySkipped || size >= bodyBytesMax
+        output.warn(isLimited ? .responseTooLarge(url, limit: bodyBytesMax) : .responseIncomplete(url))
     }
 
     /// Removes session ids from the links of an HTML page. URLs from API responses stay as they are.
     func removeSessionIDs(_ output: inout NodeOutput, of response: borrowing Response) {
-        guard stripsSessionIDs, let removal = SessionIDs.removal(from: output.requests, on: response.url),
-            response.isHTML
-        else { return }
+        guard stripsSessionIDs else { return }
+        let removal = SessionIDs.removal(from: output.requests, on: response.url) {
+            var cookies = ""
+            response.forEachHeader { name, value in
+                if name.lowercased() == "set-cookie" { cookies += value }
+            }
+            return cookies
+        }
+        guard let removal, response.isHTML else { return }
         output = output.replacing(requests: removal.requests, items: output.items)
         output.warn(.sessionIDs(named: removal.name, count: removal.count, on: response.url))
     }
@@ -54,7 +64,8 @@ struct PageReview: Sendable {
             $0.url.host == url.host && $0.url.requestTarget != url.requestTarget
         }
         let isSeed = response.parent == nil
-        guard !leadsOn || isSeed else { return nil }
+        let size = response.bodyBytes
+        guard isSeed || !leadsOn && size <= stubBytesMax else { return nil }
         let stub = response.withBody { body in
             unsafe body.withUnsafeBytes { bytes in unsafe StubPage(bytes.bindMemory(to: UInt8.self).span) }
         }

@@ -4,8 +4,8 @@ import MocraFastPath
 /// Removes the session ids that servers add to links for visitors without cookies.
 ///
 /// A name such as `PHPSESSID` always holds a session id. A name such as `sid` may also identify content, so
-/// it is removed only if several different links of the page carry it, all with one value that the page's
-/// own URL does not have.
+/// it needs one value on several links, and that value must be in a cookie or on most of the page's links.
+/// An id that is in the page's own URL stays: it is stable, and the site may require it.
 enum SessionIDs {
     struct Removal {
         var requests: [Request]
@@ -30,19 +30,27 @@ enum SessionIDs {
         "s", "sid", "sess", "sessid", "session", "sessionid", "session_id", "session-id", "force_sid",
     ]
     private static let valueBytesMin = 16
+    private static let linksMin = 4
 
     /// Nil if no link has a session id. Allocates only for URLs with a long parameter.
-    static func removal(from requests: [Request], on page: WebURL) -> Removal? {
+    ///
+    /// - Parameter cookies: The values of the response's Set-Cookie headers.
+    static func removal(from requests: [Request], on page: WebURL, cookies: () -> String) -> Removal? {
         var matches: [Match] = []
         for index in requests.indices where hasParameters(requests[index].url) {
             find(in: requests[index].url, request: index, &matches)
         }
+        matches.removeAll { page.href.contains($0.value) }
         guard !matches.isEmpty else { return nil }
+        let cookies = cookies()
+        let links = requests.count { $0.url.host == page.host }
         let names = Dictionary(grouping: matches, by: \.name).filter { name, uses in
             if isCertain(name) { return true }
             let first = uses[0]
             let target = requests[first.request].url.requestTarget
-            return uses.allSatisfy { $0.value == first.value } && !page.href.contains(first.value)
+            let isOnMostLinks = uses.count >= linksMin && uses.count * 2 > links
+            guard isOnMostLinks || cookies.contains(first.value) else { return false }
+            return uses.allSatisfy { $0.value == first.value }
                 && uses.contains { requests[$0.request].url.requestTarget != target }
         }
         var removal = Removal(requests: requests)

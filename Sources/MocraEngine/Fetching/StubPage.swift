@@ -5,8 +5,6 @@ struct StubPage: Sendable, Equatable {
     /// Visible bytes other than white space: a short notice, and a "Loading" message.
     private static let noticeBytesMax = 200
     private static let blankBytesMax = 16
-    /// Longer pages are not scanned.
-    private static let bodyBytesMax = 256 << 10
 
     private(set) var hasScript = false
     private(set) var hasRefresh = false
@@ -19,7 +17,6 @@ struct StubPage: Sendable, Equatable {
 
     /// Nil for a page with content. Complexity: O(n).
     init?(_ body: Span<UInt8>) {
-        guard body.count <= Self.bodyBytesMax else { return nil }
         var index = 0
         while index < body.count {
             if body[index] == UInt8(ascii: "<") {

@@ -185,7 +185,9 @@ final class FrontierStore: @unchecked Sendable {
     ) {
         counts.skip(reason)
         if reason == .scope { counts.outOfScope.count(candidate.url.host, &batch) }
-        if reason == .trap { warn(.urlTooLong(candidate.url, limit: maxURLLength), &batch) }
+        if reason == .trap {
+            warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: maxURLLength), &batch)
+        }
         if candidate.payload.isStart { admission.refusedStarts.append((candidate, reason)) }
         guard let identity = candidate.identity else { return }
         putSeen(

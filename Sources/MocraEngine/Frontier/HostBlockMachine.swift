@@ -14,11 +14,15 @@ struct HostBlockMachine<Page: Sendable>: Sendable {
     /// Other responses since the last 403.
     private var served = 0
     private var pages: [Page] = []
+    /// Up to two different first path segments of the streak.
+    private var sections: Set<Substring> = []
 
     var isBlocked: Bool { streak >= Self.blockedAfter }
-    var isAbandoned: Bool { streak >= Self.abandonedAfter }
+    /// One forbidden section, however large, says nothing about the URLs queued behind it.
+    var isAbandoned: Bool { streak >= Self.abandonedAfter && sections.count > 1 }
 
-    mutating func refused() {
+    mutating func refused(path: Substring) {
+        if sections.count < 2 { sections.insert(path.dropFirst().prefix { $0 != "/" }) }
         streak += 1
         served = 0
     }
@@ -27,6 +31,7 @@ struct HostBlockMachine<Page: Sendable>: Sendable {
     /// flight, a response from before a block may arrive after the block's first 403.
     mutating func servedPage(concurrency: Int) -> Bool {
         streak = 0
+        sections = []
         served += 1
         return served >= concurrency
     }
@@ -46,5 +51,5 @@ struct HostBlockMachine<Page: Sendable>: Sendable {
 
     /// How long to pause a blocked host. The crawl continues slowly, because only one section of the site
     /// may be forbidden. Units: milliseconds.
-    func pauseMs(delayMs: Int) -> Int { min(Self.pauseMsMax, 4 * delayMs + streak) }
+    func pauseMs(delayMs: Int) -> Int { min(Self.pauseMsMax, 4 * delayMs + min(streak, 100)) }
 }

@@ -18,6 +18,8 @@ struct RobotsTicket: Sendable, Equatable {
     var localRetries = 0
     /// Rules from before go on to hold when this fetch fails, so nobody has to wait for another try of it.
     var isRefresh = false
+    /// The cookies that redirects from the origin of `home` have set, by name, to pass a cookie gate.
+    var cookies: [String: String] = [:]
 
     init(origin: String, isRefresh: Bool = false) {
         self.isRefresh = isRefresh

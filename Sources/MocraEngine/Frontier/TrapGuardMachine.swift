@@ -43,7 +43,7 @@ struct TrapGuardMachine: Sendable {
         var watched: UInt8 = 0
         /// Pages with new figures since the last of them that counted.
         var figurePages: UInt8 = 0
-        /// How many more pages count as having new figures, because a page that it led to had some.
+        /// How many more pages count as having new figures, because an entry that it lists was new.
         var figureCredit: UInt8 = 0
         /// Whether a page without new text led to a new URL.
         var generates = false
@@ -65,6 +65,8 @@ struct TrapGuardMachine: Sendable {
     static let repeatsMax: UInt8 = 48
     /// Pages with new figures that count as one repeat.
     static let figurePagesPerRepeat: UInt8 = 32
+    /// List pages that one new entry vouches for. More than `readingGap`, since entries are sampled.
+    static let creditMax: UInt8 = 32
     /// A finding comes after so many repeats more: a crawl that is killed often must get on with a trap.
     static let findingGap: UInt8 = 8
     /// What a page with something new counts against them.
@@ -143,15 +145,13 @@ struct TrapGuardMachine: Sendable {
                 // Less is not remembered.
                 if repeats >= Self.findingGap { lowered[key] = left }
             }
-            if text.saysEnough, let list, let repeats = crowds[list]?.repeats {
-                crowds[list]?.repeats = 0
-                if repeats >= Self.findingGap { lowered[list] = 0 }
-            }
+            // No words at all: a document or another file that is not HTML.
+            if text.saysEnough || text.words == 0, let list { crowds[list]?.figureCredit = Self.creditMax }
             return (nil, lowered.isEmpty ? nil : .suspected(lowered))
         }
         crowds[key]?.watched = Self.watchedMax
         if learn(text.figures) { return (.exact, nil) }
-        if let list { crowds[list]?.figureCredit = Self.watchedMax }
+        if let list { crowds[list]?.figureCredit = Self.creditMax }
         return (.newFigures, nil)
     }
 

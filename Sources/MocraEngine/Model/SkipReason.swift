@@ -48,14 +48,14 @@ extension SkipReason {
         case .budget:
             "a budget is used up (frontier.max_pages, or one of its host or domain: frontier.max_*_per_*)"
         case .trap:
-            "it looks like one of URLs without end: longer than frontier.max_url_length, a path that repeats"
-                + " itself, or one of many whose pages say the same (frontier.trap_guard)"
+            "it looks like a crawler trap: longer than frontier.max_url_length, a repeating path, or a"
+                + " pattern that generates links without new content (frontier.trap_guard)"
         case .filter: "frontier.include or frontier.exclude filters it out"
         case .withdrawn: "an operator dropped its host: see GET /frontier/HOST in the node's API"
-        case .nofollow: "the page that links to it asks crawlers not to follow its links"
+        case .nofollow: "the linking page has a nofollow directive"
         case .late: "the join had already started without this part"
         case .laps: "the step reached its iteration limit (lapsMax)"
-        case .noindex: "the page asks not to be indexed"
+        case .noindex: "the page has a noindex directive"
         case .incomplete: "a required field is missing"
         case .rejected: "it was rejected, or not approved in time"
         case .dropped: "a middleware dropped it"

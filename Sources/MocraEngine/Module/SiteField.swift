@@ -39,8 +39,8 @@ public struct SiteField: Sendable {
         let isName = !name.isEmpty && name.allSatisfy { $0.isLetter || $0.isNumber || "_-".contains($0) }
         guard isName, !SiteItem.names.contains(String(name)) else {
             throw Fault(
-                description: "\(text): the name has letters, digits, _ and -, and is none of those that items"
-                    + " have: \(SiteItem.names.sorted().joined(separator: ", "))")
+                description: "\(text): the name must consist of letters, digits, _ and -, and differ from"
+                    + " the built-in fields: \(SiteItem.names.sorted().joined(separator: ", "))")
         }
         self.name = String(name)
     }

@@ -197,8 +197,8 @@ struct SiteSitemap: Node {
             if report.isTruncated {
                 failure = FetchFailure(
                     kind: .tooLarge,
-                    message: "the sitemap breaks off, or is larger than \(limits.entriesMax) entries or"
-                        + " \(limits.decodedBytesMax >> 20) MiB: what stands before that counts",
+                    message: "the sitemap is truncated, or exceeds \(limits.entriesMax) entries or"
+                        + " \(limits.decodedBytesMax >> 20) MiB: only the earlier entries are used",
                     isRetryable: false)
             }
         } catch {

@@ -46,8 +46,13 @@ extension CrawlWarning {
 
     // MARK: Limits
 
-    static func urlTooLong(_ url: WebURL, limit: Int) -> CrawlWarning {
-        CrawlWarning(
+    static func urlTooLong(_ url: WebURL, parent: WebURL?, limit: Int) -> CrawlWarning {
+        if let parent, parent.href.utf8.count > limit / 3, parent.path == url.path {
+            return CrawlWarning(
+                "growing_url", at: url, cause: "URLs grew from link to link beyond frontier.max_url_length",
+                remedy: "this is usually a trap, which --exclude avoids")
+        }
+        return CrawlWarning(
             "url_length_limit", at: url,
             severity: limit == FrontierConfiguration().maxURLLength ? .limit : .warning,
             cause: "URLs longer than \(HumanText.count(limit)) bytes were not fetched",
@@ -77,6 +82,12 @@ extension CrawlWarning {
     }
 
     // MARK: Sites
+
+    static func responseIncomplete(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            "response_incomplete", at: url, cause: "response bodies ended early and may be incomplete",
+            remedy: "inspect one with mocra fetch, or try --header 'Accept-Encoding: identity'")
+    }
 
     static func pagesFailed(_ url: WebURL, _ kind: ErrorKind) -> CrawlWarning {
         CrawlWarning(

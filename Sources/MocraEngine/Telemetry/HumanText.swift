@@ -14,6 +14,9 @@ package enum HumanText {
         return result
     }
 
+    /// `1 retry`, `2 retries`.
+    static func retries(_ number: Int) -> String { number == 1 ? "1 retry" : "\(count(number)) retries" }
+
     /// `512 B`, `1.5 MiB`.
     package static func bytes(_ number: Int) -> String {
         guard number >= 1_024 else { return "\(number) B" }

@@ -69,7 +69,7 @@ public enum ProgressLine {
         if progress.ledger.filtered > 0 {
             parts.append("\(HumanText.count(progress.ledger.filtered)) skipped")
         }
-        if counters.retries > 0 { parts.append("\(HumanText.count(counters.retries)) retries") }
+        if counters.retries > 0 { parts.append(HumanText.retries(counters.retries)) }
         return parts
     }
 

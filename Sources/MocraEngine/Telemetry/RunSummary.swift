@@ -56,7 +56,7 @@ extension RunSummary {
         let classes = statusClasses.named.map { "\($0.name) \(HumanText.count($0.count))" }
         if !classes.isEmpty { lines.append("status   " + classes.joined(separator: ", ")) }
         lines.append(
-            "fetches  \(HumanText.count(requests)) (\(HumanText.count(retries)) retries),"
+            "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
         if progress.suspended > 0 {
