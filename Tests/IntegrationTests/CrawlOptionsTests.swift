@@ -66,7 +66,7 @@ struct CrawlOptionsTests {
         #expect(first.contains(#""heading":"A & B","to":["/2","/2#y"]"#), "\(first)")
         #expect(lines.contains { $0.contains(#""heading":null,"to":[]"#) })
         for (field, words) in [
-            ("h1", ["NAME=css:SELECTOR"]), ("url=css:h1", ["none of those"]),
+            ("h1", ["NAME=css:SELECTOR"]), ("url=css:h1", ["built-in fields"]),
             ("x=css:a:hover", ["character 3"]), ("x=xpath://a[", ["character 5"]),
             ("x=json:$.a[", ["character 5"]),
             ("x=regex:a(", ["character 3"]), ("x=jq:.a", ["NAME=json:PATH"]),
