@@ -129,6 +129,7 @@ struct RunCommand: AsyncParsableCommand {
         try layers.set(set)
         do throws(FileFaults) {
             let modules = layers.hasModules ? try DeclaredModule.read(path: file).filter(\.isEnabled) : []
+            for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
             return (layers, modules.map { NodeModule($0) })
         } catch {
             throw Self.refusal(error)

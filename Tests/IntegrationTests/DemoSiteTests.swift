@@ -67,7 +67,8 @@ struct DemoSiteTests {
         expectLog(log, truth)
         for trap in truth.traps {
             let count = log.count { $0.url.hasPrefix(trap) }
-            #expect((1...200).contains(count), "\(count) requests below \(trap)")
+            // Only pages that discover a URL count against a trap, and which do depends on the fetch order.
+            #expect((1...400).contains(count), "\(count) requests below \(trap)")
         }
         #expect(run.process.standardError.contains(" trap"), "\(run.process.standardError)")
     }

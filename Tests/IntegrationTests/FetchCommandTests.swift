@@ -112,7 +112,7 @@ struct FetchCommandTests {
         let first = try await fetch(0, "--http1", "--show", "timing")
         #expect(first.standardOutput.contains("HTTP/1.1, TLS"))
         let refused = try await fetch(1, "--http2")
-        #expect(refused.exitCode == 1 && refused.standardError.contains("--http2 asks for HTTP/2"))
+        #expect(refused.exitCode == 1 && refused.standardError.contains("--http2 requires HTTP/2"))
         let both = try await fetch(0, "--http1", "--http2")
         #expect(both.exitCode == 2 && both.standardOutput.isEmpty)
     }

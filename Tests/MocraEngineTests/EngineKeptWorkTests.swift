@@ -210,7 +210,7 @@ struct EngineKeptWorkTests {
         let summary = try await engine.run(
             RunOptions(maxTimeMs: 1_000), downloader: FakeDownloader(site), store: Reopened(store))
         #expect(summary.outcome == .limited(.maxTime) && quick.lines.count == 2)
-        #expect(summary.notices.first?.message.contains("at the next start") == true)
+        #expect(summary.notices.first?.message.contains("on resume") == true)
         // What it did not get waits for it.
         let again = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         try again.register(SiteModule(starts: [try WebURL("http://a.test/")]))
