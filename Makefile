@@ -5,8 +5,8 @@
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
-	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash docs api deploy'
-	@echo '                            fuzz address thread consumers; sanitizers is address and thread'
+	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash sites docs api'
+	@echo '                            deploy fuzz address thread consumers (sanitizers: address, thread)'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
 	@echo 'make docs                   API documentation of the fast path, in .build/docs'

@@ -22,7 +22,12 @@ struct DocumentationTests {
         Site(package: "sqlite3-doc", folder: "/usr/share/doc/sqlite3", start: "/index.html", pagesMin: 400),
     ]
 
-    @Test("finds exactly the reachable pages", arguments: sites, [false, true])
+    /// `make test` crawls one site over TLS; `make test-full` crawls each with and without.
+    static let isFull = ProcessInfo.processInfo.environment["MOCRA_TEST_ALL_SITES"] != nil
+
+    @Test(
+        "finds exactly the reachable pages",
+        arguments: isFull ? sites : Array(sites.suffix(1)), isFull ? [false, true] : [true])
     func reachablePages(site: Site, isSecure: Bool) async throws {
         guard FileManager.default.fileExists(atPath: site.folder + site.start) else {
             throw TestSupportError(
