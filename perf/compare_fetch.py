@@ -121,7 +121,7 @@ def hold(options, served):
         options, ["--url", served.url("http", "item.html"), "--http1", "--active", str(count),
                   "--warmup", "0", "--seconds", str(max(options.seconds, 5))], served.ca)
     results.append({
-        "row": "active", "title": f"{count:,} connections, one request in flight on each", "connections": count,
+        "row": "active", "title": f"{count:,} connections, one request on each", "connections": count,
         "requests": result["requests"], "errors": result["errors"], "target": 0,
         "p99_ms": result["latency_us"]["p99"] / 1000,
     })
