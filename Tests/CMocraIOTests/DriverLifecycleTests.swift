@@ -21,15 +21,20 @@ struct DriverLifecycleTests {
         let driver = try Driver(choice)
         let full = try FullBacklogPort()
         let pair = try TCPPair()
-        let blocked = try TCPPair()
+        // A full Unix socket stays full. On TCP, a delayed acknowledgement frees buffer space.
+        var blocked: [Int32] = [-1, -1]
+        let kind = Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue)
+        let created = unsafe socketpair(AF_UNIX, kind, 0, &blocked)
+        try #require(created == 0)
+        defer { for descriptor in blocked { close(descriptor) } }
         let connecting = Listener.socket()
         defer { close(connecting) }
         // The sending socket is full, so that one more send waits.
         let filler = [UInt8](repeating: 1, count: 1 << 20)
-        while unsafe Glibc.send(blocked.near, filler, filler.count, noSignal) > 0 {}
+        while unsafe Glibc.send(blocked[0], filler, filler.count, noSignal) > 0 {}
         driver.connect(0, fd: connecting, port: full.port)
         driver.receive(1, fd: pair.near)
-        driver.send(2, fd: blocked.near, filler)
+        driver.send(2, fd: blocked[0], filler)
         driver.poll(0, fd: pair.near, POLLIN)
         if submitted { #expect(driver.quietTurns().isEmpty) }
         driver.cancel(0, Self.connect)
