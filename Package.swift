@@ -65,6 +65,8 @@ let package = Package(
         .systemLibrary(name: "CLibXML2", pkgConfig: "libxml-2.0", providers: [.apt(["libxml2-dev"])]),
         .systemLibrary(name: "CLibPQ", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
         .systemLibrary(name: "CLibArchive", pkgConfig: "libarchive", providers: [.apt(["libarchive-dev"])]),
+        .systemLibrary(name: "CRdKafka", pkgConfig: "rdkafka", providers: [.apt(["librdkafka-dev"])]),
+        .systemLibrary(name: "CNats", pkgConfig: "libnats", providers: [.apt(["libnats-dev"])]),
 
         // The networking core: io_uring, TCP, TLS, HTTP/1.1 and 2, DNS, pool, buffers.
         .target(
@@ -119,6 +121,22 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
 
+        // The consensus algorithm, without I/O.
+        .target(name: "MocraRaft", swiftSettings: swiftSettings),
+
+        // The Raft log and transport, the replicated control state, and the Kafka and NATS adapters.
+        .target(
+            name: "MocraCluster",
+            dependencies: [
+                "MocraRaft", "MocraEngine", "MocraFastPath", "CRdKafka", "CNats",
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOSSL", package: "swift-nio-ssl"),
+                .product(name: "NIOTLS", package: "swift-nio"),
+            ],
+            swiftSettings: swiftSettings),
+
         // The dashboard's HTML, CSS and JavaScript, compiled into the binary with #embed.
         .target(name: "CMocraDashboard", exclude: ["web"], cSettings: cSettings),
 
@@ -127,7 +145,7 @@ let package = Package(
         .target(
             name: "MocraNode",
             dependencies: [
-                "MocraEngine", "MocraFastPath", "CMocraDashboard",
+                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CMocraDashboard",
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
@@ -154,7 +172,7 @@ let package = Package(
         .executableTarget(
             name: "mocra",
             dependencies: [
-                "MocraEngine", "MocraFastPath", "MocraDemoSite", "MocraNode",
+                "MocraEngine", "MocraFastPath", "MocraDemoSite", "MocraNode", "MocraCluster",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
@@ -163,7 +181,8 @@ let package = Package(
         .executableTarget(
             name: "mocra-bench",
             dependencies: [
-                "MocraEngine", "MocraFastPath", "CAllocationCount",
+                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount",
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
@@ -214,9 +233,14 @@ let package = Package(
             name: "MocraEngineTests", dependencies: ["MocraEngine", "TestSupport", "StoreChild"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
+        .testTarget(name: "MocraRaftTests", dependencies: ["MocraRaft"], swiftSettings: swiftSettings),
+        .testTarget(
+            name: "MocraClusterTests",
+            dependencies: ["MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "TestSupport"],
+            swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
-            dependencies: ["MocraNode", "MocraEngine", "MocraFastPath", "TestSupport"],
+            dependencies: ["MocraNode", "MocraCluster", "MocraEngine", "MocraFastPath", "TestSupport"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(

@@ -1,5 +1,6 @@
 // Who may know whom: modules imported in Swift, headers included in C, and io_uring's calls.
-// Arrows point down only: mocra, mocra-bench → MocraNode → MocraEngine → MocraFastPath → CMocraIO.
+// Arrows point down only: mocra, mocra-bench → MocraNode → MocraCluster → MocraEngine →
+// MocraFastPath → CMocraIO. MocraRaft imports none of them.
 
 /// One rule about an import: in the files under `within`, `module` is for the files under `only` alone.
 struct ImportRule {
@@ -17,6 +18,8 @@ enum ArrowChecks {
     static let rule = "arrow"
 
     private static let observing = ["Sources/MocraFastPathObservability"]
+    private static let aboveCluster = ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]
+    private static let aboveEngine = ["Sources/MocraCluster"] + aboveCluster
 
     /// Each module, and the only folders that may import it. `TestSupport` and the tests of a layer may reach
     /// what that layer reaches.
@@ -59,30 +62,35 @@ enum ArrowChecks {
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),
         ImportRule(
-            module: "NIO*", within: ["Sources"], only: ["Sources/MocraDemoSite", "Sources/MocraNode"]),
+            module: "NIO*", within: ["Sources"],
+            only: ["Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft"]),
+        ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraCluster/Kafka"]),
+        ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraCluster/NATS"]),
+        ImportRule(module: "MocraRaft", within: ["Sources"], only: aboveEngine),
+        ImportRule(module: "MocraCluster", within: ["Sources"], only: aboveCluster),
         ImportRule(module: "HummingbirdCore", within: ["Sources", "Tests"], only: ["Sources/MocraNode"]),
         ImportRule(
             module: "NIO*", within: ["Tests"],
-            only: ["Tests/MocraDemoSiteTests", "Tests/IntegrationTests", "Tests/TestSupport"]),
+            only: [
+                "Tests/MocraDemoSiteTests", "Tests/IntegrationTests", "Tests/TestSupport",
+                "Tests/MocraClusterTests",
+            ]),
         ImportRule(
             module: "ArgumentParser", within: ["Sources", "Tests"],
             only: ["Sources/mocra", "Sources/mocra-bench"]),
-        ImportRule(
-            module: "MocraEngine", within: ["Sources"],
-            only: ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]),
+        ImportRule(module: "MocraEngine", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
             only: [
                 "Sources/MocraEngine", "Sources/MocraFastPathObservability", "Sources/MocraFastPathTesting",
-                "Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench",
-            ]),
+            ] + aboveEngine),
         // What a service may have of its own; the fast path itself brings the types of HTTP alone.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
             only: ["Sources/MocraFastPath/IO", "Sources/MocraNode"]),
-        ImportRule(module: "Logging", within: ["Sources"], only: observing + ["Sources/MocraNode"]),
+        ImportRule(module: "Logging", within: ["Sources"], only: observing + aboveEngine),
         ImportRule(module: "CoreMetrics", within: ["Sources"], only: observing),
         ImportRule(
             module: "Tracing", within: ["Sources"], only: observing + ["Sources/MocraNode/Telemetry"]),

@@ -1,0 +1,2 @@
+// The system's librdkafka, by pkg-config.
+#include <librdkafka/rdkafka.h>

@@ -1,0 +1,6 @@
+import MocraRaft
+import Testing
+
+struct MemberIDTests {
+    @Test func hasSixtyFourBits() { #expect(MemberID.bitWidth == 64) }
+}
