@@ -80,4 +80,17 @@ struct ElectionTests {
         #expect(group.commands[1] == [[1]])
         #expect(try group[1].transferLeadership(to: nil) == 2)
     }
+
+    @Test(arguments: [(-1, 0, false), (5, -1, false), (0, 0, true), (-1, 1, true)])
+    func aCandidateNeedsAnUpToDateLog(indexOffset: Int, termOffset: Int, granted: Bool) throws {
+        let group = try Group()
+        let term = group[3].term
+        let request = Message.Body.vote(
+            lastIndex: UInt64(Int(group[3].lastIndex) + indexOffset),
+            lastTerm: UInt64(Int(term) + termOffset),
+            isTransfer: true)
+        group[3].step(Message(from: 2, to: 3, term: term + 2, body: request))
+        group.settle()
+        #expect(group.sent.first?.body == .voteResponse(granted: granted))
+    }
 }

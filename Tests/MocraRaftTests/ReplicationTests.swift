@@ -111,4 +111,15 @@ struct ReplicationTests {
         group.advance(ms: 200)
         #expect(group.disks.values.allSatisfy { $0.hardState.commit == group[1].lastIndex })
     }
+
+    @Test func aLateSnapshotKeepsTheAcknowledgedEntriesAfterIt() throws {
+        let group = try Group()
+        group.drops = { $0.to == 1 }
+        try group.propose(1...3)
+        let (last, term) = (group[2].lastIndex, group[2].term)
+        let snapshot = SnapshotMetadata(index: last - 1, term: term, membership: group[2].membership)
+        group[2].step(Message(from: 1, to: 2, term: term, body: .snapshot(snapshot)))
+        group.settle()
+        #expect(group.disks[2]?.lastIndex == last && group.commands[2] == [[1], [2]])
+    }
 }
