@@ -41,6 +41,9 @@ struct ConfigurationCommand: AsyncParsableCommand {
                     let hint = modules.isEmpty ? " (mocra run needs one)" : ""
                     print("\(file): valid;\(name) keys set: \(count), modules: \(modules.count)\(hint)")
                     for module in modules { print(module.graph) }
+                    for warning in layers.configuration.warnings {
+                        Terminal.printError("warning: \(file): \(warning)")
+                    }
                 } catch {
                     Terminal.printError(error.description)
                     isRight = false
@@ -68,12 +71,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
         var changed = false
 
         func run() throws {
-            var layers: ConfigurationLayers
-            do throws(FileFaults) {
-                layers = try CrawlPlan.layers(file)
-            } catch {
-                throw Ending(Ending.wrongUse, error.description)
-            }
+            var layers = ConfigurationLayers(file: file)
             try layers.set(set)
             for line in layers.lines(changed: changed) { print(line) }
         }
@@ -125,9 +123,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
 extension CrawlPlan {
     /// What a file, if there is one, and the environment say.
     static func layers(_ file: String?) throws(FileFaults) -> ConfigurationLayers {
-        var layers = ConfigurationLayers()
-        if let file { layers.read(file: file) }
-        layers.read(environment: ProcessInfo.processInfo.environment)
+        let layers = ConfigurationLayers(file: file)
         _ = try layers.finish()
         return layers
     }
@@ -156,16 +152,24 @@ extension CrawlPlan {
 }
 
 extension ConfigurationLayers {
+    /// Reads the file, if there is one, and the environment. Flags may still supply a required key, so
+    /// nothing is reported yet.
+    init(file: String?) {
+        self.init()
+        if let file { read(file: file) }
+        read(environment: ProcessInfo.processInfo.environment)
+    }
+
     /// Each key with its value, secrets masked, and where that is from.
     func lines(changed: Bool) -> [String] {
         EngineConfiguration.keys.compactMap { key in
             let source = source(of: key.name)
             if changed, source == .builtIn { return nil }
             return "\(key.name) = \(key.shown(in: configuration))  # \(source)"
-        }
+        } + shownProperties.map { "\($0.key) = \($0.value)  # \($0.source)" }
     }
 
-    /// What `--set` gives.
+    /// Applies `--set`, which is the last source, and then reports every error.
     mutating func set(_ settings: [String]) throws(Ending) {
         for text in settings {
             guard case (let key, let value?) = CrawlPlan.setting(text) else {
@@ -176,6 +180,11 @@ extension ConfigurationLayers {
             } catch {
                 throw Ending(Ending.wrongUse, "--set: \(error)")
             }
+        }
+        do throws(FileFaults) {
+            _ = try finish()
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
         }
     }
 }

@@ -5,6 +5,7 @@ internal import MocraFastPath
 extension CrawlCommand {
     /// Gives the engine what the plan names.
     static func register(_ plan: CrawlPlan, in engine: Engine) throws {
+        for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
         if let modules = try plan.declaredModules() {
             for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
             for module in modules { try engine.register(module) }

@@ -99,7 +99,7 @@ struct RunCommand: AsyncParsableCommand {
 
     /// The file, and what goes before it.
     private func read() throws -> (ConfigurationLayers, [NodeModule]) {
-        var layers = try CrawlPlan.checkedLayers(file)
+        var layers = ConfigurationLayers(file: file)
         let flags = [
             ("node.data_dir", dataDir, "--data-dir"), ("crawler.node_id", nodeId, "--node-id"),
             ("api.bind", bind, "--bind"),
@@ -129,7 +129,9 @@ struct RunCommand: AsyncParsableCommand {
         try layers.set(set)
         do throws(FileFaults) {
             let modules = layers.hasModules ? try DeclaredModule.read(path: file).filter(\.isEnabled) : []
-            for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
+            for warning in layers.configuration.warnings + modules.flatMap(\.seedWarnings) {
+                Terminal.printError("warning: \(warning)")
+            }
             return (layers, modules.map { NodeModule($0) })
         } catch {
             throw Self.refusal(error)

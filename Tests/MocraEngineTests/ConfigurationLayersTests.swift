@@ -70,8 +70,8 @@ struct ConfigurationLayersTests {
             [frontier]
             max_depth = "5"
             max_pages = 0
-            [cache]
-            ttl = 3
+            [sync]
+            allow_rollback = true
             [channel_config.redis]
             redis_host = "x"
             [db]
@@ -88,9 +88,10 @@ struct ConfigurationLayersTests {
             "m.toml:5: politeness.adaptive: found \"true\", accepted: true or false",
             "m.toml:7: frontier.max_depth: found \"5\", accepted: 0 to 1000000, or - for none",
             "m.toml:8: frontier.max_pages: found 0, accepted: 1 to 1000000000000, or - for none",
-            "m.toml:9: cache: not available in this version: remove it",
-            "m.toml:11: channel_config.redis: Redis is not supported: queues and state are on the node's own"
-                + " disk",
+            "m.toml:9: sync: not available in this version: modules share state through [cache]; set"
+                + " cache.backend = \"raft_rocksdb\" in a cluster",
+            "m.toml:11: channel_config.redis: Redis is not supported: use [channel_config.kafka] for"
+                + " queues, and cache.backend = \"raft_rocksdb\" for shared state",
             "m.toml:13: db: there is no database to configure: declare modules in [[modules]], and send items"
                 + " to Postgres with -o postgres:TABLE",
             "m.toml:15: download_conf: no such key; did you mean download_config?",
@@ -224,7 +225,7 @@ struct ConfigurationLayersTests {
         let keys = migration.dropped.map { $0.split(separator: ": ")[1] }
         #expect(
             keys.sorted() == [
-                "cache", "channel_config.minid_time", "channel_config.redis",
+                "cache.redis", "channel_config.minid_time", "channel_config.redis",
                 "crawler.module_locker_ttl", "db", "download_config.rate_limit",
                 "download_config.wss_timeout",
             ], "\(migration.dropped)")
@@ -281,10 +282,9 @@ struct ConfigurationLayersTests {
     }
 
     @Test(arguments: [
-        "[cache]", "[sync]", "[raft]", "[channel_config.kafka]", "[channel_config.nats]",
-        "[channel_config.blob_storage]", "[[sinks]]\ntype = \"kafka\"",
+        "[sync]", "[channel_config.blob_storage]", "[channel_config]\nfederation_request_namespaces = []",
         "[[logger.outputs]]\ntype = \"kafka\"",
-    ]) func `what needs a broker or a cluster is refused`(toml: String) throws {
+    ]) func `settings without an implementation are refused`(toml: String) throws {
         #expect(try faults(toml).map { $0.contains("not available in this version") } == [true])
     }
 }

@@ -27,7 +27,7 @@ public struct ConfigurationKey: Sendable {
 
     /// What the texts of a list have to be, beside printable.
     enum TextRule: Sendable {
-        case any, patterns, dnsServers
+        case any, patterns, dnsServers, addresses
         case names([String])
     }
 
@@ -38,22 +38,29 @@ public struct ConfigurationKey: Sendable {
     let kind: Kind
     /// Whether nobody is to read its value.
     let isSecret: Bool
+    /// Whether the value is a URL whose user information must be masked.
+    private let mayHoldCredentials: Bool
 
-    init(_ name: String, _ kind: Kind, _ doc: String, isSecret: Bool = false) {
+    init(
+        _ name: String, _ kind: Kind, _ doc: String, isSecret: Bool = false, mayHoldCredentials: Bool = false
+    ) {
         self.name = name
         self.kind = kind
         self.doc = doc
         self.isSecret = isSecret
+        self.mayHoldCredentials = mayHoldCredentials
     }
 
     /// The value for a person's eyes: `-` for unset, stars for a secret.
     public func shown(in configuration: EngineConfiguration) -> String {
         let text = text(in: configuration)
-        return isSecret && text != "-" ? "********" : text
+        return text == "-" ? text : found(text)
     }
 
     /// What an error says that it found.
-    func found(_ value: String) -> String { isSecret ? "********" : value }
+    func found(_ value: String) -> String {
+        isSecret ? Redaction.mask : mayHoldCredentials ? Redaction.text(value) : value
+    }
 
     /// The default as a person writes it; `-` for unset.
     public var defaultText: String { text(in: EngineConfiguration()) }
@@ -93,6 +100,7 @@ public struct ConfigurationKey: Sendable {
         case .texts(_, let lengthMax, .patterns):
             "regular expressions of at most \(lengthMax) bytes, without spaces"
         case .texts(_, _, .dnsServers): "at most 8 of ADDRESS, ADDRESS:PORT or [IPv6]:PORT"
+        case .texts(_, _, .addresses): "a list of \(HostAndPort.form)"
         case .texts(_, _, .names(let names)):
             "any of " + names.map(\.debugDescription).joined(separator: ", ")
         case .ratio: "0 to 1"

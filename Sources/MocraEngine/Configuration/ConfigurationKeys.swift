@@ -6,7 +6,8 @@ import MocraFastPath
 extension EngineConfiguration {
     /// Every key of this version, in the order of the reference.
     public static let keys: [ConfigurationKey] =
-        nodeKeys + downloadKeys + politenessKeys + frontierKeys + otherKeys + serviceKeys
+        nodeKeys + downloadKeys + politenessKeys + frontierKeys + crawlerKeys + channelKeys + storeKeys
+        + serviceKeys + clusterKeys
 
     private static let timeoutRange = 1...3_600_000
 
@@ -233,7 +234,7 @@ extension EngineConfiguration {
         ),
     ]
 
-    private static let otherKeys: [ConfigurationKey] = [
+    private static let crawlerKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "crawler.request_max_retries", .number(\.crawler.requestMaxRetries, 0...100, .count),
             "Upper limit on the retries that the error policy allows per request."),
@@ -258,17 +259,9 @@ extension EngineConfiguration {
         ConfigurationKey(
             "crawler.task_concurrency", .number(\.crawler.taskConcurrency, 1...1_000, .count),
             "Maximum concurrent runs on a node."),
-        ConfigurationKey(
-            "channel_config.capacity", .number(\.channel.capacity, 1...1_000_000, .count),
-            "Messages that a queue holds before producers must wait."),
-        ConfigurationKey(
-            "channel_config.backend",
-            .choice(ChannelBackend.allCases.map(\.rawValue)) {
-                $0.channel.backend.rawValue
-            } write: {
-                $0.channel.backend = $1 == ChannelBackend.rocksdb.rawValue ? .rocksdb : .memory
-            },
-            "Queue storage: \"memory\" is lost in a crash, and \"rocksdb\" persists in node.data_dir."),
+    ]
+
+    private static let storeKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "store.sync_mode",
             .choice(SyncMode.allCases.map(\.rawValue)) {

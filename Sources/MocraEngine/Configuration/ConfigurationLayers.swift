@@ -40,9 +40,13 @@ public struct ConfigurationLayers: Sendable {
     public private(set) var hasModules = false
     /// Where the items of a node's runs go.
     public var sinks: [SinkDeclaration] { readSinks(FaultList(file: "")) }
+    /// The entries of `[[sinks]]` that publish to Kafka or NATS, which `sinks` leaves out.
+    package var brokerSinks: [BrokerSinkDeclaration] { readBrokerSinks(FaultList(file: "")) }
     /// What a node's fetches go through; nil: as the environment says.
     public var proxy: ProxyDeclaration? { readProxy(FaultList(file: "")) }
     private var sources: [String: ConfigurationSource] = [:]
+    /// Where a file opens each section, which may be empty.
+    private var sections: [String: ConfigurationSource] = [:]
     private var faults: [FileFault] = []
     /// As they were given, with the file, variable or flag that named each first.
     private var parts: [ConfigurationPart: (value: FileValue, origin: String)] = [:]
@@ -74,12 +78,75 @@ public struct ConfigurationLayers: Sendable {
                 let outputs = tables(of: part, list).compactMap { LogOutput($0, $1, list) }
                 if !outputs.isEmpty { configuration.logger.outputs = outputs }
             case .proxy: _ = readProxy(list)
-            case .sinks: _ = readSinks(list)
+            case .kafkaProperties: configuration.channel.kafka.properties = readKafkaProperties(list)
+            case .sinks:
+                _ = readSinks(list)
+                _ = readBrokerSinks(list)
             }
             all += list.faults
         }
+        // A key whose value was refused is unset, and must not be reported as missing too.
+        let refused = Set(all.map(\.key))
+        all += conflicts.filter { !refused.contains($0.key) }.map(located)
         guard all.isEmpty else { throw FileFaults(faults: all) }
         return configuration
+    }
+
+    /// Each librdkafka property as `config show` prints it, with secrets masked.
+    package var shownProperties: [(key: String, value: String, source: ConfigurationSource)] {
+        let section = ConfigurationPart.kafkaProperties.rawValue
+        return readKafkaProperties(FaultList(file: "")).sorted { $0.key < $1.key }.map { name, value in
+            let key = "\(section).\(name)"
+            return (key, KafkaProperties.shown(name, value), sources[key] ?? source(of: section))
+        }
+    }
+
+    // MARK: Rules across keys
+
+    /// The configuration's own conflicts, and those that depend on what was set explicitly.
+    private var conflicts: [ConfigurationConflict] {
+        let (raft, channel) = (configuration.raft, configuration.channel)
+        let required = [
+            ("raft", "addr", raft.enabled && !raft.isEnabled, "\(HostAndPort.form) to listen on"),
+            (
+                "channel_config.kafka", "brokers", channel.kafka.enabled && !channel.kafka.isEnabled,
+                "a list of \(HostAndPort.form)"
+            ),
+            (
+                "channel_config.nats", "url", channel.nats.enabled && !channel.nats.isEnabled,
+                "nats://HOST:PORT"
+            ),
+        ]
+        var all: [ConfigurationConflict] = []
+        for (section, key, isMissing, accepted) in required where isMissing && origin(of: section) != nil {
+            all.append(ConfigurationConflict("\(section).\(key)", nil, accepted))
+        }
+        if let broker = channel.broker, channel.sharedBackend == nil, sources["channel_config.backend"] != nil
+        {
+            all.append(
+                ConfigurationConflict(
+                    "channel_config.backend", channel.backend.rawValue,
+                    "\"\(broker.rawValue)\", unless [channel_config.\(broker.rawValue)] has enabled = false"))
+        }
+        return all + configuration.conflicts
+    }
+
+    /// Where a section is opened, or else where one of its keys is set.
+    private func origin(of section: String) -> ConfigurationSource? {
+        sections[section] ?? sources.filter { $0.key.hasPrefix(section + ".") }.min { $0.key < $1.key }?.value
+    }
+
+    /// Places a conflict at its key, or at the key's section if the key is unset.
+    private func located(_ conflict: ConfigurationConflict) -> FileFault {
+        let section = conflict.key.split(separator: ".").dropLast().joined(separator: ".")
+        let source = sources[conflict.key] ?? origin(of: section) ?? .builtIn
+        var fault = FileFault(
+            file: source.description, place: FilePlace(line: 0, column: 0), key: conflict.key,
+            message: conflict.message)
+        if case .file(let name, let line) = source {
+            (fault.file, fault.place) = (name, FilePlace(line: line, column: 1))
+        }
+        return fault
     }
 
     // MARK: A file
@@ -108,7 +175,9 @@ public struct ConfigurationLayers: Sendable {
             switch ConfigurationNames.meaning(of: key) {
             case .name: readName(entry.value, list)
             case .modules: hasModules = true
-            case .part(let part): parts[part] = (entry.value, list.file)
+            case .part(let part):
+                parts[part] = (entry.value, list.file)
+                if part == .kafkaProperties { sources[key] = .file(list.file, line: entry.value.place.line) }
             case .value(let declaration):
                 let found = declaration.found(entry.value.found)
                 guard let text = declaration.text(of: entry.value) else {
@@ -122,7 +191,11 @@ public struct ConfigurationLayers: Sendable {
                 } catch {
                     list.add(key, at: entry.value.place, "found \(found), accepted: \(error.accepted)")
                 }
-            case .section: read(entry.value, key, list)
+            case .section:
+                if case .table = entry.value.kind {
+                    sections[key] = .file(list.file, line: entry.value.place.line)
+                }
+                read(entry.value, key, list)
             case .unknown(let reason): list.add(key, at: entry.value.place, reason)
             }
         }
@@ -162,7 +235,23 @@ public struct ConfigurationLayers: Sendable {
     }
 
     private func readSinks(_ list: FaultList) -> [SinkDeclaration] {
-        tables(of: .sinks, list).compactMap { SinkDeclaration($0, $1, list) }
+        tables(of: .sinks, list).filter { BrokerSinkDeclaration.kind(of: $0.value) == nil }
+            .compactMap { SinkDeclaration($0, $1, list) }
+    }
+
+    private func readBrokerSinks(_ list: FaultList) -> [BrokerSinkDeclaration] {
+        // Other readers report the errors in these two parts.
+        let ignored = FaultList(file: "")
+        var defaults = configuration.channel
+        defaults.kafka.properties = readKafkaProperties(ignored)
+        return tables(of: .sinks, ignored).enumerated().compactMap {
+            BrokerSinkDeclaration($1.value, index: $0, defaults: defaults, list)
+        }
+    }
+
+    private func readKafkaProperties(_ list: FaultList) -> [String: String] {
+        let part = ConfigurationPart.kafkaProperties
+        return parts[part].map { KafkaProperties.read($0.value, part.rawValue, list) } ?? [:]
     }
 
     // MARK: The environment

@@ -13,16 +13,10 @@ enum ConfigurationNames {
         case unknown(String)
     }
 
-    /// Parts of the reference that come with brokers and clusters.
+    /// Keys of the reference that have no counterpart.
     private static let later: Set<String> = [
-        "cache", "sync", "raft", "scheduler.refresh_interval_secs", "scheduler.max_staleness_secs",
-        "channel_config.kafka", "channel_config.nats", "channel_config.blob_storage",
-        "channel_config.capacity_bytes", "channel_config.queue_codec", "channel_config.batch_concurrency",
-        "channel_config.compression_threshold", "channel_config.nack_max_retries",
-        "channel_config.nack_backoff_ms", "channel_config.minid_time",
-        "channel_config.federation_request_namespaces",
-        "crawler.publish_concurrency", "crawler.error_task_concurrency",
-        "crawler.backpressure_retry_delay_ms", "download_config.enable_locker", "store.retention.blobs",
+        "scheduler.refresh_interval_secs", "scheduler.max_staleness_secs", "crawler.publish_concurrency",
+        "crawler.error_task_concurrency", "crawler.backpressure_retry_delay_ms", "store.retention.blobs",
     ]
 
     /// Keys of the reference whose work something else does here.
@@ -34,6 +28,15 @@ enum ConfigurationNames {
         "download_config.downloader_expire": "set download_config.pool_idle_ms",
         "store.retention.done": "completed work is deleted with its run; set store.retention.runs",
         "store.retention.responses": "cached responses expire after 30 days",
+        "download_config.enable_locker": "set a module's options.lock",
+        "sync": "modules share state through [cache]; set cache.backend = \"raft_rocksdb\" in a cluster",
+        "channel_config.batch_concurrency":
+            "set crawler.task_concurrency, or max_inflight_per_partition in the broker's section",
+        "channel_config.federation_request_namespaces":
+            "a node serves one namespace; publish tasks to the topic NAME.task of the other one",
+        "channel_config.blob_storage":
+            "page bodies never enter a queue; channel_config.compression_threshold compresses large"
+            + " messages, and a warc sink stores bodies",
     ]
 
     private static let values = Dictionary(
@@ -59,7 +62,9 @@ enum ConfigurationNames {
         if let key = values[path] { return .value(key) }
         if sections.contains(path) { return .section }
         if let hint = hint(path) { return .unknown(hint) }
-        if let way = later.contains(path) ? "remove it" : replaced[path] {
+        // A variable names a key inside a refused section.
+        let section = replaced.first { path.hasPrefix($0.key + ".") }?.value
+        if let way = later.contains(path) ? "remove it" : replaced[path] ?? section {
             return .unknown("not available in this version: \(way)")
         }
         let known =
@@ -72,7 +77,8 @@ enum ConfigurationNames {
     private static func hint(_ path: String) -> String? {
         let parts = path.split(separator: ".")
         if parts.contains("redis") || parts.contains("compensator") || path == "cookie" {
-            return "Redis is not supported: queues and state are on the node's own disk"
+            return "Redis is not supported: use [channel_config.kafka] for queues, and"
+                + " cache.backend = \"raft_rocksdb\" for shared state"
         }
         if path == "db" {
             return "there is no database to configure: declare modules in [[modules]], and send items to"

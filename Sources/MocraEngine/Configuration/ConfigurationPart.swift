@@ -6,9 +6,10 @@ enum ConfigurationPart: String, Sendable, CaseIterable {
     case overrides = "policy.overrides"
     case accounts = "limits.accounts"
     case logOutputs = "logger.outputs"
+    case kafkaProperties = "channel_config.kafka.properties"
     case proxy, sinks
 
-    var isList: Bool { self != .proxy }
+    var isList: Bool { self != .proxy && self != .kafkaProperties }
 
     /// One sentence.
     var doc: String {
@@ -16,6 +17,7 @@ enum ConfigurationPart: String, Sendable, CaseIterable {
         case .overrides: "Overrides of the default retry policy for each error kind."
         case .accounts: "Per-account limits on runs. See docs/guides/api.md."
         case .logOutputs: "Log destinations. See docs/guides/monitoring.md."
+        case .kafkaProperties: "Properties that are passed to librdkafka unchanged."
         case .proxy: "Proxies for a node's requests."
         case .sinks: "Destinations for the items of a node's runs. See docs/guides/node.md."
         }

@@ -4,12 +4,16 @@
 import MocraFastPath
 
 extension EngineConfiguration {
-    /// Every value that is out of its range, each as one error.
+    /// Every value that is out of its range or conflicts with another, each as one error.
     public func validate() -> [ConfigurationError] {
         Self.keys.filter { !$0.accepts(self) }.map { key in
             ConfigurationError(
                 key: key.name, fault: .notAccepted, found: key.shown(in: self), accepted: key.accepted)
         } + PolicyOverride.faults(policy.overrides)
+            + conflicts.map {
+                ConfigurationError(
+                    key: $0.key, fault: .notAccepted, found: $0.found ?? "-", accepted: $0.accepted)
+            }
     }
 
     /// Sets a key from text: `set("politeness.delay_ms", "250")`.
@@ -47,6 +51,7 @@ extension ConfigurationKey.TextRule {
         case .any: return true
         case .patterns: return texts.allSatisfy { (try? TextPattern($0)) != nil }
         case .names(let names): return texts.allSatisfy(names.contains)
+        case .addresses: return texts.allSatisfy { HostAndPort($0)?.isDestination == true }
         case .dnsServers:
             var fetch = FetchConfiguration()
             fetch.dnsServers = texts
@@ -121,6 +126,9 @@ extension ConfigurationKey {
             configuration[keyPath: path] = value == "-" ? "" : value
         case .optionalText(let path, _):
             configuration[keyPath: path] = value == "-" || value.isEmpty ? nil : value
+        case .texts(let path, _, .addresses):
+            configuration[keyPath: path] =
+                value == "-" ? [] : value.split { $0 == " " || $0 == "," }.map(String.init)
         case .texts(let path, _, _):
             configuration[keyPath: path] = value == "-" ? [] : value.split(separator: " ").map(String.init)
         case .ratio(let path):

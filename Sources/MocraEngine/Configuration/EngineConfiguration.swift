@@ -24,6 +24,8 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var logger = LoggerConfiguration()
     public var telemetry = TelemetryConfiguration()
     public var csv = CSVConfiguration()
+    public var raft = RaftConfiguration()
+    public var cache = CacheConfiguration()
 
     /// The built-in defaults.
     public init() {}
@@ -240,6 +242,25 @@ public struct ChannelConfiguration: Sendable, Equatable {
     public var backend = ChannelBackend.memory
     /// Messages a queue holds before whoever fills it has to wait.
     public var capacity = 1_024
+    /// Set if the key `backend` is "kafka", "nats" or "raft". The property `backend` is then `.rocksdb`.
+    public var sharedBackend: SharedChannelBackend?
+    /// Bytes of broker messages that a queue holds before its producer must wait.
+    public var capacityBytes = 64 << 20
+    /// The encoding of the envelopes that the node publishes.
+    public var codec = EnvelopeCodec.messagePack
+    /// Envelopes of at least this size are compressed.
+    public var compressionThresholdBytes = 65_536
+    /// Retries of a failing message before it is dead-lettered.
+    public var nackMaxRetries = 3
+    /// The delay before the first retry.
+    public var nackBackoffMs = 500
+    public var kafka = KafkaConfiguration()
+    public var nats = NATSConfiguration()
+    /// Accepted for the files of the Rust mocra, with a warning.
+    var minidTime: Int?
 
     public init() {}
+
+    /// The broker from which the node reads tasks.
+    public var broker: BrokerKind? { kafka.isEnabled ? .kafka : nats.isEnabled ? .nats : nil }
 }

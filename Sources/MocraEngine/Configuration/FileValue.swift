@@ -227,10 +227,17 @@ struct TableReader {
     }
 
     /// The required `type` of an output.
-    mutating func type<Choice: RawRepresentable<String> & CaseIterable>() -> Choice? {
-        let accepted = Choice.allCases.map { $0.rawValue.debugDescription }.joined(separator: ", ")
+    ///
+    /// - Parameter others: Accepted types that another reader handles.
+    mutating func type<Choice: RawRepresentable<String> & CaseIterable>(others: [String] = []) -> Choice? {
+        let names = Choice.allCases.map(\.rawValue) + others
+        let accepted = names.map(\.debugDescription).joined(separator: ", ")
         let given = entries.first { $0.key == "type" }?.value
-        guard given == nil || given?.typed == "kafka" else { return choice("type") }
+        guard given == nil || given?.typed == "kafka" else {
+            return read("type", accepted) { kind in
+                if case .text(let text) = kind { Choice(rawValue: text) } else { nil }
+            }
+        }
         known.append("type")
         let reason = given == nil ? "missing" : "\"kafka\" is not available in this version"
         fault("type", "\(reason), accepted: \(accepted)")

@@ -68,7 +68,7 @@ public struct SinkDeclaration: Sendable, Equatable {
     init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count
-        let kind: Kind? = table.type()
+        let kind: Kind? = table.type(others: BrokerKind.allCases.map(\.rawValue))
         self.init(kind ?? .jsonl, path: table.text("path") ?? "")
         isEnabled = table.flag("enabled") ?? true
         rotateBytes = table.bytes(
