@@ -53,6 +53,7 @@ struct VerifyCommand: AsyncParsableCommand {
         } catch {
             faults.append(error.description)
         }
+        faults += SharedCache.verify(dataDirectory: directory)
         let below = files.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
         for path in ([directory] + below).filter(Self.isArchive).sorted() {
             let found = WARCVerification(path: path)
