@@ -49,6 +49,8 @@ extension Engine {
     }
 
     private static func place(of module: CompiledModule, _ context: RunContext) -> ModuleContext {
-        ModuleContext(run: context.run, module: module.name, isResumed: context.restartedAt != nil)
+        ModuleContext(
+            run: context.run, module: module.name, isResumed: context.restartedAt != nil,
+            moduleCache: context.cache)
     }
 }

@@ -34,6 +34,14 @@ struct RunState: Sendable {
         return LoopInstant(nanoseconds: now - min(now, UInt64(restedMs) * 1_000_000))
     }
 
+    func durableRun(_ sinks: [any Sink], _ coordinator: RunCoordinator) -> DurableRun {
+        let outbox = Outbox(
+            sinks, of: opening.run, writer: writer, from: opening.outbox,
+            openedAt: opening.counts.outboxSequence, names: names)
+        return DurableRun(
+            writer: writer, frontier: frontier, outbox: outbox, intake: intake, coordinator: coordinator)
+    }
+
     func close() async {
         intake?.stop()
         retention?.cancel()
@@ -92,7 +100,9 @@ extension Engine {
             throw DescriptorLimit.cause(of: error)
         }
         do throws(SinkError) {
-            for case let sink as any ServerSink in sinks { try sink.refused.restore(state.opening.run) }
+            for case let sink as any ServerSink in sinks {
+                try sink.sender.refused.restore(state.opening.run)
+            }
             for (sink, name) in zip(sinks, state.names.names(of: sinks)) {
                 guard let position = state.opening.outbox.sinks[name]?.position else { continue }
                 try await sink.rewind(to: position)
@@ -126,17 +136,6 @@ extension Engine {
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         frontier.trace = options.trace
         frontier.maxURLLength = configuration.frontier.maxURLLength
-        if !opening.isNew {
-            // Sinks may have got items of commits that this store lacks: they were not synced, or it is a
-            // backup. Items are known by their numbers, so none of those is given out again. No run commits a
-            // page each microsecond, so the clock is ahead of them, unless it was set back.
-            let nowUs = UInt64(clamping: WallClockInstant.now().milliseconds) * 1_000
-            let last = frontier.counts.outboxSequence
-            frontier.counts.outboxSequence = nowUs > last ? nowUs : last + 1 << 32
-            var batch = StoreBatch()
-            frontier.count(RunCounters(), &batch)
-            try store.write(batch, durably: true)
-        }
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {
             try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)

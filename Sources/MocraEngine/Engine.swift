@@ -50,9 +50,10 @@ public final class Engine: Sendable {
 
     /// An engine with that configuration.
     ///
-    /// Errors: `EngineError.configuration` with every fault.
+    /// Errors: `EngineError.configuration` with every fault. Raft and broker settings are faults here: they
+    /// need a `NodeService`.
     public init(configuration: EngineConfiguration = EngineConfiguration()) throws(EngineError) {
-        let errors = configuration.validate()
+        let errors = configuration.validate() + Self.clusterSettings(in: configuration)
         guard errors.isEmpty else { throw .configuration(errors) }
         self.configuration = configuration
     }
@@ -136,6 +137,13 @@ public final class Engine: Sendable {
         try change { state in state.downloaders[name] = answer }
     }
 
+    /// Validates a task for the registered modules, as `run` would. Starts no thread and opens no store.
+    ///
+    /// Errors: `moduleStep` with the reason why a module cannot take the task.
+    package func check(_ task: TaskInput) throws(EngineError) {
+        for module in state.withLock({ $0.modules }) { _ = try module.starting(with: task) }
+    }
+
     private func change(_ body: (inout State) throws(EngineError) -> Void) throws(EngineError) {
         try state.withLock { state throws(EngineError) in
             guard !state.isBegun else { throw .alreadyRun }
@@ -190,6 +198,8 @@ public final class Engine: Sendable {
     ) async throws(EngineError) -> RunSummary {
         let (context, state, sinks) = try await open(options, downloader, store, freeBytes)
         defer { bus.close() }
+        let leaseWatch = context.fence?.watch(sinks) { self.cancel() }
+        defer { leaseWatch?.cancel() }
         let lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
         let startedAt = LoopInstant.now()
         bus.tell(.runBegan(context.run))
@@ -197,7 +207,7 @@ public final class Engine: Sendable {
         let draining = drain(context)
         await start(lanes, context, state, startedAt, options.hostOrders)
 
-        let end = await withTaskCancellationHandler {
+        var end = await withTaskCancellationHandler {
             let timer = stopTimer(options)
             defer { timer?.cancel() }
             let deadlines = watchSuspensions(lanes, context)
@@ -226,6 +236,10 @@ public final class Engine: Sendable {
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
         let unwritten = await Self.close(sinks)
         if !isLate { failure = failure ?? unwritten }
+        // The outbox still has the items that an expired lease held back.
+        if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
+            (end, failure) = (.cancelled, end.failure)
+        }
         var progress = await Self.report(lanes, startedAt, context)
         var isRight = progress.ledger.isBalanced
         for lane in lanes where await !lane.isLedgerRight() { isRight = false }
@@ -241,6 +255,7 @@ public final class Engine: Sendable {
         var summary = summary(end, context, progress)
         if isLate { summary.leaveItems() }
         await postProcess(context, &summary)
+        await context.cache.close()
         bus.tell(.runEnded(summary))
         if let failure { throw failure }
         guard isRight else { throw .ledger(progress.ledger) }
@@ -254,8 +269,9 @@ public final class Engine: Sendable {
     ) async throws(EngineError) -> (RunContext, RunState?, [any Sink]) {
         let (modules, sinks): ([CompiledModule], [any Sink])
         let state: RunState?
+        let cache = moduleCache(options)
         do throws(EngineError) {
-            (modules, sinks) = try begin()
+            (modules, sinks) = try begin(options, cache)
             state = try await openState(
                 store, modules, sinks, options, laneCount: downloader.lanes.count, freeBytes)
         } catch {
@@ -263,12 +279,16 @@ public final class Engine: Sendable {
             await downloader.shutdown()
             throw error
         }
-        let context = context(options, modules, sinks, state, laneCount: downloader.lanes.count)
+        let context = context(options, modules, sinks, state, cache, laneCount: downloader.lanes.count)
+        for (index, module) in modules.enumerated() {
+            context.coordinator.addStartOrigins(module.trustedOrigins, module: index)
+        }
         do throws(EngineError) {
             try DescriptorLimit.check()
             try await preProcess(context)
         } catch {
             bus.close()
+            await cache.close()
             await state?.close()
             await Self.end(downloader, context, isHeld: false)
             throw error
@@ -319,14 +339,17 @@ public final class Engine: Sendable {
 
     // MARK: Wiring
 
-    private func begin() throws(EngineError) -> ([CompiledModule], [any Sink]) {
+    private func begin(_ options: RunOptions, _ cache: ModuleCache) throws(EngineError) -> (
+        [CompiledModule], [any Sink]
+    ) {
         try state.withLock { state throws(EngineError) in
             guard !state.isBegun else { throw .alreadyRun }
             guard !state.modules.isEmpty else { throw .noModules }
             state.isBegun = true
-            let modules = state.modules.map { module in
-                module.paced(by: configuration.download).behind(
-                    state.middleware.filter { $0.modules?.contains(module.name) ?? true }.map(\.0))
+            let modules = try state.modules.map { module throws(EngineError) in
+                let middleware = state.middleware.filter { $0.modules?.contains(module.name) ?? true }
+                return try module.starting(with: options.task)
+                    .paced(by: configuration.download, options.paces).behind(middleware.map(\.0), cache)
             }
             return (modules, state.sinks)
         }
@@ -334,7 +357,7 @@ public final class Engine: Sendable {
 
     private func context(
         _ options: RunOptions, _ modules: [CompiledModule], _ sinks: [any Sink], _ state: RunState?,
-        laneCount: Int
+        _ cache: ModuleCache, laneCount: Int
     ) -> RunContext {
         precondition(laneCount > 0, "a downloader needs a lane")
         var system = SystemRandomNumberGenerator()
@@ -359,7 +382,7 @@ public final class Engine: Sendable {
         let sessions =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         return RunContext(
-            run: state?.opening.run ?? RunIdentifier(using: &system), modules: modules,
+            run: state?.opening.run ?? options.run ?? RunIdentifier(using: &system), modules: modules,
             frontierLimits: frontierLimits(
                 obeysRobots: pageRobots.contains { $0.obeysDirectives }, workersMax: workersMax),
             // A host that is asked so often at a time is meant to be, whatever its address.
@@ -377,16 +400,7 @@ public final class Engine: Sendable {
             moduleTurnMs: configuration.crawler.moduleTurnMs, fetchTimeoutMs: fetch.timeoutMs,
             workersMax: workersMax, seed: options.seed ?? system.next(),
             heldMax: (frontier.memoryBudgetMb << 20) / RunContext.heldBytes / laneCount,
-            durable: state.map { state in
-                DurableRun(
-                    writer: state.writer, frontier: state.frontier,
-                    outbox: Outbox(
-                        RunArchive.others(sinks), of: state.opening.run, writer: state.writer,
-                        from: state.opening.outbox, openedAt: state.opening.counts.outboxSequence,
-                        names: state.names),
-                    intake: state.intake,
-                    coordinator: coordinator)
-            },
+            durable: state?.durableRun(RunArchive.others(sinks), coordinator),
             restartedAt: restartedAt, board: state?.board, sessions: sessions,
             sessionPools: SessionPoolKeeper.all(of: modules, sessions),
             logins: LoginKeeper(moduleCount: modules.count),
@@ -398,7 +412,8 @@ public final class Engine: Sendable {
             isMetered: configuration.telemetry.metricsEnabled, events: bus, fieldWatch: FieldWatch(bus),
             archive: RunArchive(sinks, configuration, isDurable: state != nil),
             seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
-            review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false))
+            review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false),
+            fence: options.lease.map { RunFence($0, coordinator) }, cache: cache)
     }
 
     /// Makes the lanes known to one another, then gives each module its start.
@@ -430,11 +445,13 @@ public final class Engine: Sendable {
         // Whoever changes one from now on tells the lanes too.
         if let orders = orders?.all, !orders.isEmpty { for lane in lanes { lane.post(.orders(orders)) } }
         if let state { return beginRestore(state, to: lanes, context) }
-        for index in context.modules.indices {
+        for (index, module) in context.modules.enumerated() {
             // Posted: a module before it may have taken the lane's thread for good.
             lanes[index % lanes.count].post(
                 .generation(
-                    CrawlLane<Lane>.Generation(moduleIndex: index, nodeIndex: 0, input: NoInput(), depth: 0)))
+                    CrawlLane<Lane>.Generation(
+                        moduleIndex: index, nodeIndex: module.start.node, input: module.start.input, depth: 0)
+                ))
         }
     }
 

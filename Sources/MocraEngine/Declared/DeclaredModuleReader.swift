@@ -69,7 +69,8 @@ struct DeclaredModuleReader {
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
         nodes[0].starts = starts
         nodes[0].starts?.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
-        let origins = Self.origins(nodes, starts)
+        let (seeds, stepURLs) = (starts.urls + starts.sitemaps, Self.stepURLs(nodes))
+        let origins = seeds + stepURLs
         for index in nodes.indices {
             nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
             let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
@@ -79,7 +80,8 @@ struct DeclaredModuleReader {
         options.media = .text
         let parts = ModuleParts(
             name: name, version: version, options: options, headers: [],
-            workflow: DeclaredGraph.workflow(nodes))
+            workflow: DeclaredGraph.workflow(nodes),
+            taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))
         do {
             let compiled = try CompiledModule(parts)
             Self.checkWays(nodes, compiled.graph, table)
@@ -167,6 +169,7 @@ struct DeclaredModuleReader {
             DeclaredValue(kind)?.asNumber.flatMap { $0 > 0 && $0 < 1e6 ? .seconds($0) : nil }
         }
         options.priority = table.count("priority", -1_000...1_000) ?? 0
+        options.lock = table.flag("lock") ?? false
         options.session = table.flag("session")
         options.maxErrors = table.count("max_errors", 0...Int(Int32.max))
         options.robots = table.read("robots", "\"obey\" or \"ignore\"") { kind in
@@ -221,17 +224,16 @@ struct DeclaredModuleReader {
         }
     }
 
-    /// Where the module's own requests go, as far as that is known before it runs.
-    private static func origins(_ nodes: [DeclaredNode], _ starts: DeclaredStarts) -> [WebURL] {
-        starts.urls + starts.sitemaps
-            + nodes.compactMap { node in
-                // One that is no URL yet becomes one with an item, or is the error of its request.
-                guard let (text, isWhole) = node.request.url?.prefix, let url = try? WebURL(text) else {
-                    return nil
-                }
-                // Up to a gap the host may not be whole.
-                return isWhole || text.dropFirst(8).contains { "/?#".contains($0) } ? url : nil
+    /// Where the steps' own requests go, as far as that is known before it runs.
+    private static func stepURLs(_ nodes: [DeclaredNode]) -> [WebURL] {
+        nodes.compactMap { node in
+            // One that is no URL yet becomes one with an item, or is the error of its request.
+            guard let (text, isWhole) = node.request.url?.prefix, let url = try? WebURL(text) else {
+                return nil
             }
+            // Up to a gap the host may not be whole.
+            return isWhole || text.dropFirst(8).contains { "/?#".contains($0) } ? url : nil
+        }
     }
 }
 

@@ -31,7 +31,7 @@ struct DeclaredNode: Sendable {
 
     // MARK: Requests
 
-    private func request(
+    func request(
         to url: WebURL? = nil, _ input: DeclaredInput, page: String? = nil,
         as declared: DeclaredRequest? = nil
     ) throws -> Request {

@@ -27,6 +27,14 @@ struct DeclaredRequest: Sendable {
         return templates.contains { !$0.inputs.isEmpty } || body?.needsInput ?? false
     }
 
+    /// Whether a secret or an environment variable is sent without regard to `trustedOrigins`.
+    var sendsSecretToAnyOrigin: Bool {
+        let unbound = query + headers.filter { !Redirects.isBoundToOrigin($0.name) }
+        if unbound.contains(where: \.value.hasLocalValue) { return true }
+        guard let body, !body.hasSecret else { return false }
+        return body.templates.contains(where: \.hasLocalValue)
+    }
+
     /// - Parameter link: Where to go; nil: where `url` says.
     ///
     /// Errors: `DeclaredError` for a gap without a filling, and for a text that is then no URL.
@@ -80,7 +88,7 @@ extension DeclaredRequest.Body {
     var hasSecret: Bool { templates.contains(where: \.hasSecret) }
     var needsInput: Bool { templates.contains { !$0.inputs.isEmpty } }
 
-    private var templates: [DeclaredTemplate] {
+    fileprivate var templates: [DeclaredTemplate] {
         switch self {
         case .text(let text): [text]
         case .form(let members): members.map(\.value)

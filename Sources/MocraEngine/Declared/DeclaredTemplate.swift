@@ -52,6 +52,9 @@ struct DeclaredTemplate: Sendable {
         hasSecret = false
     }
 
+    /// Whether it has a secret or an environment variable.
+    var hasLocalValue: Bool { parts.contains { if case .known = $0 { true } else { false } } }
+
     private static func part(_ name: Substring, _ secrets: DeclaredSecrets) throws(Fault) -> Part {
         if name == "page.url" { return .page }
         let dot = name.firstIndex(of: ".") ?? name.endIndex

@@ -51,6 +51,7 @@ public struct ArchiveReplay: Sendable {
     /// The node that reads pages of other crawls.
     private var othersNode = 0
     private let run = RunIdentifier(high: 0, low: 0)
+    private let cache = ModuleCache()
 
     /// Errors: `EngineError.module`.
     public init<M: Module>(_ module: M) throws(EngineError) {
@@ -178,7 +179,7 @@ public struct ArchiveReplay: Sendable {
         response.failure = facts.failure
         let context = ParseContext(
             run: run, module: module.name, node: node.key, depth: facts.depth, parent: pending.parent,
-            redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs)
+            redirectChain: pending.redirectChain, at: fetchedAt, fetchMs: facts.fetchMs, moduleCache: cache)
         summary.pages += 1
         do {
             let output =

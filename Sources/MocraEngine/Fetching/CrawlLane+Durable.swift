@@ -15,13 +15,16 @@ extension CrawlLane {
         // Before the links, so that none of them is begun here.
         if output.stopsRun { stopRun() }
         var completion = completion(entry, .done, record)
+        let source = itemSource(pending)
         completion.items = output.items
+        completion.items.source = source
         var onward = Onward()
         if let redirect { completion.found.append(found(candidate(redirect, depth: entry.depth))) }
         if !output.isFinished {
             let candidates = candidates(
                 output.requests, module: pending.moduleIndex, node: pending.nodeIndex, depth: entry.depth + 1,
-                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps)
+                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps,
+                lineages: RequestLineages(parent: source.page))
             completion.found += candidates.found.map(found)
             completion.known = candidates.known
             onward = self.onward(from: entry, with: output, record, isRedirected: redirect != nil)
@@ -146,14 +149,14 @@ extension CrawlLane {
     /// Commits what a node's input led to; `isLast`: the input is dealt with. False: the store failed, which
     /// ends the run.
     func commit(
-        _ requests: [Request], of generation: Generation, isLast: Bool, in durable: DurableRun
+        _ requests: [Request], of generation: Generation, _ lineages: RequestLineages, isLast: Bool,
+        in durable: DurableRun
     ) async -> Bool {
         guard let task = generation.task else { preconditionFailure("an input without a row") }
-        let isStart = generation.parent == nil && generation.nodeIndex == 0
-        let origins = isStart ? Set(requests.map(\.url.origin)).sorted() : []
+        let origins = isOwnStart(generation) ? Set(requests.map(\.url.origin)).sorted() : []
         let candidates = candidates(
             requests, module: generation.moduleIndex, node: generation.nodeIndex, depth: generation.depth,
-            parent: generation.parent, laps: UInt16(clamping: generation.laps))
+            parent: generation.parent, laps: UInt16(clamping: generation.laps), lineages: lineages)
         do throws(StoreError) {
             let refusedStarts = try await durable.complete(
                 task, isLast: isLast, found: candidates.found.map(found), known: candidates.known,

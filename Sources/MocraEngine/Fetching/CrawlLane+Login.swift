@@ -42,7 +42,9 @@ extension CrawlLane {
     /// False: the page is not this worker's any more.
     private func signIn(_ id: RequestID, _ module: Int) async -> Bool {
         guard let login = context.modules[module].login else { preconditionFailure("no login to do") }
-        let client = LoginClient { [self] request in try await fetch(request, forLoginOf: module) }
+        let client = LoginClient(moduleCache: context.cache) { [self] request in
+            try await fetch(request, forLoginOf: module)
+        }
         var tries = 1
         while true {
             beginTurn(.login(id))

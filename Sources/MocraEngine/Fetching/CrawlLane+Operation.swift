@@ -55,7 +55,8 @@ extension CrawlLane {
             request.dontFilter = isAgain
             return request
         }
-        let candidates = candidates(requests, module: module, node: node, depth: 0, parent: nil, laps: 0)
+        let candidates = candidates(
+            requests, module: module, node: node, depth: 0, parent: nil, laps: 0, lineages: nil)
         let found = candidates.found.map { candidate in
             var pending = candidate.payload
             pending.request.dontFilter = false

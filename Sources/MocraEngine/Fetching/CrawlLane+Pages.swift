@@ -486,9 +486,12 @@ extension CrawlLane {
         if let durable = context.durable {
             return await commit(output, id, record, redirect: redirect, in: durable)
         }
+        let source = itemSource(frontier.entry(id).payload)
         if !output.items.isEmpty {
+            var items = output.items
+            items.source = source
             do throws(SinkError) {
-                for sink in context.sinks { try await sink.write(output.items) }
+                for sink in context.sinks { try await sink.write(items) }
             } catch {
                 frontier.putBack(id)
                 return context.coordinator.end(.failed(.sink(error)))
@@ -506,7 +509,8 @@ extension CrawlLane {
         if !output.isFinished {
             let found = route(
                 output.requests, module: pending.moduleIndex, node: pending.nodeIndex, depth: entry.depth + 1,
-                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps)
+                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps,
+                lineages: RequestLineages(parent: source.page))
             if entry.repetition != nil {
                 showTrapGuard(id, discovered: found.filter { frontier.refusal(of: $0) == nil }.map(\.url))
             }
@@ -517,6 +521,12 @@ extension CrawlLane {
     }
 
     // MARK: Helpers
+
+    func itemSource(_ pending: PendingRequest) -> ItemBatch.Source {
+        let module = context.modules[pending.moduleIndex]
+        return ItemBatch.Source(
+            run: context.run, page: module.identity(of: pending), hasCrawlFields: module.listsPages)
+    }
 
     private func progress(_ id: RequestID) -> AnswerMachine.Progress {
         let entry = frontier.entry(id)
@@ -531,7 +541,8 @@ extension CrawlLane {
         return ParseContext(
             run: context.run, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
-            at: moment, fetchMs: fetchMs, fieldWatch: entry.moduleRetries == 0 ? context.fieldWatch : nil)
+            at: moment, fetchMs: fetchMs, moduleCache: context.cache,
+            fieldWatch: entry.moduleRetries == 0 ? context.fieldWatch : nil)
     }
 
     /// The request as the downloader gets it: the module's header fields below the request's own.

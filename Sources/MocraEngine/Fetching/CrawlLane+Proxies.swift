@@ -49,10 +49,21 @@ extension CrawlLane {
         return try await fetchAlone(request, for: page, of: module, requested: requested)
     }
 
+    /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.
+    private func checkLease() throws(FetchError) {
+        guard let fence = context.fence, !fence.permitsSending() else { return }
+        // The lane would otherwise lease the same page again without yielding.
+        stopRun()
+        throw FetchError(
+            kind: .cancelled, code: "CANCELLED", message: "the node's cluster lease has expired",
+            isRetryable: false)
+    }
+
     /// As above, where the host is this run's.
     private func fetchAlone(
         _ request: FetchRequest, for page: Request?, of module: Int?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
+        try checkLease()
         if let name = page?.downloader {
             guard let answer = context.downloaders[name] else {
                 throw FetchError(
@@ -78,6 +89,8 @@ extension CrawlLane {
         var request = request
         request.proxy = .through(turn.proxy)
         do throws(FetchError) {
+            // Taking a proxy may have waited for its rate limit.
+            try checkLease()
             let download = try await lane.fetch(request, cache: cache, requested: requested)
             pool.answered(turn, status: download.status, isKept: download.origin == .cache)
             return download

@@ -1,6 +1,7 @@
 // From what a module asks for to the frontier: generations, links, and their way to the lane of their host.
 
 import MocraFastPath
+import Synchronization
 
 extension CrawlLane {
     /// Turns an input into requests.
@@ -12,12 +13,21 @@ extension CrawlLane {
         defer { if node.stream != nil, !isWorkerLost { streamEnded(generation) } }
         do {
             let place = GenerateContext(
-                run: context.run, module: module.name, node: node.key, depth: generation.depth)
+                run: context.run, module: module.name, node: node.key, depth: generation.depth,
+                moduleCache: context.cache)
             let requests: [Request]
+            let identity = generation.lineage.applied(to: module.stepIdentities[generation.nodeIndex])
+            var lineages = RequestLineages(parent: identity)
             if let stream = node.stream {
-                let outlet = RequestOutlet { [self] in try await pass($0, of: generation) }
+                let sent = Atomic(0)
+                let outlet = RequestOutlet { [self] batch in
+                    let offset = sent.add(batch.count, ordering: .relaxed).oldValue
+                    try await pass(
+                        batch, of: generation, RequestLineages(parent: identity, streamOffset: offset))
+                }
                 try await stream(generation.input, place, outlet)
                 requests = outlet.takeRest()
+                lineages = RequestLineages(parent: identity, streamOffset: sent.load(ordering: .relaxed))
             } else {
                 requests = try await node.generate(generation.input, place)
             }
@@ -25,9 +35,11 @@ extension CrawlLane {
             if isBrokenOff { return }
             noteOrigins(of: requests, generation)
             if let durable = context.durable {
-                guard await commit(requests, of: generation, isLast: true, in: durable) else { return }
+                guard await commit(requests, of: generation, lineages, isLast: true, in: durable) else {
+                    return
+                }
             } else {
-                route(requests, of: generation)
+                route(requests, of: generation, lineages)
             }
         } catch {
             guard endTurn() else { return }
@@ -45,7 +57,9 @@ extension CrawlLane {
     /// Takes some of an input's requests, and returns once there is room for more.
     ///
     /// Errors: `CancellationError` when no more are wanted, at least not from this process.
-    private func pass(_ requests: [Request], of generation: Generation) async throws {
+    private func pass(_ requests: [Request], of generation: Generation, _ lineages: RequestLineages)
+        async throws
+    {
         // What the engine takes is not the module's time.
         guard endTurn() else { throw CancellationError() }
         // Whatever the module makes of an error, it does it in a turn.
@@ -53,11 +67,11 @@ extension CrawlLane {
         if isStopping || context.errorWatch.isHeld(generation.moduleIndex) { throw CancellationError() }
         noteOrigins(of: requests, generation)
         if let durable = context.durable {
-            guard await commit(requests, of: generation, isLast: false, in: durable) else {
+            guard await commit(requests, of: generation, lineages, isLast: false, in: durable) else {
                 throw CancellationError()
             }
         } else {
-            route(requests, of: generation)
+            route(requests, of: generation, lineages)
         }
         // Others fetch meanwhile, however few workers there may be.
         streamsWaiting += 1
@@ -74,17 +88,23 @@ extension CrawlLane {
         return !isRefused && !context.errorWatch.isHeld(generation.moduleIndex)
     }
 
+    /// Whether an input yields the module's own seeds, as opposed to those of a task.
+    func isOwnStart(_ generation: Generation) -> Bool {
+        generation.parent == nil && generation.nodeIndex == 0
+            && context.modules[generation.moduleIndex].taskStep == nil
+    }
+
     /// Credentials of a module are for the origins that it starts on.
     private func noteOrigins(of requests: [Request], _ generation: Generation) {
-        guard generation.parent == nil, generation.nodeIndex == 0 else { return }
+        guard isOwnStart(generation) else { return }
         context.coordinator.addStartOrigins(
             Set(requests.map(\.url.origin)), module: generation.moduleIndex)
     }
 
-    private func route(_ requests: [Request], of generation: Generation) {
+    private func route(_ requests: [Request], of generation: Generation, _ lineages: RequestLineages) {
         route(
             requests, module: generation.moduleIndex, node: generation.nodeIndex, depth: generation.depth,
-            parent: generation.parent, laps: UInt16(clamping: generation.laps))
+            parent: generation.parent, laps: UInt16(clamping: generation.laps), lineages: lineages)
     }
 
     /// An input led to no requests: again later, and then no more.
@@ -131,11 +151,11 @@ extension CrawlLane {
     @discardableResult
     func route(
         _ requests: [Request], module: Int, node: Int, depth: Int, stayDepth: Int? = nil, parent: WebURL?,
-        laps: UInt16
+        laps: UInt16, lineages: RequestLineages
     ) -> [FrontierCandidate<PendingRequest>] {
         let candidates = candidates(
             requests, module: module, node: node, depth: depth, stayDepth: stayDepth, parent: parent,
-            laps: laps)
+            laps: laps, lineages: lineages)
         guard !candidates.found.isEmpty else { return [] }
         guard peers.count > 1 else {
             dispatch(candidates.found, to: self)
@@ -152,12 +172,13 @@ extension CrawlLane {
     /// has been.
     func candidates(
         _ requests: [Request], module moduleIndex: Int, node nodeIndex: Int, depth: Int,
-        stayDepth: Int? = nil, parent: WebURL?, laps: UInt16
+        stayDepth: Int? = nil, parent: WebURL?, laps: UInt16, lineages: RequestLineages?
     ) -> (found: [FrontierCandidate<PendingRequest>], known: Int) {
         let module = context.modules[moduleIndex]
         var found: [FrontierCandidate<PendingRequest>] = []
         var known = 0
-        for request in requests {
+        var lineages = lineages
+        for (index, request) in requests.enumerated() {
             guard let (request, node) = prepared(request, module, node: nodeIndex) else { continue }
             let depth = request.isStep ? depth : stayDepth ?? depth
             let identity = identity(of: request, module)
@@ -168,6 +189,9 @@ extension CrawlLane {
             var pending = PendingRequest(
                 request: request, moduleIndex: moduleIndex, nodeIndex: node, parent: parent)
             pending.laps = laps
+            if identity == nil {
+                pending.lineage = lineages?.next(request.identity(namespace: 0), at: index) ?? .root
+            }
             found.append(candidate(pending, identity, depth: depth))
         }
         return (found, known)

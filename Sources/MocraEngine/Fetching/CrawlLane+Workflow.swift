@@ -68,6 +68,11 @@ extension CrawlLane {
             depth: task.depth, parent: task.parent)
         generation.laps = task.laps
         generation.task = place
+        if let lineage = task.lineage {
+            generation.lineage = lineage
+        } else if let place, task.laps > 0 || !(generation.input is NoInput) {
+            generation.lineage = .row(place.sequence)
+        }
         return generation
     }
 
@@ -80,9 +85,14 @@ extension CrawlLane {
     ) -> Onward {
         var onward = Onward()
         guard !output.isFinished else { return onward }
-        for dispatch in output.dispatches { add(dispatch, from: entry, to: &onward) }
         let pending = entry.payload
         let module = context.modules[pending.moduleIndex]
+        if !output.dispatches.isEmpty {
+            let page = module.identity(of: pending)
+            for (ordinal, dispatch) in output.dispatches.enumerated() {
+                add(dispatch, .input(ordinal, of: page), from: entry, to: &onward)
+            }
+        }
         if module.hasFollowers, pending.fallsBackFor == 0, output.dispatches.isEmpty, output.requests.isEmpty,
             !isRedirected,
             record.error == nil
@@ -95,7 +105,8 @@ extension CrawlLane {
     }
 
     private func add(
-        _ dispatch: NodeOutput.Dispatch, from entry: RequestEntry<PendingRequest>, to onward: inout Onward
+        _ dispatch: NodeOutput.Dispatch, _ lineage: Lineage, from entry: RequestEntry<PendingRequest>,
+        to onward: inout Onward
     ) {
         let pending = entry.payload
         let module = context.modules[pending.moduleIndex]
@@ -117,7 +128,7 @@ extension CrawlLane {
         for target in targets where pending.fallsBackFor == 0 || target + 1 == pending.fallsBackFor {
             guard let laps = laps(to: target, from: pending) else { continue }
             do {
-                try add(dispatch, target, laps, from: entry, to: &onward)
+                try add(dispatch, lineage, target, laps, from: entry, to: &onward)
             } catch {
                 refuse("the step input cannot be encoded: \(error)", pending)
             }
@@ -125,7 +136,7 @@ extension CrawlLane {
     }
 
     private func add(
-        _ dispatch: NodeOutput.Dispatch, _ target: Int, _ laps: Int,
+        _ dispatch: NodeOutput.Dispatch, _ lineage: Lineage, _ target: Int, _ laps: Int,
         from entry: RequestEntry<PendingRequest>, to onward: inout Onward
     ) throws {
         let pending = entry.payload
@@ -144,7 +155,7 @@ extension CrawlLane {
                 JoinPart(
                     node: number(target, pending), from: number(pending.nodeIndex, pending), rule: join.rule,
                     senders: senders.map { number($0, pending) }, key: key, value: value,
-                    depth: entry.depth + 1, parent: pending.request.url, laps: laps))
+                    depth: entry.depth + 1, parent: pending.request.url, laps: laps, lineage: lineage))
             return
         }
         guard node.takes(dispatch.input) else {
@@ -161,12 +172,12 @@ extension CrawlLane {
         var generation = Generation(
             moduleIndex: pending.moduleIndex, nodeIndex: target, input: dispatch.input,
             depth: entry.depth + 1, parent: pending.request.url)
-        generation.laps = laps
+        (generation.laps, generation.lineage) = (laps, lineage)
         if context.durable != nil || dispatch.approval != nil {
             var task = StoredTask(
                 node: number(target, pending), depth: generation.depth, parent: generation.parent,
                 input: try node.encode(dispatch.input))
-            task.laps = laps
+            (task.laps, task.lineage) = (laps, lineage)
             if let approval = dispatch.approval {
                 // Without the page behind it: asked again, that would ask the person again for all.
                 let name = context.modules[pending.moduleIndex].name

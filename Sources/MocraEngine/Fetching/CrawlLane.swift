@@ -42,6 +42,7 @@ actor CrawlLane<Lane: DownloadLane> {
         var retries = 0
         /// How often the work that led here came back to a node.
         var laps = 0
+        var lineage = Lineage.root
         /// The page that it came from, its depth, and when that was, in a run that keeps nothing: a kept one
         /// has it in its row.
         var origin: (page: PendingRequest, depth: Int, at: LoopInstant)?

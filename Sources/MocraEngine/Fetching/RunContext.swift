@@ -69,6 +69,9 @@ struct RunContext: Sendable {
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     let review: PageReview
+    /// Nil for a run without a lease.
+    let fence: RunFence?
+    let cache: ModuleCache
 
     /// What waits for a person.
     var suspensions: SuspensionMeter { durable?.suspensions ?? workflow.suspensions }

@@ -98,9 +98,12 @@ struct RunOpening {
     ) async throws(StoreError) {
         let begun = startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
-            StoredTask(
-                node: modules.number(module: module, node: 0), depth: 0, parent: nil,
-                input: StoredTask.noInput)
+            let start = registered[module].start
+            var task = StoredTask(
+                node: modules.number(module: module, node: start.node), depth: 0, parent: nil,
+                input: start.bytes)
+            task.lineage = .root
+            return task
         }
         guard !batch.isEmpty || !tasks.isEmpty else { return }
         try await writer.commit { [batch] all in
@@ -148,8 +151,7 @@ struct RunOpening {
     /// The items that the sinks do not have, in order.
     func forEachItem(_ visit: (UInt64, ItemBatch) -> Void) throws(StoreError) {
         try scan(.outbox) { key, value throws(RowError) -> (UInt64, ItemBatch) in
-            var reader = RowReader(key)
-            return (try reader.sortable64(), try OutboxRow.items(value))
+            try OutboxRow.read(key: key, value: value, of: run)
         } visit: { sequence, items throws(StoreError) in
             if sequence > outbox.sequence { visit(sequence, items) }
         }

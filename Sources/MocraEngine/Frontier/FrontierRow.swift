@@ -14,6 +14,7 @@ import MocraFastPath
 ///         bit 6: laps, number of the node that it is asked again for + 1, or 0
 ///         bit 7: names of session and downloader, or empty
 ///         bit 8: idempotency key, or empty; use of the cache: 0 unsaid, 1 never, 2 as served, 3 + ms fixed
+///         bit 9: lineage (8 bytes)
 /// ```
 /// Numbers, texts and bytes are RowCoding's. The node is a number of the store's `StoredModules`.
 struct FrontierRow: Sendable {
@@ -38,6 +39,7 @@ struct FrontierRow: Sendable {
     var laps: UInt16 = 0
     /// The node for whose sake the page is asked again; nil: it is asked for itself.
     var fallsBackFor: Int?
+    var lineage = Lineage.root
 }
 
 extension FrontierRow {
@@ -51,7 +53,8 @@ extension FrontierRow {
         static var laps: UInt64 { 64 }
         static var names: UInt64 { 128 }
         static var uses: UInt64 { 256 }
-        static var all: UInt64 { 511 }
+        static var lineage: UInt64 { 512 }
+        static var all: UInt64 { 1_023 }
     }
 
     private var flags: UInt64 {
@@ -65,6 +68,7 @@ extension FrontierRow {
         if laps > 0 || fallsBackFor != nil { flags |= Flags.laps }
         if request.session != nil || request.downloader != nil { flags |= Flags.names }
         if request.idempotencyKey != nil || request.responseCache != nil { flags |= Flags.uses }
+        if lineage != .root { flags |= Flags.lineage }
         return flags
     }
 
@@ -118,6 +122,7 @@ extension FrontierRow {
             case .fixed(let ttl): writer.number(3 + max(0, ttl.millisecondsRoundedUp))
             }
         }
+        if flags & Flags.lineage != 0 { writer.sortable(lineage.value) }
     }
 
     private func writeDetails(to writer: inout RowWriter) {
@@ -184,6 +189,7 @@ extension FrontierRow {
             request.downloader = downloader.isEmpty ? nil : downloader
         }
         if flags & Flags.uses != 0 { try Self.readUses(&reader, into: &request) }
+        if flags & Flags.lineage != 0 { lineage = Lineage(value: try reader.sortable64()) }
         try reader.finish()
     }
 

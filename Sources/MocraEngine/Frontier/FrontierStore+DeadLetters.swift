@@ -213,28 +213,29 @@ extension FrontierStore {
         } catch {
             throw .corrupt(path: store.path, reason: "dead letter \(letter.id): \(error)")
         }
-        if let input { return try requeue(input, node: node, &batch) }
+        if let input { return try requeue(input, node: node, .deadLetter(letter.id), &batch) }
         let wasFetched = letter.message.reason != Self.untried
         return try work.map { work throws(StoreError) in
-            try requeue(work, node: node, wasFetched: wasFetched, &batch)
+            try requeue(work, node: node, .deadLetter(letter.id), wasFetched: wasFetched, &batch)
         } ?? .known
     }
 
     private func requeue(
-        _ input: FailedInput, node: Int, _ batch: inout StoreBatch
+        _ input: FailedInput, node: Int, _ lineage: Lineage, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
         let namespace = CompiledModule.namespace(of: input.module)
         let parent = try input.parent.flatMap { parent throws(StoreError) in
             try seenRow(Request(parent).identity(namespace: namespace))
         }
-        let task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
+        var task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
+        task.lineage = lineage
         let place = putTask(task, parentLog: parent?.lastLog ?? 0, &batch)
         count(RunCounters(), &batch)
         return .input(task, place)
     }
 
     private func requeue(
-        _ work: FailedWork, node: Int, wasFetched: Bool, _ batch: inout StoreBatch
+        _ work: FailedWork, node: Int, _ lineage: Lineage, wasFetched: Bool, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
         let identity =
             work.request.dontFilter
@@ -252,6 +253,7 @@ extension FrontierStore {
         var row = FrontierRow(
             node: node, identity: identity, depth: work.depth, priority: work.request.priority,
             request: work.request, parent: work.parent, redirectChain: work.redirectChain)
+        if work.request.dontFilter { row.lineage = lineage }
         row.parentLog = known?.parentLog ?? 0
         row.lastLog = known?.lastLog ?? 0
         let key = FrontierKey(

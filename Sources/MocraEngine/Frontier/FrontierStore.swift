@@ -248,7 +248,7 @@ final class FrontierStore: @unchecked Sendable {
     func putItems(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
         counts.outboxSequence += 1
         counts.counters.items += items.count
-        batch.put(.outbox, LogRow.key(counts.outboxSequence), OutboxRow.value(items))
+        batch.put(.outbox, OutboxRow.key(counts.outboxSequence, items.source), OutboxRow.value(items))
         return counts.outboxSequence
     }
 
@@ -332,6 +332,11 @@ final class FrontierStore: @unchecked Sendable {
         pending.place = StoredPlace(
             key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
         pending.laps = row.laps
+        pending.lineage = row.lineage
+        // An earlier version stored this unfiltered request.
+        if row.lineage == .root, row.request.dontFilter, row.redirectChain.isEmpty, row.fallsBackFor == nil {
+            pending.lineage = .row(key.sequence)
+        }
         if let node = row.fallsBackFor {
             pending.fallsBackFor = UInt16(clamping: try modules.position(node).node + 1)
         }
@@ -381,6 +386,7 @@ final class FrontierStore: @unchecked Sendable {
             tries: tries, notBefore: notBefore, parentLog: pending.place?.parentLog ?? 0,
             lastLog: pending.place?.lastLog ?? 0, deaths: pending.place?.deaths ?? 0, laps: pending.laps,
             fallsBackFor: pending.fallsBackFor == 0
-                ? nil : modules.number(module: pending.moduleIndex, node: Int(pending.fallsBackFor) - 1))
+                ? nil : modules.number(module: pending.moduleIndex, node: Int(pending.fallsBackFor) - 1),
+            lineage: pending.lineage)
     }
 }

@@ -100,6 +100,11 @@ public struct CrawlScope: Sendable, Equatable {
         seedHosts = Set(seeds.lazy.map { String($0.host)[...] })
     }
 
+    /// The hosts that the scope names, sorted. A wildcard stands for the name below which it matches.
+    var listedHosts: [Substring] {
+        seedHosts.union(hosts).union(wildcards.map { $0.name.dropFirst() }).sorted()
+    }
+
     /// Complexity: O(1), and O(number of wildcards) for a host that is not listed.
     public func allows(_ host: Substring) -> Bool {
         allowsAll || seedHosts.contains(host) || hosts.contains(host)

@@ -8,7 +8,8 @@ import MocraFastPath
 /// ```
 /// key:   sequence (8 bytes, the highest first), from the frontier's sequence
 /// value: format (1 byte, 1) | node | depth | deaths | parent's log row | parent's URL (text, or empty) |
-///        input (MessagePack) | laps | the page that it came from, as a row of table `frontier`, or empty
+///        input (MessagePack) | laps | the page that it came from, as a row of table `frontier`, or empty |
+///        lineage (8 bytes), if any
 /// ```
 struct StoredTask: Sendable, Equatable {
     /// Which row it is, and where it came from.
@@ -29,6 +30,8 @@ struct StoredTask: Sendable, Equatable {
     var laps = 0
     /// The page that it came from, as a row of table `frontier`; empty: none that could be asked again.
     var origin: [UInt8] = []
+    /// Nil for a step that starts once, and in rows of earlier versions.
+    var lineage: Lineage?
 
     /// The input of a workflow's first node: an empty map.
     static let noInput: [UInt8] = [0x80]
@@ -46,6 +49,7 @@ struct StoredTask: Sendable, Equatable {
         writer.blob(input)
         writer.number(laps)
         writer.blob(origin)
+        if let lineage { writer.sortable(lineage.value) }
         return writer.bytes
     }
 
@@ -77,6 +81,7 @@ struct StoredTask: Sendable, Equatable {
             laps = try reader.count()
             origin = try reader.blob()
         }
+        if !reader.isAtEnd { lineage = Lineage(value: try reader.sortable64()) }
         try reader.finish()
     }
 }

@@ -1,8 +1,19 @@
 // Items on their way to the sinks, as lines of JSON.
 // Must not know of files or queues.
 
+import MocraFastPath
+
 /// Some items, each one line of JSON with its line feed.
 public struct ItemBatch: Sendable {
+    /// The page that emitted the items. Their ids derive from it.
+    struct Source: Sendable, Equatable {
+        var run: RunIdentifier
+        /// `CompiledModule.identity(of:)`.
+        var page: URLFingerprint
+        /// Whether the items have the site module's timing and discovery fields, which ids ignore.
+        var hasCrawlFields: Bool
+    }
+
     private static let firstBytes = 512
 
     private var writer = JSONWriter()
@@ -11,6 +22,10 @@ public struct ItemBatch: Sendable {
     /// What names the items when their place is put behind it; nil where nothing but their order does. The
     /// same for the same items after a crash.
     public private(set) var origin: String?
+    /// The `_mocra_id` of each item. Empty while `origin` is nil.
+    private(set) var ids: [String] = []
+    /// Nil for a batch that no run emitted, and for one stored by an earlier version.
+    var source: Source?
 
     public init() {}
 
@@ -25,26 +40,28 @@ public struct ItemBatch: Sendable {
 
     public var isEmpty: Bool { count == 0 }
 
-    /// The same items with `_mocra_id` as their last member: `origin`, a hyphen and their place, from 0. An
-    /// item that is no object stays as it is. Complexity: O(size of the lines).
-    func identified(by name: String) -> ItemBatch {
-        let origin = Array("\"_mocra_id\":\"\(name)-".utf8)
+    /// Each item without its line feed. A line feed within a string is escaped.
+    var splitLines: [ArraySlice<UInt8>] { lines.split(separator: UInt8(ascii: "\n")) }
+
+    /// The same items with `_mocra_id` as their last member. An item that is not an object stays as it is.
+    /// Complexity: O(size of the lines).
+    func identified(as ids: [String], origin: String) -> ItemBatch {
         var identified: [UInt8] = []
-        identified.reserveCapacity(lines.count + count * (origin.count + 8))
-        // A line feed within a text is written as an escape, so each ends an item.
-        for (place, line) in lines.split(separator: UInt8(ascii: "\n")).enumerated() {
+        identified.reserveCapacity(lines.count + count * (origin.utf8.count + 24))
+        for (id, line) in zip(ids, splitLines) {
             if line.last == UInt8(ascii: "}") {
                 identified += line.dropLast()
                 if line.count > 2 { identified.append(UInt8(ascii: ",")) }
-                identified += origin
-                identified += "\(place)\"}".utf8
+                identified += "\"_mocra_id\":\"".utf8
+                identified += id.utf8
+                identified += "\"}".utf8
             } else {
                 identified += line
             }
             identified.append(UInt8(ascii: "\n"))
         }
         var batch = ItemBatch(lines: identified, count: count)
-        batch.origin = name
+        (batch.origin, batch.ids, batch.source) = (origin, ids, source)
         return batch
     }
 
@@ -55,5 +72,7 @@ public struct ItemBatch: Sendable {
         writer.value(item)
         writer.endLine()
         count += 1
+        // The new item has no id yet.
+        if origin != nil { (origin, ids) = (nil, []) }
     }
 }

@@ -19,12 +19,16 @@ struct PendingRequest: Sendable {
     /// The page is asked again for this node's sake alone, whose input from it led to nothing: the position
     /// of the node behind it, from 1; 0: it is asked for itself.
     var fallsBackFor: UInt16 = 0
+    /// Tells equal requests apart. It counts only while `request.dontFilter` is set.
+    var lineage = Lineage.root
     /// Where a durable run keeps it; nil before it was taken in, and in a run that keeps nothing.
     var place: StoredPlace?
 
     /// The same page for one node's sake: what else it leads to is known.
     func askedAgain(for node: Int) -> PendingRequest {
         var again = self
+        // The page keeps its identity.
+        if !request.dontFilter { again.lineage = .root }
         again.request.dontFilter = true
         again.fallsBackFor = UInt16(clamping: node + 1)
         again.place = nil

@@ -24,6 +24,14 @@ public struct RunOptions: Sendable, Equatable {
     package var hostOrders: HostOrders?
     /// What is moved and backed up as a whole, with this run in it.
     package var dataRoot: String?
+    /// Once it expires, the run sends nothing more and cancels itself.
+    package var lease: LeaseDeadline?
+    /// Shares each module's `rateLimit` with other runs.
+    package var paces: ModulePaces?
+    /// The cache behind `context.cache`, which the run does not close. Nil: a local one, opened at first use.
+    package var cache: SharedCache?
+    /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
+    package var task: TaskInput?
 
     public init(maxTimeMs: Int? = nil, seed: UInt64? = nil, startsAgain: Bool = false) {
         self.maxTimeMs = maxTimeMs

@@ -78,6 +78,7 @@ struct ModuleParts: Sendable {
     var workflow: Workflow
     var preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     var postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
+    var taskRules = TaskRules()
 }
 
 extension ModuleParts {
@@ -85,7 +86,8 @@ extension ModuleParts {
         self.init(
             name: M.name, version: M.version, options: module.options, headers: module.headers,
             cookies: module.cookies, login: module.login, workflow: module.workflow,
-            preProcess: module.preProcess, postProcess: module.postProcess)
+            preProcess: module.preProcess, postProcess: module.postProcess,
+            taskRules: (module as? any SeededModule)?.taskRules ?? TaskRules())
     }
 }
 
@@ -93,7 +95,7 @@ extension ModuleParts {
 struct CompiledModule: Sendable {
     let name: String
     let version: Int
-    let scope: CrawlScope
+    private(set) var scope: CrawlScope
     let timeoutMs: Int?
     let priority: Int
     /// Nil where hosts alone decide.
@@ -124,6 +126,17 @@ struct CompiledModule: Sendable {
     let namespace: UInt64
     /// Nil where nothing stands between the module and the crawl.
     private(set) var middleware: MiddlewareChain?
+    /// A hash of the module's name and the step's key, by step.
+    let stepIdentities: [URLFingerprint]
+    let taskRules: TaskRules
+    /// Origins that get its credentials before its first step has run.
+    private(set) var trustedOrigins: Set<String>
+    /// The step that a run starts with, and its input.
+    private(set) var start: (node: Int, input: any Codable & Sendable, bytes: [UInt8]) = (
+        0, NoInput(), StoredTask.noInput
+    )
+    /// The step that a task starts the workflow at. Nil without a task.
+    private(set) var taskStep: Int?
     private let nodeIndices: [NodeKey: Int]
 
     /// Checks the module.
@@ -170,8 +183,6 @@ struct CompiledModule: Sendable {
         if let rate = options.rateLimit {
             guard rate > 0, rate.isFinite else { throw .rateLimit(module: module.name, found: rate) }
             pace = ModulePace(rate: rate)
-        } else {
-            pace = nil
         }
         if let count = options.maxInflight {
             guard count > 0 else { throw .maxInflight(module: module.name, found: count) }
@@ -200,6 +211,8 @@ struct CompiledModule: Sendable {
         try Self.check(cookies, module.name)
         self.nodes = nodes
         nodeIndices = indices
+        stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
+        (taskRules, trustedOrigins) = (module.taskRules, Set(options.trustedOrigins.map(\.origin)))
     }
 
     private static func check(_ cookies: [Cookie], _ module: String) throws(ModuleError) {
@@ -228,22 +241,56 @@ struct CompiledModule: Sendable {
         }
     }
 
-    /// The module with this rate, if it has none of its own.
-    func paced(by download: DownloadConfiguration) -> CompiledModule {
+    /// The module with this rate, if it has none of its own. Its own is shared through `paces`.
+    func paced(by download: DownloadConfiguration, _ paces: ModulePaces?) -> CompiledModule {
         var module = self
-        let own = pace ?? download.rateLimit.map { ModulePace(rate: Double($0)) }
+        let own =
+            pace.map { paces?.shared($0, of: name) ?? $0 }
+            ?? download.rateLimit.map { ModulePace(rate: Double($0)) }
         module.pace = download.enableRateLimit ? own : nil
         return module
     }
 
     /// The module with these around its nodes.
-    func behind(_ middleware: [any Middleware]) -> CompiledModule {
+    func behind(_ middleware: [any Middleware], _ cache: ModuleCache) -> CompiledModule {
         guard !middleware.isEmpty else { return self }
-        let chain = MiddlewareChain(all: middleware.sorted { $0.weight < $1.weight }, module: name)
+        let chain = MiddlewareChain(
+            all: middleware.sorted { $0.weight < $1.weight }, module: name, cache: cache)
         var module = self
         module.nodes = nodes.map(chain.around)
         module.middleware = chain
         return module
+    }
+
+    /// The module as a task starts it.
+    ///
+    /// Errors: `moduleStep` with the reason why it cannot take the task.
+    func starting(with task: TaskInput?) throws(EngineError) -> CompiledModule {
+        let taskStart: TaskStart?
+        do {
+            taskStart = try task.flatMap { task throws(TaskError) in try TaskStart(task, for: self) }
+        } catch {
+            throw .moduleStep(module: name, step: "task validation", reason: error.description)
+        }
+        guard let taskStart else { return self }
+        var module = self
+        (module.taskStep, module.scope) = (taskStart.step, taskStart.scope)
+        module.trustedOrigins = taskStart.trustedOrigins
+        if let input = taskStart.input { module.start = (taskStart.step, input.value, input.bytes) }
+        if let requests = taskStart.requests {
+            module.nodes[0].generate = { _, _ in requests }
+            module.nodes[0].stream = nil
+        }
+        return module
+    }
+
+    /// Whether a step comes after the one at which the workflow starts.
+    func followsStart(_ node: Int) -> Bool { graph.leads(from: taskStep ?? 0, to: node) }
+
+    /// Identifies a page within a run, whichever link led to it and whenever it was fetched.
+    func identity(of page: PendingRequest) -> URLFingerprint {
+        let identity = stepIdentities[page.nodeIndex].mixed(with: page.request.identity(namespace: 0))
+        return (page.request.dontFilter ? page.lineage : .root).applied(to: identity)
     }
 
     static func namespace(of name: String) -> UInt64 { URLFingerprint(Array(name.utf8).span).high }

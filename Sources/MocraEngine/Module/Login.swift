@@ -30,7 +30,11 @@ extension Login {
 
 /// Fetches for a `Login`: with the session's cookies, and without robots.txt, delays and dead letters.
 public struct LoginClient: Sendable {
+    let moduleCache: ModuleCache
     let answer: @Sendable (Request) async throws -> Response
+
+    /// State shared with other runs, and in a cluster with other nodes.
+    public var cache: SharedCache { moduleCache.shared }
 
     /// Fetches, and follows redirects.
     ///

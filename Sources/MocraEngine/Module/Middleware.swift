@@ -55,6 +55,14 @@ extension Middleware {
 public struct MiddlewarePlace: Sendable, Equatable {
     public var module: String
     public var node: NodeKey
+    let moduleCache: ModuleCache
+
+    /// State shared with other runs, and in a cluster with other nodes.
+    public var cache: SharedCache { moduleCache.shared }
+
+    public static func == (left: MiddlewarePlace, right: MiddlewarePlace) -> Bool {
+        left.module == right.module && left.node == right.node
+    }
 }
 
 /// What becomes of a request or an answer. What is dropped is counted as `dropped`, but for the requests of a
@@ -74,8 +82,11 @@ struct MiddlewareChain: Sendable {
     /// By weight.
     let all: [any Middleware]
     let module: String
+    let cache: ModuleCache
 
-    func place(_ node: NodeKey) -> MiddlewarePlace { MiddlewarePlace(module: module, node: node) }
+    func place(_ node: NodeKey) -> MiddlewarePlace {
+        MiddlewarePlace(module: module, node: node, moduleCache: cache)
+    }
 
     func send(_ request: inout FetchRequest, _ node: NodeKey) {
         for one in all { one.send(&request, place(node)) }

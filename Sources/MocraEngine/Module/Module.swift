@@ -33,6 +33,20 @@ public struct ModuleContext: Sendable, Hashable {
     public let module: String
     /// Whether an earlier process had the run before.
     public let isResumed: Bool
+    let moduleCache: ModuleCache
+
+    /// State shared with other runs, and in a cluster with other nodes.
+    public var cache: SharedCache { moduleCache.shared }
+
+    public static func == (left: ModuleContext, right: ModuleContext) -> Bool {
+        (left.run, left.module, left.isResumed) == (right.run, right.module, right.isResumed)
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(run)
+        hasher.combine(module)
+        hasher.combine(isResumed)
+    }
 }
 
 extension Module {
@@ -82,6 +96,13 @@ public struct ModuleOptions: Sendable {
     /// So many failures of its code in a row put it aside, or end the run where there is no other module; 0:
     /// none do; nil for what is configured.
     public var maxErrors: Int?
+    /// Whether a node, or a whole cluster, runs at most one run of the module at a time.
+    public var lock = false
+    /// Origins that get the module's credential headers and login, beside those of its own seeds.
+    ///
+    /// A task's seeds and input never add origins. A `Module` with credentials must therefore list its
+    /// origins here to accept tasks. A `Spider` need not, because its `start` names them.
+    public var trustedOrigins: [WebURL] = []
     var media = MediaUse.read
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     var listsPages = false

@@ -15,6 +15,7 @@ final class ModulePace: Sendable {
     }
 
     private struct State {
+        var intervalNs: UInt64
         var next = LoopInstant(nanoseconds: 0)
         /// When whoever was sent away last is to ask again.
         var asks = LoopInstant(nanoseconds: 0)
@@ -25,26 +26,49 @@ final class ModulePace: Sendable {
     /// Nobody is sent away for longer: what comes later may be more urgent.
     private static let lateNs: UInt64 = 30_000_000_000
 
-    private let intervalNs: UInt64
-    private let state = Mutex(State())
+    private let state: Mutex<State>
 
     /// - Parameter rate: Fetches a second, above 0.
     init(rate: Double) {
-        intervalNs = UInt64(min(1_000_000_000 / rate, 86_400_000_000_000))
+        state = Mutex(State(intervalNs: UInt64(min(1_000_000_000 / rate, 86_400_000_000_000))))
+    }
+
+    fileprivate func adoptRate(of other: ModulePace) {
+        let intervalNs = other.state.withLock { $0.intervalNs }
+        state.withLock { $0.intervalNs = intervalNs }
     }
 
     func turn(at now: LoopInstant) -> Turn {
         state.withLock { state in
             let turn = max(now, state.next)
             if turn.nanoseconds - now.nanoseconds <= Self.soonNs {
-                state.next = LoopInstant(nanoseconds: turn.nanoseconds + intervalNs)
+                state.next = LoopInstant(nanoseconds: turn.nanoseconds + state.intervalNs)
                 return .begin(at: turn)
             }
             // One after the other, each a little before its turn.
             let latest = now.nanoseconds + Self.lateNs
-            let at = min(max(state.asks.nanoseconds + intervalNs, turn.nanoseconds), latest)
+            let at = min(max(state.asks.nanoseconds + state.intervalNs, turn.nanoseconds), latest)
             state.asks = LoopInstant(nanoseconds: at)
             return .askAgain(at: LoopInstant(nanoseconds: at - Self.soonNs / 2))
+        }
+    }
+}
+
+/// Makes a module's `rateLimit` hold across all runs that share this object.
+///
+/// Isolation: any thread.
+package final class ModulePaces: Sendable {
+    private let paces = Mutex<[String: ModulePace]>([:])
+
+    package init() {}
+
+    /// The module's shared pace. The run that started last sets the rate.
+    func shared(_ own: ModulePace, of module: String) -> ModulePace {
+        paces.withLock { paces in
+            let pace = paces[module] ?? own
+            pace.adoptRate(of: own)
+            paces[module] = pace
+            return pace
         }
     }
 }

@@ -11,6 +11,10 @@ public struct GenerateContext: Sendable {
     public let node: NodeKey
     /// The depth that the requests will have.
     public let depth: Int
+    let moduleCache: ModuleCache
+
+    /// State shared with other runs, and in a cluster with other nodes.
+    public var cache: SharedCache { moduleCache.shared }
 }
 
 /// Where a `parse` runs.
@@ -30,6 +34,10 @@ public struct ParseContext: Sendable {
     /// From the start of the last fetch. 0 when none was made.
     /// Units: milliseconds.
     public let fetchMs: Int
+    let moduleCache: ModuleCache
     /// Counts missing fields; nil for a page that was counted, and outside of a run.
     var fieldWatch: FieldWatch?
+
+    /// State shared with other runs, and in a cluster with other nodes.
+    public var cache: SharedCache { moduleCache.shared }
 }

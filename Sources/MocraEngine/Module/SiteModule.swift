@@ -9,6 +9,7 @@ public struct SiteModule: Module {
 
     private let starts: [WebURL]
     private let scope: CrawlScope
+    private let listsHosts: Bool
     private let usesSitemaps: Bool
     private let fields: [SiteField]
     public let headers: [HeaderField]
@@ -32,6 +33,7 @@ public struct SiteModule: Module {
         self.followsCookies = followsCookies || !cookies.isEmpty
         self.fields = fields
         self.starts = starts
+        listsHosts = !allowedHosts.isEmpty
         usesSitemaps = sitemaps
         self.headers = headers
         scope = CrawlScope(seeds: starts, allowing: allowedHosts)
@@ -56,6 +58,17 @@ public struct SiteModule: Module {
             SiteRobots()
             SiteSitemap()
         }
+    }
+}
+
+extension SiteModule: SeededModule {
+    var taskRules: TaskRules {
+        var rules = TaskRules(seeds: { starts }, keptInScope: listsHosts ? nil : [])
+        rules.requests = { [pages = rules.requests] urls, step in
+            try pages(urls, step)
+                + (usesSitemaps && step == SitePage.key ? SiteRobots.requests(for: urls) : [])
+        }
+        return rules
     }
 }
 

@@ -85,7 +85,7 @@ extension Output where Item: Encodable {
 }
 
 /// A spider as a module.
-struct SpiderModule<S: Spider>: Module {
+struct SpiderModule<S: Spider>: Module, SeededModule {
     let spider: S
 
     static var name: String { S.name }
@@ -100,6 +100,9 @@ struct SpiderModule<S: Spider>: Module {
     var cookies: [Cookie] { spider.cookies }
     var login: (any Login)? { spider.login }
     var workflow: Workflow { Workflow { SpiderNode(spider: spider) } }
+    var taskRules: TaskRules {
+        TaskRules(seeds: { spider.start.map(\.url) }, keptInScope: spider.options.scope == nil ? [] : nil)
+    }
 }
 
 struct SpiderNode<S: Spider>: Node {

@@ -50,10 +50,7 @@ public final class HTTPSink: Sink, ServerSink {
     }
 
     public let name: String
-    private let sender: ItemSender
-
-    var refused: RefusedItems { sender.refused }
-    package var warnings: [CrawlWarning] { refused.warnings }
+    package let sender: ItemSender
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     ///
@@ -154,7 +151,7 @@ private final class HTTPReceiver: ItemReceiver {
         let secrets = headers.map(\.value)
         let isArray = options.format == .array
         headers.append(HeaderField("Content-Type", isArray ? "application/json" : "application/x-ndjson"))
-        headers.append(HeaderField("Idempotency-Key", "\(items[0].identity)+\(items.count)"))
+        headers.append(HeaderField("Idempotency-Key", Self.idempotencyKey(items)))
         let request = FetchRequest(url, method: "POST", headers: headers, body: Self.body(items, isArray))
         do throws(FetchError) {
             return receipt(try await fetcher.fetch(request), hiding: secrets)
@@ -192,6 +189,12 @@ private final class HTTPReceiver: ItemReceiver {
     }
 
     func close() async { await fetcher.shutdown() }
+
+    /// A hash of all ids. A batch of numbered items keeps the key under which an earlier version sent it.
+    private static func idempotencyKey(_ items: [OutgoingItem]) -> String {
+        if items.allSatisfy(\.isNumbered) { return "\(items[0].identity)+\(items.count)" }
+        return URLFingerprint(Array(items.map(\.identity).joined(separator: " ").utf8).span).description
+    }
 
     private static func body(_ items: [OutgoingItem], _ isArray: Bool) -> [UInt8] {
         var body: [UInt8] = []

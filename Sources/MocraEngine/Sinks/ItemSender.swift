@@ -1,18 +1,21 @@
 // Items on their way to a server: gathered into batches, sent one after the other, again until they are
 // taken. Must not know what kind of server it is: an ItemReceiver does.
 
-import MocraFastPath
+package import MocraFastPath
 import Synchronization
 
 /// An item with the name that it keeps over restarts.
-struct OutgoingItem: Sendable {
-    let identity: String
+package struct OutgoingItem: Sendable {
+    /// Its `_mocra_id`.
+    package let identity: String
     /// Its JSON, without a line feed.
-    let json: [UInt8]
+    package let json: [UInt8]
+    /// Whether the id is a sequence number rather than a hash.
+    var isNumbered = false
 }
 
 /// A server that takes items.
-protocol ItemReceiver: Sendable {
+package protocol ItemReceiver: Sendable {
     /// As a person knows it, without secrets.
     var place: String { get }
 
@@ -23,7 +26,7 @@ protocol ItemReceiver: Sendable {
 }
 
 /// What became of a batch.
-enum ItemReceipt: Sendable, Equatable {
+package enum ItemReceipt: Sendable, Equatable {
     case taken
     /// Another try may help.
     case failed(String, retryAfterMs: Int? = nil)
@@ -34,27 +37,29 @@ enum ItemReceipt: Sendable, Equatable {
 }
 
 /// How batches are cut and repeated.
-struct ItemSenderOptions: Sendable {
-    var itemsMax = 100
-    var bytesMax = 1 << 20
+package struct ItemSenderOptions: Sendable {
+    package var itemsMax = 100
+    package var bytesMax = 1 << 20
     /// How long items wait for company when nobody asks for them.
-    var lingerMs = 1_000
-    var schedule = RetrySchedule.fullJitter(baseMs: 1_000, maxMs: 300_000)
-    var breaker = CircuitBreakerMachine.Configuration(
+    package var lingerMs = 1_000
+    package var schedule = RetrySchedule.fullJitter(baseMs: 1_000, maxMs: 300_000)
+    package var breaker = CircuitBreakerMachine.Configuration(
         window: 10, failuresMin: 8, failureRate: 0.8, openMs: 5_000, openMsMax: 300_000)
     /// Where items go that the receiver does not take; nil: the first of them ends the run.
-    var refusedFile: String?
+    package var refusedFile: String?
     /// So many of them one after the other are not the items' fault, and end the run all the same.
-    var refusalsMax = 20
+    package var refusalsMax = 20
     /// How long a receiver that takes nothing is waited for when a run that keeps nothing ends.
-    var closeMs = 60_000
+    package var closeMs = 60_000
+
+    package init() {}
 }
 
 /// Sends batches in order, one at a time.
 ///
 /// Whoever writes waits while `capacity` pages are ahead, so a server that is down slows the crawl down and
 /// loses nothing.
-final class ItemSender: Sendable {
+package final class ItemSender: Sendable {
     private enum Order: Sendable {
         case write(ItemBatch)
         /// Send what is there; the answer comes when it was taken.
@@ -73,10 +78,18 @@ final class ItemSender: Sendable {
     private let onTrouble: @Sendable (String?) -> Void
     private let cuts: BatchCuts?
     private let sending = Mutex<Task<Void, Never>?>(nil)
+    private let permitsSending = Mutex<(@Sendable () -> Bool)?>(nil)
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
+    package convenience init(
+        _ receiver: any ItemReceiver, capacity: Int, options: ItemSenderOptions,
+        onTrouble: @escaping @Sendable (String?) -> Void
+    ) {
+        self.init(receiver, capacity: capacity, options: options, cuts: nil, onTrouble: onTrouble)
+    }
+
     init(
-        _ receiver: any ItemReceiver, capacity: Int, options: ItemSenderOptions, cuts: BatchCuts? = nil,
+        _ receiver: any ItemReceiver, capacity: Int, options: ItemSenderOptions, cuts: BatchCuts?,
         onTrouble: @escaping @Sendable (String?) -> Void
     ) {
         self.receiver = receiver
@@ -88,7 +101,7 @@ final class ItemSender: Sendable {
         sending.withLock { $0 = Task.detached { await self.run() } }
     }
 
-    func write(_ items: ItemBatch) async throws(SinkError) {
+    package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
         do {
             try await queue.send(.write(items))
@@ -98,7 +111,7 @@ final class ItemSender: Sendable {
     }
 
     /// Returns when everything that was written is taken.
-    func flush() async throws(SinkError) {
+    package func flush() async throws(SinkError) {
         let (answers, answer) = AsyncStream.makeStream(of: Void.self)
         do {
             try await queue.send(.flush(answer))
@@ -110,12 +123,12 @@ final class ItemSender: Sendable {
     }
 
     /// Sends what is left, for `closeMs` at most.
-    func close() async throws(SinkError) {
+    package func close() async throws(SinkError) {
         queue.close()
         let limit = Task {
             // Cancelled once all is taken.
             guard (try? await Task.sleep(for: .milliseconds(options.closeMs))) != nil else { return }
-            leave()
+            abort()
         }
         await sending.withLock { $0 }?.value
         limit.cancel()
@@ -123,14 +136,19 @@ final class ItemSender: Sendable {
         if let error = outcome.withLock({ $0 }) { throw error }
     }
 
+    /// Asks `permitsSending` before each delivery. The sender fails for good when it returns false.
+    func guardDeliveries(by permitsSending: @escaping @Sendable () -> Bool) {
+        self.permitsSending.withLock { $0 = permitsSending }
+    }
+
     /// Nobody waits any more: what is under way is broken off. A run that keeps its items has them still.
-    private func leave() {
+    func abort() {
         sending.withLock { $0 }?.cancel()
         queue.close()
     }
 
     private func ended() -> SinkError {
-        if Task.isCancelled { leave() }
+        if Task.isCancelled { abort() }
         return outcome.withLock { $0 } ?? failure("delivery timed out")
     }
 
@@ -196,13 +214,15 @@ final class ItemSender: Sendable {
 
     private func add(_ items: ItemBatch, to waiting: inout Waiting) {
         var items = items
-        if items.origin == nil {
+        if items.origin == nil, let source = items.source {
+            items = items.identified(from: source)
+        } else if items.origin == nil {
             waiting.unnamed += 1
             items = items.identified(by: "\(waiting.session)-\(waiting.unnamed)")
         }
-        let origin = items.origin ?? ""
-        for (place, line) in items.lines.split(separator: UInt8(ascii: "\n")).enumerated() {
-            waiting.items.append(OutgoingItem(identity: "\(origin)-\(place)", json: Array(line)))
+        for (id, line) in zip(items.ids, items.splitLines) {
+            waiting.items.append(
+                OutgoingItem(identity: id, json: Array(line), isNumbered: items.source == nil))
             waiting.bytes += line.count
         }
     }
@@ -280,6 +300,9 @@ final class ItemSender: Sendable {
                 await rest(ms: until.map { LoopInstant.now().milliseconds(to: $0) + 1 } ?? 1_000)
                 continue
             case .pass(let passed): ticket = passed
+            }
+            guard permitsSending.withLock({ $0 })?() ?? true else {
+                throw .refused(place: receiver.place, reason: "the node's cluster lease has expired")
             }
             let receipt = await receiver.take(batch)
             switch receipt {

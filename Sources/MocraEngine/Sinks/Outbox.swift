@@ -295,7 +295,10 @@ final class Outbox: Sendable {
     }
 
     private func identified(_ entry: Entry) -> ItemBatch {
-        entry.items.identified(by: "\(run)-\(entry.sequence)")
+        guard let source = entry.items.source else {
+            return entry.items.identified(by: "\(run)-\(entry.sequence)")
+        }
+        return entry.items.identified(from: source)
     }
 
     /// A commit waits for the disk, so those of a busy run are for many pages.

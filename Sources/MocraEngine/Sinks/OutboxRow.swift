@@ -1,12 +1,39 @@
 // Items that wait for the sinks, as the store keeps them.
 
-/// The value of a row of table `outbox`: the items of one page.
+import MocraFastPath
+
+/// A row of table `outbox`: the items of one page.
 ///
 /// ```
-/// key:   sequence (8 bytes, the highest first), from 1
+/// key:   sequence (8 bytes, big-endian), from 1 | page identity (16 bytes) | has crawl fields (1 byte)
 /// value: count | lines, each with its line feed, to the row's end
 /// ```
+/// Earlier versions wrote the sequence alone. The items of such a row keep the ids `RUN-SEQUENCE-POSITION`.
 enum OutboxRow {
+    static func key(_ sequence: UInt64, _ source: ItemBatch.Source?) -> [UInt8] {
+        var writer = RowWriter(capacity: 25)
+        writer.sortable(sequence)
+        if let source {
+            writer.sortable(source.page.high)
+            writer.sortable(source.page.low)
+            writer.byte(source.hasCrawlFields ? 1 : 0)
+        }
+        return writer.bytes
+    }
+
+    static func read(
+        key: RawSpan, value: RawSpan, of run: RunIdentifier
+    ) throws(RowError) -> (sequence: UInt64, items: ItemBatch) {
+        var reader = RowReader(key)
+        let sequence = try reader.sortable64()
+        var items = try items(value)
+        if !reader.isAtEnd {
+            let page = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
+            items.source = ItemBatch.Source(run: run, page: page, hasCrawlFields: try reader.byte() != 0)
+        }
+        return (sequence, items)
+    }
+
     static func value(_ items: ItemBatch) -> [UInt8] {
         var writer = RowWriter(capacity: items.lines.count + 4)
         writer.number(items.count)

@@ -1,11 +1,17 @@
 // Saves and counts the items that a server refuses.
 
 import Glibc
+import MocraFastPath
 import Synchronization
 
-/// A sink whose server can refuse individual items.
-protocol ServerSink: Sink, WarningSource {
-    var refused: RefusedItems { get }
+/// A sink that delivers through an `ItemSender`. The engine fences its deliveries with the run's lease and
+/// reports the items that its server refuses.
+package protocol ServerSink: Sink, WarningSource {
+    var sender: ItemSender { get }
+}
+
+extension ServerSink {
+    package var warnings: [CrawlWarning] { sender.refused.warnings }
 }
 
 /// The refused items of one sink in one run.
@@ -13,8 +19,8 @@ final class RefusedItems: Sendable {
     private struct State {
         var count = 0
         var firstReason: String?
-        /// The run's identity prefix, and the commit and position of its last item in the file.
-        var restored: (prefix: String, last: [UInt64])?
+        /// Hashes of the ids that earlier processes saved for this run.
+        var restored: Set<URLFingerprint> = []
     }
 
     private let place: String
@@ -42,12 +48,7 @@ final class RefusedItems: Sendable {
     /// Errors: `refused` if there is no file to save it in.
     func add(_ item: OutgoingItem, reason: String) throws(SinkError) {
         guard let path else { throw .refused(place: place, reason: reason) }
-        if let (prefix, last) = state.withLock({ $0.restored }), item.identity.hasPrefix(prefix),
-            !last.lexicographicallyPrecedes(Self.order(item.identity.dropFirst(prefix.count))),
-            try isSaved(item.identity, in: path)
-        {
-            return
-        }
+        if state.withLock({ $0.restored.contains(Self.hash(item.identity)) }) { return }
         do throws(SmallFile.Failure) {
             try SmallFile.append(item.json + [UInt8(ascii: "\n")], to: path)
         } catch {
@@ -63,24 +64,15 @@ final class RefusedItems: Sendable {
     func restore(_ run: RunIdentifier) throws(SinkError) {
         guard let path else { return }
         let prefix = "\(run)-"
-        var (count, last) = (0, [UInt64]())
+        var saved: Set<URLFingerprint> = []
         try Self.forEachIdentity(in: path) { identity in
-            guard identity.hasPrefix(prefix) else { return }
-            count += 1
-            let order = Self.order(identity.dropFirst(prefix.count))
-            if last.lexicographicallyPrecedes(order) { last = order }
+            if identity.hasPrefix(prefix) { saved.insert(Self.hash(identity)) }
         }
-        state.withLock { $0 = State(count: count, restored: (prefix, last)) }
+        state.withLock { [saved] in $0 = State(count: saved.count, restored: saved) }
     }
 
-    private func isSaved(_ identity: String, in path: String) throws(SinkError) -> Bool {
-        var isFound = false
-        try Self.forEachIdentity(in: path) { isFound = isFound || $0 == identity }
-        return isFound
-    }
-
-    private static func order(_ suffix: Substring) -> [UInt64] {
-        suffix.split(separator: "-").compactMap { UInt64($0) }
+    private static func hash(_ identity: String) -> URLFingerprint {
+        URLFingerprint(Array(identity.utf8).span)
     }
 
     private static func forEachIdentity(in path: String, _ visit: (String) -> Void) throws(SinkError) {

@@ -18,6 +18,10 @@ public struct ModuleTester: Sendable {
     private let module: CompiledModule
     private let register: @Sendable (Engine) throws(EngineError) -> Void
     private let run = RunIdentifier(high: 0, low: 0)
+    private let moduleCache = ModuleCache()
+
+    /// The in-memory cache behind `context.cache`, shared by all calls on this tester.
+    public var cache: SharedCache { moduleCache.shared }
 
     /// Errors: `ModuleError`, as when the module is registered.
     public init<M: Module>(_ module: M) throws(ModuleError) {
@@ -69,7 +73,9 @@ public struct ModuleTester: Sendable {
         // As it would come out of a store.
         let stored = try node.decode(try node.encode(input))
         return try await node.requests(
-            stored, GenerateContext(run: run, module: module.name, node: node.key, depth: 0))
+            stored,
+            GenerateContext(run: run, module: module.name, node: node.key, depth: 0, moduleCache: moduleCache)
+        )
     }
 
     /// What a node makes of a page; the first node, unless `request` or `node` names another.
@@ -82,7 +88,7 @@ public struct ModuleTester: Sendable {
         let response = Response(page, request)
         let context = ParseContext(
             run: run, module: module.name, node: node.key, depth: 0, parent: nil, redirectChain: [],
-            at: response.fetchedAt, fetchMs: 0)
+            at: response.fetchedAt, fetchMs: 0, moduleCache: moduleCache)
         let output =
             response.isSuccess
             ? try await node.parse(response, context) : try await node.handleStatus(response, context)
@@ -120,7 +126,10 @@ public struct ModuleTester: Sendable {
         let sink = ListSink()
         try engine.add(sink)
         let answers = Dictionary(pages.map { ($0.url, $0.answer) }) { $1 }
+        var options = RunOptions()
+        options.cache = cache
         let summary = try await engine.run(
+            options,
             downloader: FunctionDownloader { request throws(FetchError) in
                 answers[request.url] ?? OwnedAnswer(status: 404)
             })

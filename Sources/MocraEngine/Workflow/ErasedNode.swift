@@ -19,6 +19,8 @@ struct ErasedNode: Sendable {
     /// The input as bytes, and back. MessagePack.
     let encode: @Sendable (any Codable & Sendable) throws -> [UInt8]
     let decode: @Sendable ([UInt8]) throws -> any Codable & Sendable
+    /// A task's input.
+    var decodeJSON: @Sendable (JSONNode) throws -> any Codable & Sendable = { _ in NoInput() }
     var generate: @Sendable (any Codable & Sendable, GenerateContext) async throws -> [Request]
     /// In the place of `generate`, for a node that has more requests than an array should; else nil.
     var stream: (@Sendable (any Codable & Sendable, GenerateContext, RequestOutlet) async throws -> Void)?
@@ -37,6 +39,7 @@ struct ErasedNode: Sendable {
         takes = { $0 is N.Input }
         encode = { input in try MessagePackEncoder().encode(try Self.input(input, of: N.self)) }
         decode = { bytes in try MessagePackDecoder().decode(N.Input.self, from: bytes) }
+        decodeJSON = { json in try json.decode(N.Input.self) }
         generate = { input, context in
             try await node.generate(try Self.input(input, of: N.self), context)
         }

@@ -55,6 +55,9 @@ struct WorkflowGraph: Sendable {
         }
     }
 
+    /// Whether a path of edges leads from one step to another.
+    func leads(from: Int, to: Int) -> Bool { reached[from].contains(to) }
+
     func passage(from: Int, to: Int) -> Passage {
         if from == to || reached[to].contains(from) { return .back }
         if isDrawn ? successors[from].contains(to) : to > from { return .forward }

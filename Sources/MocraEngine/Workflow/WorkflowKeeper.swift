@@ -70,7 +70,9 @@ struct WorkflowRest: Sendable {
             self.modules.append(
                 module.graph.order.dropFirst().compactMap { place in
                     let node = module.nodes[place]
-                    guard node.join != nil || node.takesNoInput else { return nil }
+                    guard node.join != nil || (node.takesNoInput && module.followsStart(place)) else {
+                        return nil
+                    }
                     return Node(number: number(index, place), join: node.join?.rule)
                 })
         }

@@ -17,6 +17,7 @@ struct JoinPart: Sendable {
     var depth: Int
     var parent: WebURL?
     var laps = 0
+    var lineage = Lineage.root
 }
 
 /// What became of a part.
@@ -46,7 +47,8 @@ enum FallbackStep: Sendable, Equatable {
 /// fallback/ | node | page (16 bytes)          a page was asked again for a node's sake: when (8 bytes)
 /// opened/   | node | key (text)               a join has started: no value
 /// join/     | node | key                      an open join: depth | laps | parts | count of those that
-///                                             sent one, each | parent's URL (text, or empty)
+///                                             sent one, each | parent's URL (text, or empty) |
+///                                             sum of the parts' lineages, if not 0
 /// part/     | node | place (4 bytes) | key    a part: MessagePack
 /// ```
 /// Numbers in keys have their highest byte first; those in values are RowCoding's.
@@ -78,6 +80,8 @@ struct OpenJoin: Sendable, Equatable {
     var parts = 0
     var senders: [Int] = []
     var parent = ""
+    /// The sum of the parts' lineages, under the rule `end`, which can open a key several times.
+    var lineages: UInt64 = 0
 
     /// More parts are more than an input may have.
     static let partsMax = 10_000
@@ -91,6 +95,7 @@ struct OpenJoin: Sendable, Equatable {
         parts = try reader.count()
         for _ in 0..<(try reader.count()) { senders.append(try reader.count()) }
         parent = try reader.text()
+        if !reader.isAtEnd { lineages = try reader.number() }
         try reader.finish()
     }
 
@@ -102,6 +107,7 @@ struct OpenJoin: Sendable, Equatable {
         writer.number(senders.count)
         for sender in senders { writer.number(sender) }
         writer.text(parent)
+        if lineages != 0 { writer.number(lineages) }
         return writer.bytes
     }
 
@@ -154,6 +160,7 @@ extension WorkflowTable {
         var join = try openJoin(part.node, part.key) ?? OpenJoin()
         set(WorkflowKey.bytes(.part, part.node, place: join.parts, part.key), part.value)
         join.parts += 1
+        if part.rule == .end { join.lineages &+= part.lineage.value }
         join.depth = max(join.depth, part.depth)
         join.laps = max(join.laps, part.laps)
         join.parent = part.parent?.href ?? ""
@@ -202,6 +209,7 @@ extension WorkflowTable {
             node: node, depth: join.depth, parent: parent,
             input: Self.joined(parts, key: key, isComplete: isComplete))
         task.laps = join.laps
+        task.lineage = .join(key: key, parts: join.lineages)
         return task
     }
 

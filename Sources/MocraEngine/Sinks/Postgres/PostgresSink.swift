@@ -39,10 +39,7 @@ public final class PostgresSink: Sink, ServerSink {
     }
 
     public let name: String
-    private let sender: ItemSender
-
-    var refused: RefusedItems { sender.refused }
-    package var warnings: [CrawlWarning] { refused.warnings }
+    package let sender: ItemSender
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     ///

@@ -1,0 +1,34 @@
+extension Engine {
+    /// The settings that only a `NodeService` can honour. An engine that ignored them would crawl
+    /// uncoordinated.
+    static func clusterSettings(in configuration: EngineConfiguration) -> [ConfigurationError] {
+        var found: [(key: String, value: String)] = []
+        let (raft, channel) = (configuration.raft, configuration.channel)
+        if raft.isEnabled { found.append(("raft.addr", raft.address ?? "")) }
+        if configuration.cache.backend != .local {
+            found.append(("cache.backend", configuration.cache.backend.rawValue))
+        }
+        if let backend = channel.sharedBackend { found.append(("channel_config.backend", backend.rawValue)) }
+        if channel.kafka.isEnabled {
+            found.append(("channel_config.kafka.brokers", channel.kafka.brokers.joined(separator: ",")))
+        }
+        if channel.nats.isEnabled {
+            found.append(
+                ("channel_config.nats.url", channel.nats.urls.map(Redaction.text).joined(separator: ",")))
+        }
+        return found.map { key, value in
+            ConfigurationError(
+                key: key, fault: .notAccepted, found: value,
+                accepted: "no cluster or broker settings in a single crawl; remove them, or run a node with"
+                    + " mocra run or NodeService")
+        }
+    }
+
+    /// The run's `context.cache`. A local cache persists if the run does.
+    func moduleCache(_ options: RunOptions) -> ModuleCache {
+        let directory = configuration.node.dataDirectory + "/" + SharedCache.directoryName
+        return ModuleCache(
+            options.cache, configuration.cache,
+            directory: configuration.channel.backend == .rocksdb ? directory : nil)
+    }
+}

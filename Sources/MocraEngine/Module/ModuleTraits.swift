@@ -1,0 +1,44 @@
+import MocraFastPath
+
+/// What a node must know about a module to place its runs.
+package struct ModuleTraits: Sendable, Equatable {
+    private static let domainsMax = 64
+
+    /// `ModuleOptions.lock`.
+    package var isLocked: Bool
+    package var hasRateLimit: Bool
+    /// The registrable domains or IP literals of the module's own seeds, at most 64. A `Module` generates its
+    /// seeds at run time, so its scope and trusted origins stand in for them.
+    package var seedDomains: [String]
+
+    package init(_ module: DeclaredModule) { self.init(module.parts) }
+
+    package init(_ module: some Module) { self.init(ModuleParts(module)) }
+
+    package init(_ spider: some Spider) { self.init(SpiderModule(spider: spider)) }
+
+    private init(_ parts: ModuleParts) {
+        isLocked = parts.options.lock
+        hasRateLimit = parts.options.rateLimit != nil
+        let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }
+        seedDomains = Self.domains(
+            ofURLs: (parts.taskRules.seeds?() ?? listed()) + parts.options.trustedOrigins)
+    }
+
+    /// The first 64 distinct registrable domains or IP literals of `seeds`. Invalid URLs are skipped.
+    package static func domains(of seeds: [String]) -> [String] {
+        domains(ofURLs: seeds.lazy.compactMap { try? WebURL($0) })
+    }
+
+    private static func domains(ofURLs urls: some Sequence<WebURL>) -> [String] {
+        var domains: [String] = []
+        var lastHost: Substring = ""
+        for url in urls where url.host != lastHost {
+            lastHost = url.host
+            let domain = String(url.registrableDomain ?? url.host)
+            if !domains.contains(domain) { domains.append(domain) }
+            if domains.count == domainsMax { break }
+        }
+        return domains
+    }
+}

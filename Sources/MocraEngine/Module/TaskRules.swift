@@ -1,0 +1,31 @@
+import MocraFastPath
+
+/// How a kind of module takes a task's seeds and input. The defaults are those of a plain `Module`.
+struct TaskRules: Sendable {
+    /// The module's own seeds, whose origins get its credentials. Nil if only its first step knows them.
+    var seeds: (@Sendable () -> [WebURL])?
+    /// Non-nil if a task's seeds define the scope: the URLs that stay in scope beside them.
+    var keptInScope: [WebURL]?
+    /// The requests for a task's seeds, to be parsed by a step.
+    var requests: @Sendable ([WebURL], NodeKey) throws -> [Request] = { urls, step in
+        urls.map { url in
+            var request = Request(url)
+            request.node = step
+            return request
+        }
+    }
+    /// A step's input from JSON. Nil: the step's `Input` decodes it.
+    var input: (@Sendable (JSONNode, NodeKey) throws -> any Codable & Sendable)?
+}
+
+/// A built-in module that knows its seeds before it runs.
+protocol SeededModule {
+    var taskRules: TaskRules { get }
+}
+
+/// Why a module cannot take a task.
+struct TaskError: Error, CustomStringConvertible {
+    let description: String
+
+    init(_ description: String) { self.description = description }
+}
