@@ -1,0 +1,85 @@
+"""Private Linux namespaces for nodes. They have no names, and disappear with the test's processes."""
+
+import ctypes
+import os
+import shutil
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+from harness import Lab, Node, Skip
+
+CLONE_NEWNET = 0x40000000
+
+
+def run(*command: str, input: str | None = None) -> None:
+    done = subprocess.run(command, input=input, capture_output=True, text=True)
+    assert done.returncode == 0, f"{' '.join(command)}: {done.stderr}"
+
+
+class Namespace:
+    """A `net` or `mount` namespace, kept alive by a process that waits on a pipe."""
+
+    def __init__(self, lab: Lab, kind: str) -> None:
+        pipe = subprocess.PIPE
+        command = ["unshare", f"--{kind}", "sh", "-c", "echo; read -r _"]
+        holder = lab.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True))
+        if not holder.stdout.readline():
+            raise Skip(f"{kind} namespaces are unavailable: {holder.stderr.read().strip()}")
+        self.pid = holder.pid
+        self.prefix = ["nsenter", f"--{kind}", "--target", str(self.pid)]
+
+    def path(self, path: Path) -> Path:
+        """A path of a mount namespace, as seen from outside."""
+        return Path(f"/proc/{self.pid}/root{path}")
+
+
+class Network:
+    """Moves this process into a new network namespace, with a bridge to one namespace per node.
+
+    Partitions cut only the links between nodes. Clients and the origin reach every node at all times.
+    """
+
+    SUBNET = "10.77.0"
+
+    def __init__(self, lab: Lab) -> None:
+        if not shutil.which("nft") or not shutil.which("ip"):
+            raise Skip("nftables or iproute2 is not installed: run scripts/bootstrap --full")
+        if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
+            raise Skip(f"network namespaces are unavailable: {os.strerror(ctypes.get_errno())}")
+        self.lab = lab
+        self.namespaces: dict[str, Namespace] = {}
+        commands = ["link set lo up", "link add hub type bridge", "link set hub up"]
+        # The origin's hosts.
+        commands += [f"address add {self.SUBNET}.{host}/24 dev hub" for host in range(101, 111)]
+        run("ip", "-batch", "-", input="\n".join(commands))
+
+    def add_host(self) -> tuple[str, list[str]]:
+        """Returns a new host's address, and the command prefix that runs a program there."""
+        number, namespace = len(self.namespaces) + 1, Namespace(self.lab, "net")
+        address, link = f"{self.SUBNET}.{number}", f"host{number}"
+        outside = [f"link add name {link} type veth peer name eth0 netns {namespace.pid}"]
+        run("ip", "-batch", "-", input="\n".join([*outside, f"link set {link} master hub up"]))
+        inside = ["link set lo up", f"address add {address}/24 dev eth0", "link set eth0 up"]
+        run(*namespace.prefix, "ip", "-batch", "-", input="\n".join(inside))
+        rules = """table ip test {
+            set cut { type ipv4_addr; }
+            chain input { type filter hook input priority 0; ip saddr @cut drop; }
+        }"""
+        run(*namespace.prefix, "nft", "-f", "-", input=rules)
+        self.namespaces[address] = namespace
+        return address, namespace.prefix
+
+    def cut(self, senders: Iterable[Node], receivers: Iterable[Node]) -> None:
+        """Drops the packets from `senders` to `receivers`, but not those in the other direction."""
+        addresses = ", ".join(node.host for node in senders)
+        for node in receivers:
+            run(*self.namespaces[node.host].prefix, "nft", f"add element ip test cut {{ {addresses} }}")
+
+    def split(self, side: list[Node], other: list[Node]) -> None:
+        self.cut(side, other)
+        self.cut(other, side)
+
+    def heal(self) -> None:
+        for namespace in self.namespaces.values():
+            run(*namespace.prefix, "nft", "flush set ip test cut")
