@@ -19,6 +19,9 @@ static const unsigned char api_js[] = {
 static const unsigned char chart_js[] = {
 #embed "web/chart.js" suffix(, 0)
 };
+static const unsigned char cluster_js[] = {
+#embed "web/cluster.js" suffix(, 0)
+};
 static const unsigned char dom_js[] = {
 #embed "web/dom.js" suffix(, 0)
 };
@@ -38,6 +41,7 @@ static const mocra_dashboard_file files[] = {
     {"/dashboard/main.js", "text/javascript", main_js},
     {"/dashboard/api.js", "text/javascript", api_js},
     {"/dashboard/chart.js", "text/javascript", chart_js},
+    {"/dashboard/cluster.js", "text/javascript", cluster_js},
     {"/dashboard/dom.js", "text/javascript", dom_js},
     {"/dashboard/format.js", "text/javascript", format_js},
     {"/dashboard/metrics.js", "text/javascript", metrics_js},

@@ -1,8 +1,8 @@
-// The panels that need no API key: status, totals, charts and latency by phase.
+// The panels that need no API key: status, totals, charts, queue lag and latency by phase.
 
 import { get, request } from './api.js';
 import { Chart } from './chart.js';
-import { byId, numeric, renderTable, setBanner, setText } from './dom.js';
+import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
 import { formatCompact, formatDuration, formatNumber } from './format.js';
 
 /** @typedef {{name: string, labels: Record<string, string>, value: number}} Metric */
@@ -77,6 +77,16 @@ function setFigure(id, value) {
   byId(id).title = formatNumber(value);
 }
 
+/** @type {(partitions: Metric[]) => void} */
+function renderLag(partitions) {
+  const topics = [...new Set(partitions.map(({ labels }) => labels.topic))].sort();
+  byId('broker').hidden = !topics.length;
+  renderTable('lag', topics.map(topic => {
+    const lags = partitions.filter(({ labels }) => labels.topic === topic).map(({ value }) => value);
+    return [topic, [wide(topic), lags.reduce((total, lag) => total + lag), lags.length, Math.max(...lags)]];
+  }));
+}
+
 /** @type {() => Promise<void>} */
 async function refreshTotals() {
   const metrics = parseMetrics(await (await request('/metrics')).text());
@@ -92,6 +102,7 @@ async function refreshTotals() {
   setFigure('in-flight', sum('mocra_frontier_urls', { state: 'active' }));
   setFigure('active-runs', sum('mocra_runs', { state: 'running' }));
   setFigure('dead-letters', sum('mocra_dlq_messages'));
+  renderLag(select(metrics, 'mocra_queue_lag'));
   renderTable('phases', Object.entries(PHASES).map(([phase, label]) => {
     const buckets = select(metrics, 'mocra_fetch_duration_seconds_bucket', { phase });
     const count = sum('mocra_fetch_duration_seconds_count', { phase });

@@ -1,6 +1,7 @@
 // The panels that need an API key: runs, warnings, hosts, dead letters and the log.
 
 import { get, isKeyRejected, post } from './api.js';
+import { refreshCluster } from './cluster.js';
 import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
 import { formatDateTime, formatDuration, formatNumber } from './format.js';
 
@@ -16,7 +17,7 @@ import { formatDateTime, formatDuration, formatNumber } from './format.js';
  * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
  *   remedy: string}} Warning
  * @typedef {{id: string, modules: string[], state: string, paused?: string, reason?: string,
- *   waits_for?: string, dead_letters: number,
+ *   waits_for?: string, node?: string, dead_letters: number,
  *   figures: {pages: number, items: number, notices: string[], warnings?: Warning[]}}} Run
  * @typedef {{host: string, queued: number, has_more: boolean, delay_ms: number, next_ms: number,
  *   blocked_ms: number, resting: boolean, order?: {dropped_for?: string, blocked_until?: string}}} Host
@@ -136,7 +137,8 @@ async function refreshDeadLetters() {
  * A run ID starts with a timestamp, so its end tells runs apart best.
  * @type {(run: Run) => string}
  */
-const runLabel = run => `${run.modules.join('+')}\u00a0#${run.id.slice(-6)}`;
+const runLabel = run =>
+  `${run.modules.join('+')}\u00a0#${run.id.slice(-6)}${run.node ? ` on ${run.node}` : ''}`;
 
 /** @type {(run: Run) => Row[]} */
 function warningRows(run) {
@@ -158,13 +160,16 @@ function recentRunRow(run) {
 
 /** @type {() => Promise<void>} */
 async function refreshRuns() {
+  const localNode = await refreshCluster();
   /** @type {{runs: Run[]}} */
   const { runs: active } = await get('/runs?state=running');
   /** @type {{runs: Run[]}} */
   const { runs } = await get(`/runs?limit=${active.length + ROWS_MAX}`);
   const recent = runs.filter(run => !active.some(({ id }) => id === run.id)).slice(0, ROWS_MAX);
+  // The event stream has only this node's active runs.
+  const remote = active.filter(run => localNode && run.node !== localNode);
   const warnings = [...active, ...recent].flatMap(warningRows);
-  renderTable('ended', recent.map(recentRunRow));
+  renderTable('ended', [...remote, ...recent].map(recentRunRow));
   renderTable('warnings', warnings);
   byId('incomplete').hidden = !warnings.length;
 }
