@@ -1,9 +1,10 @@
 # The front door: each target is one script, so that all of them also work without make.
-.PHONY: help run test test-full build install docs lint format sanitize fuzz
+.PHONY: help run run-cluster test test-full build install docs lint format sanitize fuzz
 .PHONY: bench soak package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
+	@echo 'make run-cluster            crawl the demo site on three local nodes, and kill the leader'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash sites docs api'
 	@echo '                            deploy fuzz address thread consumers (sanitizers: address, thread)'
@@ -26,6 +27,10 @@ run: export URL := $(URL)
 run:
 	@scripts/bootstrap
 	@scripts/run-demo $(ARGS)
+
+run-cluster:
+	@scripts/bootstrap
+	@scripts/run-cluster
 
 test:
 	@scripts/bootstrap --test
