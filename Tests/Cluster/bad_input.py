@@ -108,11 +108,13 @@ def test_garbage_frames_and_oversized_values(lab: Lab) -> None:
             with contextlib.suppress(ConnectionResetError):
                 while peer.recv(4096):
                     pass
-    for size in (700_000, 1_000_000):
-        value = base64.b64encode(os.urandom(size)).decode()
-        response = cluster.others(leader)[0].request("PUT", "/cache/kept", {"value": value})
-        assert response.status in (400, 413), response.status
-        print(f"  {len(value)} bytes: {response.body['error']['message']}")
+    follower, largest = cluster.others(leader)[0], base64.b64encode(os.urandom(780_000)).decode()
+    follower.call("PUT", "/cache/largest", {"value": largest})
+    assert leader.get("/cache/largest")["value"] == largest
+    for key, value, status in [("kept", "x" * (2**20 + 1), 413), ("k" * 513, "x", 400)]:
+        response = follower.request("PUT", f"/cache/{key}", {"value": value})
+        assert response.status == status, response
+        print(f"  {follower}: {response.body['error']['message']}")
     check_intact(cluster)
 
 

@@ -144,6 +144,9 @@ def test_backup_and_restore(lab: Lab) -> None:
 
     lab.mocra("restore", archive, "--data-dir", node.data)
     lab.mocra("verify", node.data)
+    node.start(wait=False)
+    assert node.wait_exit() > 0 and "cluster recover" in node.log
+    lab.mocra("cluster", "recover", "--force", "--data-dir", node.data)
     cluster.nodes = [node]
     node.start()
     joined = [cluster.add().start() for _ in range(2)][-1]

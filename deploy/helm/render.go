@@ -122,7 +122,7 @@ func render(chart, release string, over object) error {
 			"Values":       values,
 			"Chart":        about,
 			"Files":        folder(chart),
-			"Release":      object{"Name": release, "Namespace": "default", "Service": "Helm"},
+			"Release":      object{"Name": release, "Namespace": "default", "Service": "Helm", "IsInstall": true},
 			"Capabilities": object{"KubeVersion": object{"Version": "v1.30.0"}},
 			"Template":     object{"Name": about.Name + "/templates/" + name},
 		})

@@ -117,3 +117,48 @@ groups:
         annotations:
           summary: "URL counts do not balance on {{ $labels.instance }}: this is a bug in mocra"
           runbook: docs/guides/operations.md#mocraledgerimbalance
+
+  # Every member reports on the whole cluster, so most of these use only the leader's series.
+  - name: mocra-cluster
+    rules:
+      - alert: MocraNoLeader
+        expr: mocra_raft_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no Raft leader"
+          runbook: docs/guides/operations.md#mocranoleader
+
+      - alert: MocraPeerDown
+        expr: mocra_raft_peers - mocra_raft_peers_healthy > 0 and on (instance) mocra_raft_is_leader == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach {{ $value }} of its peers"
+          runbook: docs/guides/operations.md#mocrapeerdown
+
+      - alert: MocraLeaderChanges
+        expr: changes(mocra_raft_term[15m]) > 5 and on (instance) mocra_raft_is_leader == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster of {{ $labels.instance }} had {{ $value }} elections in 15 minutes"
+          runbook: docs/guides/operations.md#mocraleaderchanges
+
+      - alert: MocraRunsUnplaced
+        expr: mocra_cluster_runs_unplaced > 0 and on (instance) mocra_raft_is_leader == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} runs wait for a node in the cluster of {{ $labels.instance }}"
+          runbook: docs/guides/operations.md#mocrarunsunplaced
+
+      # Two nodes can report one partition while it moves between them.
+      - alert: MocraQueueLag
+        expr: |
+          sum by (topic) (max by (topic, partition) (mocra_queue_lag)) > 1000
+          > sum by (topic) (max by (topic, partition) (mocra_queue_lag offset 15m))
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.topic }} has a growing backlog of {{ $value | humanize }} tasks"
+          runbook: docs/guides/operations.md#mocraqueuelag

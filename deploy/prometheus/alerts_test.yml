@@ -184,3 +184,94 @@ tests:
       - eval_time: 80m
         alertname: MocraDeadLetters
         exp_alerts: []
+
+  # a leads and b follows. c is cut off at minute 10. From minute 30, there is an election every minute.
+  - interval: 1m
+    input_series:
+      - series: mocra_raft_is_leader{instance="a"}
+        values: 1x90
+      - series: mocra_raft_is_leader{instance="b"}
+        values: 0x90
+      - series: mocra_raft_has_leader{instance="b"}
+        values: 1 1 0 1x87
+      - series: mocra_raft_has_leader{instance="c"}
+        values: 1x9 0x80
+      - series: mocra_raft_peers{instance="a"}
+        values: 2x90
+      - series: mocra_raft_peers{instance="b"}
+        values: 2x90
+      - series: mocra_raft_peers_healthy{instance="a"}
+        values: 2x9 1x80
+      - series: mocra_raft_peers_healthy{instance="b"}
+        values: 2x9 1x80
+      - series: mocra_raft_term{instance="a"}
+        values: 1x29 2+1x6 8x53
+      - series: mocra_raft_term{instance="b"}
+        values: 1x29 2+1x6 8x53
+      - series: mocra_cluster_runs_unplaced{instance="a"}
+        values: 4x90
+      - series: mocra_cluster_runs_unplaced{instance="b"}
+        values: 4x90
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MocraNoLeader
+        exp_alerts: []
+      - eval_time: 12m
+        alertname: MocraNoLeader
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: c }
+            exp_annotations:
+              summary: c has no Raft leader
+              runbook: docs/guides/operations.md#mocranoleader
+      - eval_time: 12m
+        alertname: MocraPeerDown
+        exp_alerts: []
+      - eval_time: 16m
+        alertname: MocraPeerDown
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: a cannot reach 1 of its peers
+              runbook: docs/guides/operations.md#mocrapeerdown
+      - eval_time: 33m
+        alertname: MocraLeaderChanges
+        exp_alerts: []
+      - eval_time: 40m
+        alertname: MocraLeaderChanges
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: The cluster of a had 7 elections in 15 minutes
+              runbook: docs/guides/operations.md#mocraleaderchanges
+      - eval_time: 50m
+        alertname: MocraRunsUnplaced
+        exp_alerts: []
+      - eval_time: 70m
+        alertname: MocraRunsUnplaced
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: 4 runs wait for a node in the cluster of a
+              runbook: docs/guides/operations.md#mocrarunsunplaced
+
+  # growing: two nodes report partition 0. draining: a large backlog that shrinks. small: a few tasks.
+  - interval: 1m
+    input_series:
+      - series: mocra_queue_lag{instance="a", topic="growing", partition="0"}
+        values: 0+50x60
+      - series: mocra_queue_lag{instance="b", topic="growing", partition="0"}
+        values: 0+50x60
+      - series: mocra_queue_lag{instance="b", topic="growing", partition="1"}
+        values: 0+50x60
+      - series: mocra_queue_lag{instance="a", topic="draining", partition="0"}
+        values: 900000-100x60
+      - series: mocra_queue_lag{instance="a", topic="small", partition="0"}
+        values: 0+1x60
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: MocraQueueLag
+        exp_alerts:
+          - exp_labels: { severity: warning, topic: growing }
+            exp_annotations:
+              summary: growing has a growing backlog of 6k tasks
+              runbook: docs/guides/operations.md#mocraqueuelag

@@ -17,6 +17,30 @@ config: |
   fields = { title = { css = "h1", required = true } }
   follow = ["css:a"]
 
+# More than one needs Raft or a broker. Otherwise the nodes are independent, and each runs every schedule.
+replicas: 1
+
+# Makes the replicas one service. Use 3 or 5. See docs/guides/cluster.md.
+raft:
+  enabled: false
+  tlsSecret: ""                 # an existing Secret with ca.pem, and POD.pem and POD.key for each pod
+
+# Makes the replicas share the tasks of a Kafka topic. See docs/guides/queues.md.
+kafka:
+  brokers: []                   # such as ["kafka:9092"]
+  tls: false
+  caSecret: ""                  # an existing Secret with ca.pem, for a private CA
+  saslSecret: ""                # an existing Secret with `username` and `password`
+  saslMechanism: PLAIN          # or SCRAM-SHA-256 or SCRAM-SHA-512
+
+# Scales Kafka workers on the lag of the task topic, in place of `replicas`. Needs KEDA, and excludes Raft.
+keda:
+  enabled: false
+  minReplicas: 1
+  maxReplicas: 12               # replicas beyond the topic's partitions would be idle
+  lagThreshold: 100             # unfinished tasks per replica
+  consumerGroup: ""             # set this if `config` sets channel_config.kafka.group
+
 keys: ""                        # API keys, one per line; if empty, the first install generates one
 existingSecret: ""              # or an existing Secret with the API keys under `keys`
 moduleSecrets: ""               # an existing Secret whose entries modules read as {{secret.NAME}}

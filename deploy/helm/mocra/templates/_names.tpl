@@ -18,3 +18,23 @@ labels:
   app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
   app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
+
+{{- define "mocra.image" -}}
+"{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- end }}
+
+{{- define "mocra.keysSecret" -}}
+{{ .Values.existingSecret | default (include "mocra.name" .) }}
+{{- end }}
+
+{{/* The DNS suffix of the pods. */}}
+{{- define "mocra.domain" -}}
+{{ include "mocra.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The pods' DNS names, separated by spaces. */}}
+{{- define "mocra.hosts" -}}
+{{- range $index := until (int .Values.replicas) }}
+{{- if $index }} {{ end }}{{ include "mocra.name" $ }}-{{ $index }}.{{ include "mocra.domain" $ }}
+{{- end }}
+{{- end }}

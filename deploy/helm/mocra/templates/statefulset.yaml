@@ -1,11 +1,12 @@
-# One replica. A node stores runs on its own disk, so a second replica would run every module again.
-# For two independent nodes, install the chart twice.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "mocra.metadata" . | nindent 2 }}
 spec:
-  replicas: 1
+  {{- if not .Values.keda.enabled }}
+  replicas: {{ .Values.replicas }}
+  {{- end }}
   # OrderedReady updates only ready pods, and a paused or failing node never becomes ready.
+  # Raft members also become ready only together.
   podManagementPolicy: Parallel
   serviceName: {{ include "mocra.name" . }}
   selector:
@@ -32,12 +33,22 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if and .Values.raft.enabled (not (hasKey .Values.podSpec "affinity")) }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "mocra.selector" . | nindent 20 }}
+      {{- end }}
       {{- with .Values.podSpec }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
       containers:
         - name: node
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "mocra.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
             # These override mocra.toml, because the rest of this template depends on them.
@@ -47,10 +58,20 @@ spec:
             # For kubectl exec … -- mocra top.
             - { name: MOCRA_API, value: "http://127.0.0.1:8080" }
             - { name: MOCRA_API_KEY_FILE, value: /etc/mocra/keys }
+            {{- if .Values.raft.enabled }}
+            {{- include "mocra.raftEnv" . | nindent 12 }}
+            {{- end }}
+            {{- if .Values.kafka.brokers }}
+            {{- include "mocra.kafkaEnv" . | nindent 12 }}
+            {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          ports: [{ name: http, containerPort: 8080 }]
+          ports:
+            - { name: http, containerPort: 8080 }
+            {{- if .Values.raft.enabled }}
+            - { name: raft, containerPort: 7000 }
+            {{- end }}
           startupProbe: { httpGet: { path: /live, port: http }, periodSeconds: 2, failureThreshold: 150 }
           livenessProbe: { httpGet: { path: /live, port: http }, timeoutSeconds: 5, failureThreshold: 6 }
           readinessProbe: { httpGet: { path: /ready, port: http }, timeoutSeconds: 5 }
@@ -72,8 +93,18 @@ spec:
             sources:
               - configMap: { name: {{ include "mocra.name" . }} }
               - secret:
-                  name: {{ .Values.existingSecret | default (include "mocra.name" .) }}
+                  name: {{ include "mocra.keysSecret" . }}
                   items: [{ key: keys, path: keys }]
+              {{- if .Values.raft.enabled }}
+              - secret:
+                  name: {{ required "raft.enabled needs raft.tlsSecret" .Values.raft.tlsSecret }}
+              {{- end }}
+              {{- with .Values.kafka.caSecret }}
+              - secret: { name: {{ . }}, items: [{ key: ca.pem, path: kafka-ca.pem }] }
+              {{- end }}
+              {{- with .Values.kafka.saslSecret }}
+              - secret: { name: {{ . }}, items: [{ key: password, path: kafka-password }] }
+              {{- end }}
         {{- with .Values.moduleSecrets }}
         - name: secrets
           secret: { secretName: {{ . }}, defaultMode: 0440 }
