@@ -128,7 +128,7 @@ let package = Package(
         .target(
             name: "MocraCluster",
             dependencies: [
-                "MocraRaft", "MocraEngine", "MocraFastPath", "CRdKafka", "CNats",
+                "MocraRaft", "MocraEngine", "MocraFastPath", "CRdKafka", "CNats", "COpenSSL",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

@@ -1,3 +1,5 @@
 // The system's ssl and crypto, by pkg-config.
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>

@@ -8,13 +8,31 @@ import Glibc
 /// Whatever is read last is the newest, and a restart bears that in one order alone: first what says how far
 /// a run is, then its store, then its items, of which it drops those that the store does not know.
 package struct DirectorySnapshot {
+    /// A cluster member's Raft directory, which a backup always names `raft`.
+    package struct Raft {
+        /// The file that a Raft directory has unless it was restored. No backup includes it.
+        package static let liveMarkerName = "live-member"
+        /// The file in which a backup records its log position.
+        package static let recordName = "backup.json"
+
+        let path: String
+        let record: [UInt8]
+
+        package init(path: String, record: [UInt8]) {
+            self.path = path
+            self.record = record
+        }
+    }
+
     let path: String
+    private let raft: Raft?
 
     /// Errors: `foreign` where no crawl is kept.
-    package init(_ path: String) throws(StoreError) {
+    package init(_ path: String, raft: Raft? = nil) throws(StoreError) {
         self.path = path
+        self.raft = raft
         let names = try StoreDirectory(path).names()
-        guard names.contains("runs") || names.contains("store") else {
+        guard names.contains("runs") || names.contains("store") || raft != nil else {
             throw .foreign(path: path, reason: "no crawl state found")
         }
     }
@@ -31,6 +49,15 @@ package struct DirectorySnapshot {
 
     /// Gives every file to `body`, which may read it until it returns.
     func forEachFile(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        if let raft {
+            // The log comes first, so that it never calls a run finished whose items are missing.
+            try body(SnapshotFile(name: "raft/" + Raft.recordName, content: raft.record))
+            try DirectorySnapshot(raft.path).visitStore("store") { file throws(StoreError) in
+                var file = file
+                file.name = "raft/" + file.name
+                try body(file)
+            }
+        }
         try visit("", depth: 0, body)
     }
 
@@ -60,6 +87,7 @@ package struct DirectorySnapshot {
             var status = stat()
             guard unsafe stat(path + "/" + name, &status) == 0 else { continue }
             switch status.st_mode & S_IFMT {
+            case S_IFDIR where isRaft(name): continue
             case S_IFDIR where isStore: try visitStore(name, body)
             case S_IFDIR: try visit(name, depth: depth + 1, body)
             case S_IFREG:
@@ -69,6 +97,11 @@ package struct DirectorySnapshot {
             default: continue
             }
         }
+    }
+
+    private func isRaft(_ folder: String) -> Bool {
+        guard let raft else { return false }
+        return folder == "raft" || FilePaths.resolved(path + "/" + folder) == FilePaths.resolved(raft.path)
     }
 
     /// What says how far things are; then the stores; then items, wherever they are below the directory.
@@ -84,7 +117,7 @@ package struct DirectorySnapshot {
     /// and files that were being replaced. And the sums of a backup that somebody has unpacked by hand.
     private static func isPassing(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
-            || name.hasSuffix(".new")
+            || name == Raft.liveMarkerName || name.hasSuffix(".new")
     }
 
     // MARK: Stores

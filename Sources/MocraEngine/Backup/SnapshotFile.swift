@@ -8,15 +8,22 @@ import MocraFastPath
 struct SnapshotFile {
     private static let pieceBytes = 1 << 20
 
-    /// Below `folder`.
-    let name: String
+    /// The name in the backup.
+    var name: String
     let byteCount: Int
     let mode: mode_t
     let modifiedS: Int
     /// It never changes, or last did so long ago that a change would give it another `modifiedS`.
     let isSettled: Bool
-    private let folder: String
+    private let path: String
     private let descriptor: Int32
+    /// The content of a file that exists only in the backup.
+    private var content: [UInt8]?
+
+    init(name: String, content: [UInt8]) {
+        (self.name, self.content, path, descriptor) = (name, content, name, -1)
+        (byteCount, mode, modifiedS, isSettled) = (content.count, 0o600, time(nil), false)
+    }
 
     /// Opens a file, until `close`. Nil: it is not there.
     init?(_ folder: String, _ name: String, isFinal: Bool = false) throws(StoreError) {
@@ -27,7 +34,7 @@ struct SnapshotFile {
             if errno == ENOENT { return nil }
             throw StoreError(errno: errno, path: path, what: "cannot be read")
         }
-        (self.folder, self.name) = (folder, name)
+        (self.path, self.name) = (path, name)
         byteCount = Int(status.st_size)
         mode = status.st_mode & 0o777
         modifiedS = status.st_mtim.tv_sec
@@ -43,6 +50,7 @@ struct SnapshotFile {
     }
 
     func forEachPiece(_ body: (Span<UInt8>) throws(StoreError) -> Void) throws(StoreError) {
+        if let content { return try body(content.span) }
         var buffer = [UInt8](repeating: 0, count: min(Self.pieceBytes, max(1, byteCount)))
         var offset = 0
         while offset < byteCount {
@@ -51,7 +59,7 @@ struct SnapshotFile {
             if count < 0, errno == EINTR { continue }
             guard count > 0 else {
                 let code = count < 0 ? errno : EIO
-                throw StoreError(errno: code, path: folder + "/" + name, what: "cannot be read")
+                throw StoreError(errno: code, path: path, what: "cannot be read")
             }
             try body(buffer.span.extracting(0..<count))
             offset += count

@@ -1,0 +1,88 @@
+import Logging
+import MocraRaft
+
+/// Publishes the node's `RaftStatus`, and logs the changes that an operator cares about.
+struct RaftReporter {
+    private let setup: RaftSetup
+    private let shared: RaftShared
+    private var status = RaftStatus()
+    private var joinErrors: [String: ClusterError] = [:]
+
+    init(_ setup: RaftSetup, shared: RaftShared) {
+        self.setup = setup
+        self.shared = shared
+    }
+
+    mutating func didFailToJoin(through peer: String, _ error: ClusterError) {
+        guard joinErrors.updateValue(error, forKey: peer) != error else { return }
+        setup.logger.info("Cannot join yet", metadata: ["peer": "\(peer)", "reason": "\(error)"])
+    }
+
+    /// A refusal needs the operator, so it hides the peers that are merely unavailable.
+    private var joinError: String? {
+        let errors = setup.options.peers.compactMap { joinErrors[$0] }
+        for case .refused(let reason) in errors { return reason }
+        guard !errors.isEmpty else { return nil }
+        return "no peer has admitted this node (" + errors.map(\.description).joined(separator: "; ")
+            + "); for a new cluster, run `mocra cluster init` on one node"
+    }
+
+    mutating func updateWarnings(_ replica: RaftReplica?, _ transport: PeerTransport) {
+        status.warnings = transport.warnings
+        if setup.options.peers.isEmpty, replica?.core.membership.members.count ?? 0 > 1 {
+            status.warnings.append(
+                "node \"\(setup.options.nodeName)\" has no raft.peers, so it would found a second cluster if"
+                    + " it lost its raft directory: set raft.peers")
+        }
+        if let warning = setup.tls?.expiryWarning { status.warnings.append(warning) }
+    }
+
+    mutating func publish(
+        _ identity: RaftStore.Identity?, _ replica: RaftReplica?, _ transport: PeerTransport,
+        failure: ClusterError?
+    ) {
+        status.clusterID = identity?.member.clusterID
+        status.generation = identity?.member.generation ?? 0
+        status.memberID = identity?.member.id
+        status.error = failure?.description ?? (identity == nil ? joinError : identity?.retirement)
+        if let replica {
+            describe(replica, transport)
+        } else {
+            (status.role, status.leader, status.members) = (.unjoined, nil, [])
+        }
+        shared.status = status
+    }
+
+    private mutating func describe(_ replica: RaftReplica, _ transport: PeerTransport) {
+        let (own, membership, nowMs) = (replica.identity.id, replica.core.membership, RaftClock.nowMs)
+        status.role =
+            switch replica.core.role {
+            case .leader: .leader
+            case .candidate, .preCandidate: .candidate
+            case .follower: membership.isVoter(own) ? .follower : .learner
+            }
+        if let leader = replica.core.leader, leader != status.leader {
+            let name = membership[leader]?.name ?? transport.link(to: leader, .raft)?.peer?.nodeName
+            setup.logger.info(
+                "The cluster has a leader",
+                metadata: ["leader": "\(name ?? "\(leader)")", "term": "\(replica.core.term)"])
+        }
+        status.leader = replica.core.leader
+        status.term = replica.core.term
+        status.commitIndex = replica.core.commitIndex
+        status.appliedIndex = replica.applied.index
+        status.logEntries = replica.appendedEntries
+        status.logBytes = replica.appendedBytes
+        status.electionsWon = replica.core.electionsWon
+        status.electionsLost = replica.core.electionsLost
+        status.commitDurations = replica.pending.commitDurations
+        let ownMatch = status.role == .leader ? replica.core.lastIndex : nil
+        status.members = membership.members.map { member in
+            RaftStatus.Member(
+                id: member.id, name: member.name, address: member.address, isVoter: member.isVoter,
+                lastContactMs: transport.silenceMs(of: member.id, nowMs: nowMs),
+                matchIndex: member.id == own ? ownMatch : replica.core.status(of: member.id)?.matchIndex,
+                isHealthy: member.id == own || transport.isHealthy(member.id, nowMs: nowMs))
+        }
+    }
+}
