@@ -17,6 +17,8 @@ public struct NodeReload: Sendable, Equatable {
         "telemetry.metrics_enabled",
     ]
 
+    private static let fixedSections = ["raft.", "cache.", "channel_config.kafka.", "channel_config.nats."]
+
     /// Compares, and gives `new` back what it cannot change.
     init(from old: RunOffice.Setup, to new: inout RunOffice.Setup) {
         let isSwitched = (old.configuration.api.tlsCert == nil) != (new.configuration.api.tlsCert == nil)
@@ -24,7 +26,10 @@ public struct NodeReload: Sendable, Equatable {
             let before = old.configuration.text(of: key.name)
             guard before != new.configuration.text(of: key.name) else { continue }
             let isOfTLS = isSwitched && key.name.hasPrefix("api.tls_")
-            guard Self.fixed.contains(key.name) || isOfTLS else {
+            let isOfCluster =
+                Self.fixedSections.contains { key.name.hasPrefix($0) }
+                || (key.name == "crawler.node_id" && old.configuration.raft.isEnabled)
+            guard Self.fixed.contains(key.name) || isOfTLS || isOfCluster else {
                 applied.append(key.name)
                 continue
             }
@@ -53,7 +58,7 @@ public struct NodeReload: Sendable, Equatable {
             Dictionary(uniqueKeysWithValues: setup.modules.map { ($0.name, $0.digest) })
         }
         if digests(old) != digests(new) { applied.append("modules") }
-        if times(old) != times(new) { needsRestart.append("modules: cron") }
+        if times(old) != times(new), !old.configuration.raft.isEnabled { needsRestart.append("modules: cron") }
     }
 }
 

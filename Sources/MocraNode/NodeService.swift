@@ -144,17 +144,23 @@ public final class NodeService: Service {
         let pulse = NodePulse(logger)
         let files = NodeFiles(path: path)
         let traces = try NodeTraces(setup, logger)
+        let link = try ClusterLink(name: name, setup, logger) { [end] in end.yield(.failed($0)) }
         let office = try RunOffice(
-            setup, files, pulse, logger, middleware: middleware, tracer: traces.tracer
+            setup, files, pulse, logger, middleware: middleware, tracer: traces.tracer,
+            sharedCache: try link?.replicatedCache(configuration.cache) ?? localCache(files),
+            grants: link.map { RunGrants(onChange: $0.wake) }
         ) { [end] in end.yield(.failed(.stuck($0))) }
         state.withLock { $0.office = office }
-        let schedules = try NodeSchedules(setup.modules, office, files.schedules, logger)
+        let cluster = link.map { ClusterMember($0, office) }
+        let schedules = cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
-        let health = NodeHealth(office, warmup)
+        let health = NodeHealth(office, warmup, cluster)
         var listeners: [APIListener] = []
         do {
-            try await openAPI(office, schedules, health, logger, &listeners)
+            try await openAPI(office, cluster, schedules, health, &listeners)
+            try await cluster?.start { await health.acceptsRuns() }
         } catch {
+            await link?.close()
             for listener in listeners { await listener.close() }
             await traces.finish()
             throw error
@@ -165,13 +171,14 @@ public final class NodeService: Service {
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
-        let opening = Task { await self.open(office, warmup, health) }
+        let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
         let reason = await waitForEnd()
         opening.cancel()
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
         await office.stop()
+        await cluster?.stop()
         // Not before the runs have drained: a sink's look-up may not heed its cancellation.
         await opening.value
         await times.value
@@ -182,13 +189,19 @@ public final class NodeService: Service {
         if case .failed(let error) = reason { throw error }
     }
 
+    private func localCache(_ files: NodeFiles) throws -> SharedCache {
+        try SharedCache.local(configuration.cache, directory: files.sharedCache)
+    }
+
     /// Warms up and begins; then looks after what is left of that, until it is cancelled.
-    private func open(_ office: RunOffice, _ warmup: NodeWarmup, _ health: NodeHealth) async {
+    private func open(
+        _ office: RunOffice, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
+    ) async {
         await warmup.warmUp()
         if Task.isCancelled { return }
         await office.open()
         do throws(NodeError) {
-            try await startOnce(office)
+            try await startOnce(dispatcher)
         } catch {
             end.yield(.failed(error))
         }
@@ -258,24 +271,34 @@ public final class NodeService: Service {
     public func cancel() async { await state.withLock { $0.office }?.breakOff() }
 
     /// Where nobody can ask for a run, modules without times run once.
-    private func startOnce(_ office: RunOffice) async throws(NodeError) {
+    private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
         guard configuration.api.port == nil else { return }
         for module in setup.modules where module.cron == nil {
             var order = RunOffice.Order(modules: [module.name], origin: .start)
             order.idempotencyKey = "start \(module.name) \(module.digest)"
-            _ = try await office.dispatch(order)
+            while !Task.isCancelled {
+                do {
+                    _ = try await dispatcher.dispatch(order)
+                    break
+                } catch {
+                    guard error.isClusterUnavailable else { throw error }
+                    // The cluster may still be forming. Cancellation ends the loop.
+                    try? await Task.sleep(for: .milliseconds(250))
+                }
+            }
         }
     }
 
     private func openAPI(
-        _ office: RunOffice, _ schedules: NodeSchedules?, _ health: NodeHealth, _ logger: Logger,
+        _ office: RunOffice, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ health: NodeHealth,
         _ listeners: inout [APIListener]
     ) async throws {
+        let logger = office.log
         let keys = try APIKeys(configuration.api)
         if let warning = keys.warning { logger.warning("\(warning)") }
         let meter = APIMeter()
         let routes = NodeRoutes(
-            name: name, office: office, schedules: schedules, health: health, log: log, meter: meter,
+            name: name, office: office, cluster: cluster, schedules: schedules, health: health, log: log, meter: meter,
             startedAt: Date.now.timeIntervalSince1970,
             reloadsNode: { [weak self] in
                 guard let self else { throw NodeError.stopping }
@@ -289,6 +312,8 @@ public final class NodeService: Service {
             listeners.append(listener)
             logger.info("metrics are at http://\(bind):\(listener.port)/metrics")
         }
+        // Peers forward requests to this node even if it has no API of its own.
+        cluster?.peers.serve(routes.local, logger)
         guard let port = configuration.api.port else { return }
         let certificate = try APICertificate(configuration.api)
         let server = APIServer(routes.all(), keys, meter, configuration.api, audit, logger)

@@ -42,6 +42,7 @@ struct Mocra: AsyncParsableCommand {
                 subcommands: [
                     RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
                     RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
+                    ClusterCommand.self,
                 ]),
             CommandGroup(
                 name: "Maintenance",

@@ -34,6 +34,10 @@ struct NodeAddress: ParsableArguments {
             throw Ending(
                 Ending.failed, "the response is not from a mocra node (status \(status)): check --api")
         }
+        if case let missing = answer["unavailable"].texts, !missing.isEmpty {
+            Terminal.printError(
+                "warning: the result is incomplete; unreachable nodes: \(missing.joined(separator: ", "))")
+        }
         guard status >= 400 else { return answer }
         let fault = answer["error"]
         let hint = fault["hint"].text

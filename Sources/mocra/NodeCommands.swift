@@ -23,6 +23,10 @@ struct StatusCommand: AsyncParsableCommand {
         for part in health["components"].names {
             if let error = health["components"][part]["error"].text { print("error    \(part): \(error)") }
         }
+        if answer["raft"].isObject {
+            let (raft, leader) = (answer["raft"], answer["raft"]["leader"].text ?? "none")
+            print("cluster  \(raft["role"].text ?? ""), \(raft["nodes"].list.count) nodes, leader: \(leader)")
+        }
         print("runs     \(answer["running"].count) running, \(answer["waiting"].count) waiting")
         print("speed    \(answer["pages_per_second"].rate) pages/s")
         let paused = answer["paused"].texts
@@ -104,6 +108,7 @@ struct RunsCommand: AsyncParsableCommand {
         line +=
             "  \(run["modules"].texts.joined(separator: "+"))  \(figures["pages"].count) pages,"
             + " \(figures["items"].count) items"
+        if let node = run["node"].text { line += " on \(node)" }
         let letters = run["dead_letters"].count
         if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
         let warnings = figures["warnings"].list.count
@@ -158,7 +163,7 @@ struct PauseCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "What to pause: node or module:NAME.")
+    @Argument(help: "What to pause: node, namespace (every node of a cluster) or module:NAME.")
     var scope = "node"
 
     func run() async throws {
@@ -172,7 +177,7 @@ struct ResumeCommand: AsyncParsableCommand {
         commandName: "resume", abstract: "Resume a node's paused runs.", discussion: "Example: mocra resume")
 
     @OptionGroup var node: NodeOptions
-    @Argument(help: "What to resume: node or module:NAME.")
+    @Argument(help: "What to resume: node, namespace or module:NAME.")
     var scope = "node"
 
     func run() async throws {

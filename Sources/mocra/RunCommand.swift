@@ -40,6 +40,11 @@ struct RunCommand: AsyncParsableCommand {
     var nodeId: String?
     @Option(help: ArgumentHelp("Address that the API listens on (api.bind).", valueName: "address"))
     var bind: String?
+    @Option(
+        help: ArgumentHelp(
+            "Raft addresses of cluster members to join, separated by commas (raft.peers).",
+            valueName: "addresses"))
+    var peers: String?
     @Option(help: ArgumentHelp("Minimum level to log (logger.level).", valueName: "level"))
     var logLevel: String?
 
@@ -102,7 +107,7 @@ struct RunCommand: AsyncParsableCommand {
         var layers = ConfigurationLayers(file: file)
         let flags = [
             ("node.data_dir", dataDir, "--data-dir"), ("crawler.node_id", nodeId, "--node-id"),
-            ("api.bind", bind, "--bind"),
+            ("api.bind", bind, "--bind"), ("raft.peers", peers, "--peers"),
             ("logger.level", logLevel, "--log-level"),
         ]
         do throws(ConfigurationError) {

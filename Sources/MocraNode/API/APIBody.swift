@@ -5,7 +5,7 @@ import Foundation
 import MocraEngine
 
 /// A value of JSON.
-enum APIValue: Decodable, Sendable, Equatable {
+enum APIValue: Codable, Sendable, Equatable {
     case null
     case boolean(Bool)
     case number(Double)
@@ -30,6 +30,18 @@ enum APIValue: Decodable, Sendable, Equatable {
         }
     }
 
+    func encode(to encoder: any Encoder) throws {
+        var container = encoder.singleValueContainer()
+        switch self {
+        case .null: try container.encodeNil()
+        case .boolean(let value): try container.encode(value)
+        case .number(let value): try container.encode(value)
+        case .string(let value): try container.encode(value)
+        case .array(let values): try container.encode(values)
+        case .object(let members): try container.encode(members)
+        }
+    }
+
     /// As an error names it.
     var found: String {
         switch self {
@@ -45,6 +57,7 @@ enum APIValue: Decodable, Sendable, Equatable {
 
 /// An object that a request brings.
 struct APIBody: Sendable {
+    let bytes: [UInt8]
     private let members: [String: APIValue]
 
     /// Levels inside one another.
@@ -72,6 +85,7 @@ struct APIBody: Sendable {
                 400, "unknown_field", "unknown field \(name.debugDescription)",
                 hint: nearest.map { "did you mean \($0)?" } ?? "accepted: \(known.joined(separator: ", "))")
         }
+        self.bytes = bytes
         self.members = members
     }
 
@@ -132,6 +146,17 @@ struct APIBody: Sendable {
         case .boolean(let flag)?: return flag
         case .some(let value): throw fault(name, value, "true or false")
         }
+    }
+
+    /// A member's JSON as it was sent, which keeps large integers exact.
+    func json(_ name: String) throws(APIFault) -> String? {
+        guard members[name] != nil else { return nil }
+        guard let member = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root[name] else {
+            throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
+        }
+        var writer = JSONWriter()
+        member.writeJSON(to: &writer)
+        return String(decoding: writer.bytes, as: UTF8.self)
     }
 
     /// An array of texts; a single text is one of one.

@@ -14,6 +14,8 @@ struct APICall: Sendable {
     var body: APIBody?
     var headers = HTTPFields()
     var caller: APICaller
+    /// Another cluster member forwarded the request, and wants only this node's part of the response.
+    var isFromPeer = false
 }
 
 /// What a route says.
@@ -121,7 +123,7 @@ struct APIRoute: Sendable {
     var isProbe = false
     /// What it answers with, where that is not JSON.
     var type = "application/json"
-    let handle: @Sendable (APICall) async throws -> APIAnswer
+    var handle: @Sendable (APICall) async throws -> APIAnswer
 
     /// The names in the pattern.
     var places: [String] {

@@ -21,6 +21,8 @@ indirect enum APISchema: Sendable {
     case map(APISchema)
     /// A text, a number, true or false.
     case scalar
+    /// Any JSON value.
+    case anything
     /// One or several, none twice; one alone may stand without its array.
     case several(APISchema)
 
@@ -57,6 +59,7 @@ indirect enum APISchema: Sendable {
             writer.field("type", "string")
             writer.field("pattern", pattern)
         case .scalar: writer.field("type", ["string", "number", "boolean"])
+        case .anything: break
         case .several(let element):
             writer.key("anyOf")
             writer.beginArray()

@@ -203,18 +203,7 @@ final class APIServer: Sendable {
 
     /// What a caller hears of an error; what it must not hear goes to the log.
     private func fault(for error: any Error, _ request: HummingbirdCore.Request) -> APIFault {
-        switch error {
-        case let fault as APIFault: return fault
-        case let error as NodeError: return APIFault(error)
-        case StoreError.foreign:
-            return APIFault(409, "state", "the run has not started, so it has no state to change")
-        case let error as StoreError:
-            log.error("\(request.method) \(request.head.path ?? ""): \(error)")
-            return APIFault(NodeError.store(error))
-        default:
-            log.error("\(request.method) \(request.head.path ?? ""): \(error)")
-            return APIFault(500, "internal", "internal error", hint: "see the node's log")
-        }
+        APIFault(error, log, request: "\(request.method) \(request.head.path ?? "")")
     }
 
     // MARK: Answers
@@ -296,22 +285,6 @@ final class APIServer: Sendable {
             guard let start = buffer.baseAddress else { return "" }
             let length = unsafe strftime(start, buffer.count, "%a, %d %b %Y %H:%M:%S GMT", &parts)
             return unsafe length > 0 ? String(cString: start) : ""
-        }
-    }
-}
-
-extension APIFault {
-    init(_ error: NodeError) {
-        let text = error.description
-        switch error {
-        case .noModule: self.init(404, "no_module", text, hint: "list modules with GET /modules")
-        case .noRun: self.init(404, "no_run", text, hint: "list runs with GET /runs")
-        case .state: self.init(409, "state", text)
-        case .full: self.init(429, "full", text, retryAfterS: 10)
-        case .tooOften(_, let seconds): self.init(429, "rate", text, retryAfterS: seconds)
-        case .stopping: self.init(503, "stopping", text, retryAfterS: 30)
-        case .store, .damaged: self.init(503, "store", text, retryAfterS: 10)
-        case .configuration, .address, .keys, .stuck: self.init(500, "internal", text)
         }
     }
 }

@@ -64,10 +64,12 @@ final class NodeHealth: Sendable {
 
     private let office: RunOffice
     private let warmup: NodeWarmup
+    private let cluster: ClusterMember?
     private let startedAt = LoopInstant.now()
     private let state = Mutex(State())
 
-    init(_ office: RunOffice, _ warmup: NodeWarmup) {
+    init(_ office: RunOffice, _ warmup: NodeWarmup, _ cluster: ClusterMember?) {
+        self.cluster = cluster
         self.office = office
         self.warmup = warmup
     }
@@ -115,7 +117,7 @@ final class NodeHealth: Sendable {
         part(
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
-        components["raft"] = Component(status: "not_configured")
+        components["raft"] = cluster?.report.health ?? Component(status: "not_configured")
         let states = Set(components.values.map(\.status))
         let status = states.contains("down") ? "down" : states.contains("degraded") ? "degraded" : "up"
         return Report(
@@ -145,6 +147,7 @@ final class NodeHealth: Sendable {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
             checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
         }
+        if let cluster { check("raft") { cluster.report.notReadyReason } }
         let isPaused = await office.table.paused.contains(.node)
         check("pause") { isPaused ? "the node is paused: POST /control/resume" : nil }
         let status =
@@ -159,6 +162,16 @@ final class NodeHealth: Sendable {
             if state.phase == phase { state.known = (readiness, now) }
         }
         return readiness
+    }
+
+    /// Whether the cluster may place runs on this node.
+    func acceptsRuns() async -> Bool {
+        guard state.withLock({ $0.phase == .open }), await !office.ownPauses.contains(.node) else {
+            return false
+        }
+        let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)
+        return DiskGuard.freeBytes(of: office.files.path) ?? .max >= reserve
+            && Self.writeFault(office.files.path) == nil && office.gates.refusal(of: [], at: .now()) == nil
     }
 
     // MARK: What operators say

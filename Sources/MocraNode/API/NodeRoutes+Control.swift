@@ -44,19 +44,13 @@ extension NodeRoutes {
         [
             APIRoute(
                 method: .post, pattern: "/control/pause", access: .write,
-                text: "Pause the node or module:NAME. The pause persists across restarts.",
+                text: "Pause the node, the namespace or module:NAME. The pause persists across restarts.",
                 body: Self.scope, others: [(404, "Module not found.")], answers: (200, Self.paused),
-                handle: { call in
-                    try await office.pause(try scope(call))
-                    return try await pausedAnswer()
-                }),
+                handle: { try await setPaused($0, true) }),
             APIRoute(
                 method: .post, pattern: "/control/resume", access: .write, text: "Resume a paused scope.",
                 body: Self.scope, others: [(404, "Module not found.")], answers: (200, Self.paused),
-                handle: { call in
-                    try await office.resume(try scope(call))
-                    return try await pausedAnswer()
-                }),
+                handle: { try await setPaused($0, false) }),
             APIRoute(
                 method: .get, pattern: "/status/readiness", access: .read,
                 text: "List readiness checks and the modules whose new runs depend on each.",
@@ -216,22 +210,28 @@ extension NodeRoutes {
         }
     }
 
-    private func scope(_ call: APICall) throws -> PauseScope {
-        guard let scope = PauseScope(try call.body?.text("scope") ?? "") else {
+    private func setPaused(_ call: APICall, _ isPaused: Bool) async throws -> APIAnswer {
+        let text = try call.body?.text("scope") ?? ""
+        guard let scope = PauseScope(text) else {
             throw APIFault(
                 400, "scope", "scope: accepted: node, namespace, or module:NAME",
                 hint: "{\"scope\": \"node\"}")
         }
-        if case .module(let name) = scope, !office.setup.modules.contains(where: { $0.name == name }) {
-            throw NodeError.noModule(
-                name, nearest: EditDistance.nearest(to: name, among: office.setup.modules.map(\.name)))
+        let modules = cluster?.control.moduleNames ?? office.setup.modules.map(\.name)
+        if case .module(let name) = scope, !modules.contains(name) {
+            throw NodeError.noModule(name, nearest: EditDistance.nearest(to: name, among: modules))
         }
-        return scope
+        if let cluster, text != "node" {
+            try await cluster.control.setPaused(text, isPaused)
+        } else {
+            try await office.setPaused(scope, isPaused)
+        }
+        health.changed()
+        return try .json(["paused": await pausedScopes()])
     }
 
-    private func pausedAnswer() async throws -> APIAnswer {
-        health.changed()
-        return try .json(["paused": await office.table.paused.map(\.description).sorted()])
+    func pausedScopes() async -> [String] {
+        Set(await office.ownPauses.map(\.description)).union(cluster?.control.pausedScopes ?? []).sorted()
     }
 
     private func suspensions() async throws -> [ShownSuspension] {

@@ -61,6 +61,7 @@ extension NodeRoutes {
         var running: Int
         var waiting: Int
         var pagesPerSecond: Double
+        var raft: ClusterReport.Summary?
     }
 
     private static let counts: APISchema = .map(.integer(nil))
@@ -111,6 +112,7 @@ extension NodeRoutes {
                         .init("version", .string), .init("uptime_seconds", .integer(nil)),
                         .init("paused", .array(.string)), .init("running", .integer(nil)),
                         .init("waiting", .integer(nil)), .init("pages_per_second", .number),
+                        .init("raft", Self.clusterSummary, isRequired: false),
                     ])
                 ), handle: { _ in try .json(await status()) }),
             APIRoute(
@@ -168,11 +170,13 @@ extension NodeRoutes {
     private func status() async -> Status {
         let table = await office.table
         let runs = pulse.last.runs.values
+        let raft = cluster?.report.summary
         return Status(
-            nodeId: office.setup.nodeID, name: name, role: "single", version: Engine.version,
+            nodeId: office.setup.nodeID, name: name, role: raft?.role ?? "single", version: Engine.version,
             uptimeSeconds: Int(Date.now.timeIntervalSince1970 - startedAt),
-            paused: table.paused.map(\.description).sorted(), running: table.runningCount,
-            waiting: table.waitingCount, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond })
+            paused: await pausedScopes(), running: table.runningCount,
+            waiting: table.waitingCount, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
+            raft: raft)
     }
 
     private func view() async -> View {
@@ -199,7 +203,7 @@ extension NodeRoutes {
         }
         return View(
             time: WallClockInstant.now().description, name: name, version: Engine.version,
-            paused: table.paused.map(\.description).sorted(), states: states, pages: look.totals.pages,
+            paused: await pausedScopes(), states: states, pages: look.totals.pages,
             pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
             deadLetters: deadLetters(table, look).values.reduce(0, +),
             errors: Dictionary(uniqueKeysWithValues: look.totals.errors.map { ($0.key.rawValue, $0.value) }),

@@ -6,7 +6,7 @@ import MocraFastPath
 
 extension NodeRoutes {
     /// A run as it is shown: its record, with what it came to since.
-    private struct ShownRun: Encodable {
+    struct RunView: Encodable, Sendable {
         var record: RunRecord
         /// What holds it up; nil: nothing does.
         var paused: String?
@@ -27,11 +27,11 @@ extension NodeRoutes {
     }
 
     private struct RunPage: Encodable {
-        var runs: [ShownRun]
+        var runs: [RunView]
         var next: String?
     }
 
-    private func shown(_ record: RunRecord, _ table: RunTableMachine, _ look: NodePulse.Look) -> ShownRun {
+    private func shown(_ record: RunRecord, _ table: RunTableMachine, _ look: NodePulse.Look) -> RunView {
         var record = record
         let run = look.runs[record.id]
         // One that is still opening what it keeps has no figures of its own yet.
@@ -41,7 +41,7 @@ extension NodeRoutes {
         }
         let paused = record.state.isOver ? nil : table.pause(of: record)
         let waitsFor = record.state == .queued ? office.holdUp(of: record, table) : run?.waitsFor
-        return ShownRun(
+        return RunView(
             record: record, paused: paused?.description, waitsFor: waitsFor,
             forecast: run?.waitsFor == nil ? run?.forecast : nil)
     }
@@ -62,7 +62,8 @@ extension NodeRoutes {
         .init("started_at", .string, isRequired: false), .init("ended_at", .string, isRequired: false),
         .init("starts", .integer(nil)), .init("reason", .string, isRequired: false),
         .init("settings", .array(.string), isRequired: false),
-        .init("traceparent", .string, isRequired: false),
+        .init("traceparent", .string, isRequired: false), .init("node", .string, isRequired: false),
+        .init("epoch", counts, isRequired: false), .init("task", .map(.anything), isRequired: false),
         .init("dead_letters", .integer(nil)), .init("paused", .string, isRequired: false),
         .init("waits_for", .string, isRequired: false), .init("forecast", .string, isRequired: false),
         .init(
@@ -77,22 +78,13 @@ extension NodeRoutes {
             ])),
     ])
 
-    private static let name = APISchema.text(APIBody.textMax)
-    private static let order: APISchema = .object([
-        .init("module", .several(.string)), .init("account", name, isRequired: false),
-        .init("platform", name, isRequired: false),
-        .init("priority", .integer(-1_000...1_000), isRequired: false),
-        .init("run_id", name, isRequired: false), .init("meta", .map(.scalar), isRequired: false),
-        .init("idempotency_key", name, isRequired: false),
-    ])
-
     var runRoutes: [APIRoute] {
         [
             APIRoute(
                 method: .post, pattern: "/tasks/dispatch", access: .write,
                 text: "Queue a run of one or more modules. A repeated idempotency key returns the same run.",
-                body: Self.order,
-                others: [(404, "Module not found."), (409, "A module is listed twice or is disabled.")],
+                body: RunOffice.Order.schema,
+                others: [(404, "Module not found."), (409, "A module is listed twice, is disabled or cannot take the task.")],
                 answers: (202, .object([.init("run_id", .string)])), handle: dispatch),
             APIRoute(
                 method: .get, pattern: "/runs", access: .read, text: "List runs, newest first.",
@@ -155,41 +147,36 @@ extension NodeRoutes {
 
     private func dispatch(_ call: APICall) async throws -> APIAnswer {
         guard let body = call.body else { preconditionFailure("a route without its body") }
-        var order = RunOffice.Order(modules: try body.texts("module"))
-        guard !order.modules.isEmpty else {
-            throw APIFault(
-                400, "field", "module is required", hint: "for example {\"module\": \"books\"}")
-        }
-        order.account = try body.text("account") ?? ""
-        order.platform = try body.text("platform") ?? ""
-        order.priority = try body.number("priority", -1_000...1_000) ?? 0
-        order.meta = try body.map("meta")
-        // A name that the caller gives the run is as good as a key.
-        order.idempotencyKey = try body.text("idempotency_key") ?? body.text("run_id").map { "run " + $0 }
+        var order = try RunOffice.Order(body)
         order.traceparent = HTTPField.Name("traceparent").flatMap { call.headers[$0] }.flatMap {
             TraceContext(parent: $0)?.parent
         }
         // A request that is sent again is no new one.
-        if let known = await office.table.known(order.idempotencyKey) {
-            return try .json(["run_id": known.id], status: 202)
+        let local = cluster == nil ? await office.table.known(order.idempotencyKey)?.id : nil
+        if let id = local ?? cluster?.control.runID(forKey: order.idempotencyKey) {
+            return try .json(["run_id": id], status: 202)
         }
         if let reason = await health.refusal(of: order.modules) {
             throw APIFault(
                 503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        let record = try await office.dispatch(order)
+        let record = try await dispatcher.dispatch(order)
         return try .json(["run_id": record.id], status: 202)
     }
 
-    private func runs(_ call: APICall) async throws -> APIAnswer {
-        let limit = try limit(call)
-        let state = try call.query["state"].map { text throws(APIFault) in
+    func stateFilter(_ call: APICall) throws(APIFault) -> RunRecord.State? {
+        try call.query["state"].map { text throws(APIFault) in
             guard let state = RunRecord.State(rawValue: text) else {
                 let known = RunRecord.State.allCases.map(\.rawValue).joined(separator: ", ")
                 throw APIFault(400, "state", "state: accepted: \(known)")
             }
             return state
         }
+    }
+
+    func runs(_ call: APICall) async throws -> APIAnswer {
+        let limit = try limit(call)
+        let state = try stateFilter(call)
         let before = try cursor(call)?.description
         let (table, look) = (await office.table, pulse.last)
         let found = table.runs.values.filter { record in
@@ -319,7 +306,13 @@ extension NodeRoutes {
     }
 
     private var shownSchedules: [ShownSchedule] {
-        (schedules?.status ?? []).map { status in
+        if let cluster {
+            return cluster.schedules.all.map {
+                ShownSchedule(
+                    id: $0.module, cron: $0.state.cron, next: $0.next?.description, running: $0.isBusy ? 1 : 0)
+            }
+        }
+        return (schedules?.status ?? []).map { status in
             ShownSchedule(
                 id: status.name, cron: "\(status.cron)", next: status.next?.description,
                 running: status.running.count)
@@ -332,7 +325,8 @@ extension NodeRoutes {
             ShownModule(
                 name: module.name, version: module.version,
                 paused: table.paused.contains(.node) || table.paused.contains(.module(module.name)),
-                activeRuns: table.runs.values.count { !$0.state.isOver && $0.modules.contains(module.name) },
+                activeRuns: cluster?.control.unfinishedRuns(of: module.name)
+                    ?? table.runs.values.count { !$0.state.isOver && $0.modules.contains(module.name) },
                 cron: module.cron, next: schedules.first { $0.id == module.name }?.next, graph: module.graph)
         }
         return try .json(["modules": modules])
@@ -340,10 +334,12 @@ extension NodeRoutes {
 
     private func fire(_ call: APICall) async throws -> APIAnswer {
         let id = call.place["id"] ?? ""
-        guard let schedules, schedules.status.contains(where: { $0.name == id }) else {
+        guard shownSchedules.contains(where: { $0.id == id }) else {
             throw APIFault(404, "no_schedule", "unknown schedule \(id.debugDescription)")
         }
-        guard schedules.fire(id) else { throw APIFault(409, "running", "the previous run is still active") }
+        guard try await cluster?.schedules.fireNow(id) ?? schedules?.fire(id) ?? false else {
+            throw APIFault(409, "running", "the previous run is still active")
+        }
         return Self.doneAnswer
     }
 }

@@ -200,8 +200,9 @@ extension NodeRoutes {
             throw APIFault(400, "if_match", "If-Match: accepted: the version from the entry's ETag")
         }
         do {
-            let version = try office.settings.change(
-                kind, name, from: text.flatMap { Int($0) } ?? 0, to: entry)
+            let known = text.flatMap { Int($0) } ?? 0
+            if let cluster { return try await cluster.control.changeSetting(kind, name, from: known, to: entry) }
+            let version = try office.settings.change(kind, name, from: known, to: entry)
             await office.reconsider()
             return version
         } catch let error as NodeSettings.Conflict {
@@ -358,7 +359,7 @@ extension NodeRoutes {
 
     private func loops() async -> [ShownLoop] {
         var all: [ShownLoop] = []
-        for (run, engine) in await office.enginesNow.sorted(by: { $0.key < $1.key }) {
+        for (run, engine) in await office.engines.sorted(by: { $0.key < $1.key }) {
             all += await engine.loops().map { loop in
                 ShownLoop(
                     run: run, driver: loop.driver == .ioUring ? "io_uring" : "epoll", fetches: loop.fetches,

@@ -9,6 +9,9 @@ import MocraFastPath
 struct NodeRoutes: Sendable {
     let name: String
     let office: RunOffice
+    /// Nil on a standalone node.
+    let cluster: ClusterMember?
+    /// Nil in a cluster, whose leader fires the schedules.
     let schedules: NodeSchedules?
     let health: NodeHealth
     let log: NodeLog
@@ -20,11 +23,16 @@ struct NodeRoutes: Sendable {
 
     var letters: NodeLetters { NodeLetters(office: office) }
     var pulse: NodePulse { office.pulse }
+    var dispatcher: any RunDispatcher { cluster?.control ?? office }
+
+    /// The routes as they respond for this node alone.
+    var local: [APIRoute] {
+        publicRoutes + runRoutes + letterRoutes + controlRoutes + frontierRoutes + settingsRoutes
+            + clusterRoutes + observationRoutes + DashboardPage.routes
+    }
 
     func all() -> [APIRoute] {
-        let routes =
-            publicRoutes + runRoutes + letterRoutes + controlRoutes + frontierRoutes + settingsRoutes
-            + absentRoutes + observationRoutes + DashboardPage.routes
+        let routes = cluster.map { local.map(ClusterWideRoutes($0, self).widen) } ?? local
         let description = APIDescription.json(routes + [descriptionRoute([])])
         return routes + [descriptionRoute(description)]
     }
@@ -109,8 +117,9 @@ struct NodeRoutes: Sendable {
             deadLetters: deadLetters(table, pulse.last),
             enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
             accounts: Set(table.runs.values.filter { $0.state == .running }.map(\.account)).count,
-            breakers: table.breakers, missed: schedules?.missed ?? [:], api: meter.reading,
-            freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt)
+            breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:], api: meter.reading,
+            freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
+            cluster: cluster?.report)
     }
 
     /// Those of all runs, also of those that go on, by the modules of the run.

@@ -15,6 +15,8 @@ import MocraEngine
 /// data/audit.jsonl               who changed what by the API
 /// data/runs/ID/run.json          a run, whose store and items are beside it
 /// data/schedules/                what the scheduler remembers
+/// data/raft/                     the Raft log, unless raft.data_dir is set
+/// data/cache/                    the shared cache with the local backend
 /// data/response-cache/           answers of sites, for modules that want them kept
 /// ```
 package struct NodeFiles: Sendable {
@@ -30,6 +32,7 @@ package struct NodeFiles: Sendable {
 
     var schedules: String { path + "/schedules" }
     var responseCache: String { path + "/response-cache" }
+    var sharedCache: String { path + "/" + SharedCache.directoryName }
     var audit: String { path + "/audit.jsonl" }
 
     static var encoder: JSONEncoder {

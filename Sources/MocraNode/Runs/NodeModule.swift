@@ -15,6 +15,7 @@ public struct NodeModule: Sendable {
     let digest: String
     /// Nil for a compiled module, whose fields are not known in advance.
     private(set) var itemFields: [String]?
+    let traits: ModuleTraits
     let register: @Sendable (Engine) throws(EngineError) -> Void
 
     /// A module that a file declares.
@@ -25,6 +26,7 @@ public struct NodeModule: Sendable {
         graph = module.graph
         digest = module.digest
         itemFields = module.itemFields
+        traits = ModuleTraits(module)
         register = { engine throws(EngineError) in try engine.register(module) }
     }
 
@@ -33,6 +35,7 @@ public struct NodeModule: Sendable {
         name = M.name
         version = M.version
         digest = "\(M.version)"
+        traits = ModuleTraits(module)
         self.cron = cron
         graph = ""
         register = { engine throws(EngineError) in try engine.register(module) }
@@ -43,8 +46,21 @@ public struct NodeModule: Sendable {
         name = S.name
         version = S.version
         digest = "\(S.version)"
+        traits = ModuleTraits(spider)
         self.cron = cron
         graph = ""
         register = { engine throws(EngineError) in try engine.register(spider) }
+    }
+}
+
+extension NodeModule {
+    /// Nil for a module without `cron`.
+    func schedule() throws(NodeError) -> CronExpression? {
+        guard let cron else { return nil }
+        do {
+            return try CronExpression(cron)
+        } catch {
+            throw .configuration("module \"\(name)\": cron: \(error)")
+        }
     }
 }

@@ -45,14 +45,14 @@ final class NodeSchedules: Sendable {
     }
 
     private func add(_ module: NodeModule, _ office: RunOffice) throws(NodeError) {
+        guard let cron = try module.schedule() else { return }
         do {
-            let cron = try CronExpression(module.cron ?? "")
             try scheduler.add(module.name, cron: cron) { run in
                 var order = RunOffice.Order(modules: [run.schedule], origin: .schedule)
                 // A run that a crash broke off is asked for again, and is the same.
                 order.idempotencyKey = "schedule \(run.schedule) \(run.timeText)"
                 do throws(NodeError) {
-                    return await office.waitForEnd(try await office.dispatch(order).id)
+                    return await office.waitForEnd(try await office.dispatch(order).id) != nil
                 } catch {
                     // Its time is made up for by the next process.
                     if error == .stopping { return false }

@@ -7,7 +7,7 @@ public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
     /// Those of a module.
     case module(String)
 
-    /// Reads `node` and `module:NAME`; `namespace` means the node as long as it is the only one.
+    /// Reads `node` and `module:NAME`; `namespace` also reads as `node`, which is its effect on each node.
     public init?(_ text: String) {
         switch text {
         case "node", "namespace": self = .node

@@ -29,7 +29,8 @@ extension RunOffice {
 }
 
 extension RunTableMachine.Limits {
-    init(_ configuration: EngineConfiguration) {
+    init(_ setup: RunOffice.Setup) {
+        let configuration = setup.configuration
         self.init(
             runningMax: configuration.crawler.taskConcurrency,
             waitingMax: configuration.limits.maxQueueDepth, policy: configuration.limits.overflowPolicy,
@@ -38,6 +39,7 @@ extension RunTableMachine.Limits {
                 windowMs: Int64(configuration.limits.breakerWindowMs),
                 openMs: Int64(configuration.limits.breakerOpenMs),
                 probesMax: configuration.limits.halfOpenProbes),
-            accounts: configuration.limits.accounts)
+            accounts: configuration.limits.accounts,
+            lockedModules: Set(setup.modules.filter(\.traits.isLocked).map(\.name)))
     }
 }

@@ -10,7 +10,7 @@ import Synchronization
 /// The runs of a node.
 ///
 /// Isolation: an actor on a thread of its own, since it writes to the disk.
-actor RunOffice {
+actor RunOffice: RunDispatcher {
     /// What a run is made of.
     struct Setup: Sendable {
         var configuration: EngineConfiguration
@@ -24,21 +24,8 @@ actor RunOffice {
         var nodeID: String { configuration.crawler.nodeID ?? ProcessInfo.processInfo.hostName }
     }
 
-    /// A run that is asked for.
-    struct Order: Sendable {
-        var modules: [String]
-        var origin = RunRecord.Origin.api
-        var account = ""
-        var platform = ""
-        var priority = 0
-        var meta: [String: String] = [:]
-        /// The caller's own name for it, which is then its idempotency key.
-        var idempotencyKey: String?
-        var traceparent: String?
-    }
-
     /// How long whoever asks waits for room. Units: milliseconds.
-    private static let roomMs = 10_000
+    static let roomMs = 10_000
     /// How long runs may finish what they fetch when the node stops. Units: milliseconds.
     static let drainMs = 25_000
 
@@ -49,6 +36,7 @@ actor RunOffice {
 
     let files: NodeFiles
     let cache: NodeCache
+    let sharedCache: SharedCache
     let pulse: NodePulse
     /// What operators want of hosts, in all runs.
     let orders: HostOrders
@@ -63,9 +51,14 @@ actor RunOffice {
     private let thread = NamedThread(name: "mocra-runs")
     private let identifiers = UUIDv7Generator()
     private let hosts: SharedHosts
-    private(set) var table: RunTableMachine
-    private var engines: [String: Engine] = [:]
-    private var tasks: [String: Task<Void, Never>] = [:]
+    private let paces = ModulePaces()
+    var table: RunTableMachine
+    /// What the cluster lets this node run; nil on a standalone node.
+    var grants: RunGrants?
+    /// Pauses that were set on this node. The table also has the cluster's.
+    private(set) var ownPauses: Set<PauseScope>
+    private(set) var engines: [String: Engine] = [:]
+    private(set) var tasks: [String: Task<Void, Never>] = [:]
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
@@ -79,7 +72,7 @@ actor RunOffice {
     private var endedAt = LoopInstant.now()
     private var proxies: (declared: ProxyDeclaration?, pool: ProxyPool?)?
     /// What became of runs that were asked for beyond a limit, by policy.
-    private(set) var enforced: [String: Int] = ["queue": 0, "reject": 0]
+    var enforced: [String: Int] = ["queue": 0, "reject": 0]
     /// Runs whose stores could not be read, and of which the log has heard.
     private var unreadable: Set<String> = []
 
@@ -90,12 +83,15 @@ actor RunOffice {
     /// - Parameter onStuck: Hears that the process has to end, since module code has a thread for good.
     init(
         _ setup: Setup, _ files: NodeFiles, _ pulse: NodePulse, _ log: Logger,
-        middleware: [String: any Middleware] = [:], tracer: RunTracer? = nil,
+        middleware: [String: any Middleware] = [:], tracer: RunTracer? = nil, sharedCache: SharedCache,
+        grants: RunGrants?,
         onStuck: @escaping @Sendable (String) -> Void
     ) throws(NodeError) {
         current = Mutex(setup)
         self.files = files
         cache = NodeCache(files, log)
+        self.sharedCache = sharedCache
+        self.grants = grants
         self.pulse = pulse
         self.log = log
         self.onStuck = onStuck
@@ -107,13 +103,16 @@ actor RunOffice {
         let records = try files.records()
         try files.checkFormats(of: records)
         let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - Self.owedMsMax)
-        hosts = SharedHosts(
-            isRestart: records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description })
-        table = RunTableMachine(
-            RunTableMachine.Limits(setup.configuration), records, paused: try files.paused())
+        let isRecent = records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description }
+        hosts = SharedHosts(isRestart: isRecent || grants != nil)
+        let paused = try files.paused()
+        ownPauses = paused
+        table = RunTableMachine(RunTableMachine.Limits(setup), records, paused: paused)
     }
 
     deinit { thread.stop() }
+
+    nonisolated var isReplicated: Bool { false }
 
     /// What runs are made of that begin now.
     nonisolated var setup: Setup { current.withLock { $0 } }
@@ -121,7 +120,7 @@ actor RunOffice {
     /// Runs that begin, or go on, from now on are made of this.
     func take(_ setup: Setup) {
         current.withLock { $0 = setup }
-        table.limits = RunTableMachine.Limits(setup.configuration)
+        table.limits = RunTableMachine.Limits(setup)
         // Passwords in files may be others.
         proxies = nil
         resumeForRoom()
@@ -143,29 +142,8 @@ actor RunOffice {
     /// Takes a run in; it is on the disk when this returns. One that was asked for before is the same run.
     func dispatch(_ order: Order) async throws(NodeError) -> RunRecord {
         // Also where another one would be refused by now.
-        if let known = table.known(order.idempotencyKey) { return known }
-        for name in order.modules where !setup.modules.contains(where: { $0.name == name }) {
-            throw .noModule(name, nearest: EditDistance.nearest(to: name, among: setup.modules.map(\.name)))
-        }
-        guard !order.modules.isEmpty, Set(order.modules).count == order.modules.count else {
-            throw .state("list at least one module, without duplicates")
-        }
-        let subject = NodeSettings.Subject(
-            account: order.account, platform: order.platform, modules: order.modules)
-        if let entry = settings.disables(subject) {
-            throw .state("\(entry) is disabled: see GET /config/\(entry)")
-        }
-        let now = WallClockInstant.now()
-        var record = RunRecord(
-            id: identifiers.next().description, modules: order.modules, origin: order.origin, createdAt: now)
-        record.account = order.account
-        record.platform = order.platform
-        record.priority = order.priority
-        record.meta = order.meta
-        record.idempotencyKey = order.idempotencyKey
-        record.traceparent = order.traceparent
-        // What comes by itself has been thought of.
-        if order.origin == .api { try pace(order.account) }
+        if let known = table.known(order.idempotencyKey, id: order.id?.description) { return known }
+        let record = try makeRecord(for: order, knownModules: setup.modules.map(\.name))
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
         while true {
             guard !isStopping else { throw .stopping }
@@ -203,6 +181,24 @@ actor RunOffice {
         }
     }
 
+    /// Validates a request, and counts it against its account's rate limit.
+    func makeRecord(for order: Order, knownModules: [String]) throws(NodeError) -> RunRecord {
+        for name in order.modules where !knownModules.contains(name) {
+            throw .noModule(name, nearest: EditDistance.nearest(to: name, among: knownModules))
+        }
+        guard !order.modules.isEmpty, Set(order.modules).count == order.modules.count else {
+            throw .state("list at least one module, without duplicates")
+        }
+        let record = RunRecord(order, id: order.id ?? identifiers.next())
+        if let entry = settings.disables(NodeSettings.Subject(record)) {
+            throw .state("\(entry) is disabled: see GET /config/\(entry)")
+        }
+        try checkTask(of: record)
+        // What comes by itself has been thought of.
+        if order.origin == .api { try pace(order.account) }
+        return record
+    }
+
     /// Errors: `tooOften`, for an account that asks for more than it may.
     private func pace(_ account: String) throws(NodeError) {
         guard let limit = table.limits.limit(of: account), let rate = limit.rate else { return }
@@ -229,12 +225,11 @@ actor RunOffice {
         return await !limit.value
     }
 
-    /// Returns once the run is over. False: the node stops before.
-    func waitForEnd(_ id: String) async -> Bool {
+    func waitForEnd(_ id: String) async -> RunRecord? {
         while !isStopping, let record = table.runs[id], !record.state.isOver {
             await withCheckedContinuation { endWaiters[id, default: []].append($0) }
         }
-        return table.runs[id]?.state.isOver ?? true
+        return table.runs[id].flatMap { $0.state.isOver ? $0 : nil }
     }
 
     /// Returns true once nothing has run or waited for `crawler.idle_stop_secs`; false when it is cancelled.
@@ -257,7 +252,7 @@ actor RunOffice {
 
     // MARK: Engines
 
-    private func beginNext() {
+    func beginNext() {
         guard isOpen, !isStopping else { return }
         let now = WallClockInstant.now()
         // Many runs wait for the same.
@@ -265,6 +260,7 @@ actor RunOffice {
         while let record = table.next(
             at: now,
             unless: { record in
+                if grants?.allows(record.id) == false { return true }
                 let subject = NodeSettings.Subject(record)
                 if let known = heldBack[subject] { return known }
                 let isHeldBack = holdUp(of: subject, at: now) != nil
@@ -330,6 +326,10 @@ actor RunOffice {
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             var options = RunOptions()
             options.sharedHosts = hosts
+            options.paces = paces
+            options.cache = sharedCache
+            options.task = record.task
+            options.lease = grants?.lease(for: record.id)
             options.dataRoot = files.path
             options.hostOrders = orders
             options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
@@ -353,9 +353,12 @@ actor RunOffice {
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
         let letters = await Self.letterCount(files.directory(of: record.id))
+        // In a cluster, an engine also cancels itself when the lease lapses. Its run must resume later.
+        let resumesLater = isStopping || (grants != nil && end == .outcome(.cancelled))
         table.ended(
-            record.id, end, progress.map { RunFigures($0) }, isStopping: isStopping, at: .now())
+            record.id, end, progress.map { RunFigures($0) }, isStopping: resumesLater, at: .now())
         table.note(record.id, deadLetters: letters)
+        grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
         save(record.id)
         tell(end, record.id)
         resumeWaiters(of: record.id)
@@ -373,36 +376,6 @@ actor RunOffice {
         roomWaiters = [:]
     }
 
-    /// For programs that read the log: which run it is about, of which module, in which trace.
-    private func log(of record: RunRecord?) -> Logger {
-        guard let record else { return log }
-        var own = log
-        own[metadataKey: "run"] = "\(record.id)"
-        own[metadataKey: "module"] = "\(record.modules.joined(separator: "+"))"
-        if let trace = record.traceparent?.split(separator: "-"), trace.count > 1 {
-            own[metadataKey: "trace"] = "\(trace[1])"
-        }
-        return own
-    }
-
-    private func tell(_ end: RunTableMachine.End, _ id: String) {
-        let log = log(of: table.runs[id])
-        switch end {
-        case .outcome(let outcome):
-            let (figures, letters) = (
-                table.runs[id]?.figures ?? RunFigures(), table.runs[id]?.deadLetters ?? 0
-            )
-            for warning in figures.warnings ?? [] { log.warning("run \(id): \(warning)") }
-            var line = "run \(id): \(outcome), \(figures.pages) pages, \(figures.items) items"
-            if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
-            // Nobody looks for the reason of something that says that it is well.
-            guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }
-            log.warning("\(line); \(notice)")
-        case .failed(let reason): log.error("run \(id) failed: \(reason)")
-        case .waits(let reason): log.error("run \(id) will be retried: \(reason)")
-        }
-    }
-
     @concurrent private static func run(_ engine: Engine, _ options: RunOptions) async throws -> RunSummary {
         try await engine.run(options)
     }
@@ -412,7 +385,7 @@ actor RunOffice {
             setup.configuration,
             .init(account: record.account, platform: record.platform, modules: record.modules))
         table.note(record.id, settings: resolution.entries)
-        var configuration = resolution.configuration
+        var configuration = resolution.configuration.withoutClusterSettings
         // As for a crawl: what the environment names counts for a service too.
         if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
         if let most = table.limits.limit(of: record.account)?.pagesMax {
@@ -459,17 +432,24 @@ actor RunOffice {
         for engine in engines.values { await engine.order(changed: host, in: orders) }
     }
 
-    /// Lets what a scope has rest, also after a restart, until `resume`.
-    func pause(_ scope: PauseScope) throws(NodeError) {
-        try files.write(table.paused.union([scope]))
-        log.info("paused: \(scope)")
-        for id in table.pause(scope) { engines[id]?.stop() }
+    /// Pauses or resumes a scope on this node. The change persists across restarts.
+    func setPaused(_ scope: PauseScope, _ isPaused: Bool) throws(NodeError) {
+        let next = isPaused ? ownPauses.union([scope]) : ownPauses.subtracting([scope])
+        try files.write(next)
+        ownPauses = next
+        applyPauses()
     }
 
-    func resume(_ scope: PauseScope) throws(NodeError) {
-        try files.write(table.paused.subtracting([scope]))
-        table.resume(scope)
-        log.info("resumed: \(scope)")
+    func applyPauses() {
+        let wanted = ownPauses.union(grants?.pauses ?? [])
+        for scope in wanted.subtracting(table.paused) {
+            log.info("paused: \(scope)")
+            for id in table.pause(scope) { engines[id]?.stop() }
+        }
+        for scope in table.paused.subtracting(wanted) {
+            log.info("resumed: \(scope)")
+            table.resume(scope)
+        }
         beginNext()
     }
 
@@ -493,9 +473,6 @@ actor RunOffice {
     func leftOut(_ id: String, _ error: StoreError) {
         if unreadable.insert(id).inserted { log.error("run \(id) cannot be read: \(error)") }
     }
-
-    /// The engines of all runs that go on.
-    var enginesNow: [String: Engine] { engines }
 
     /// The engine of a run that goes on.
     func engine(of id: String) -> Engine? { engines[id] }
@@ -549,6 +526,7 @@ actor RunOffice {
         for task in tasks.values { await task.value }
         limit.cancel()
         await cache.close()
+        await sharedCache.close()
     }
 
     /// Breaks off what runs; what it did not come to goes on with the next process.
@@ -559,8 +537,9 @@ actor RunOffice {
 
     // MARK: Records
 
-    private func save(_ id: String) {
+    func save(_ id: String) {
         guard let record = table.runs[id] else { return }
+        defer { grants?.recordChanged(id) }
         do throws(NodeError) {
             try files.write(record)
         } catch {

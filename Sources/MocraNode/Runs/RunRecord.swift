@@ -57,6 +57,11 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public var settings: [String]?
     public var deadLetters = 0
     public var figures = RunFigures()
+    /// In a cluster, the name of the node that has the run's state, files and dead letters.
+    public internal(set) var node: String?
+    /// The grant under which this node executes the run. Nil with `node` set: the run moved elsewhere.
+    var epoch: FencingToken?
+    var task: TaskInput?
 
     /// A run that was just asked for.
     public init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {

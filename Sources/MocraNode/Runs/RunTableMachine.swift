@@ -15,6 +15,8 @@ struct RunTableMachine: Sendable {
         var policy = OverflowPolicy.queue
         var breaker = RunBreakerMachine.Settings()
         var accounts: [AccountLimit] = []
+        /// Modules that have at most one run at a time.
+        var lockedModules: Set<String> = []
 
         /// The limit of an account; nil: it has none.
         func limit(of account: String) -> AccountLimit? { accounts.first { $0.matches(account) } }
@@ -95,7 +97,7 @@ struct RunTableMachine: Sendable {
     // MARK: Events
 
     mutating func admit(_ record: RunRecord) -> Admission {
-        if let known = known(record.idempotencyKey) { return .known(known.id) }
+        if let known = known(record.idempotencyKey, id: record.id) { return .known(known.id) }
         guard waitingCount >= limits.waitingMax else {
             runs[record.id] = record
             return .accepted(dropped: nil)
@@ -117,9 +119,11 @@ struct RunTableMachine: Sendable {
     ) -> RunRecord? {
         if let restsUntil, now < restsUntil { return nil }
         restsUntil = nil
-        let running = runningByLimit
+        let (running, locked) = (runningByLimit, heldLocks)
         guard runningCount < limits.runningMax,
-            let next = waiting.first(where: { mayBegin($0, at: now, running) && !isHeldBack($0) })
+            let next = waiting.first(where: {
+                locked.isDisjoint(with: $0.modules) && mayBegin($0, at: now, running) && !isHeldBack($0)
+            })
         else { return nil }
         breakers[Self.group(next)]?.began(next.id, at: now)
         runs[next.id]?.state = .running
@@ -128,6 +132,12 @@ struct RunTableMachine: Sendable {
         runs[next.id]?.endedAt = nil
         runs[next.id]?.reason = nil
         return runs[next.id]
+    }
+
+    /// The locked modules that have a running run.
+    private var heldLocks: Set<String> {
+        guard !limits.lockedModules.isEmpty else { return [] }
+        return limits.lockedModules.intersection(runs.values.filter { $0.state == .running }.flatMap(\.modules))
     }
 
     /// How many runs go on under each limit of accounts, by its `match`.
@@ -144,6 +154,9 @@ struct RunTableMachine: Sendable {
     func holdUp(of record: RunRecord, at now: WallClockInstant) -> String? {
         if let until = breakers[Self.group(record)]?.letsPassAt(after: now, limits.breaker) {
             return "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
+        }
+        if let module = heldLocks.intersection(record.modules).min() {
+            return "another run of module \(module) holds its lock"
         }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax,
             runningByLimit[limit.match, default: 0] >= most
@@ -178,9 +191,9 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// A run that was asked for before under the same key.
-    func known(_ key: String?) -> RunRecord? {
-        key.flatMap { key in runs.values.first { $0.idempotencyKey == key } }
+    /// A run that was asked for before under the same key or id.
+    func known(_ key: String?, id: String? = nil) -> RunRecord? {
+        id.flatMap { runs[$0] } ?? key.flatMap { key in runs.values.first { $0.idempotencyKey == key } }
     }
 
     /// What the end of a run says about the next one of its modules.
@@ -291,6 +304,9 @@ struct RunTableMachine: Sendable {
         runs[other] = dropped
         shedCount -= 1
     }
+
+    /// Adds or replaces a run on the cluster's authority. It must not be running.
+    mutating func put(_ record: RunRecord) { runs[record.id] = record }
 
     mutating func note(_ id: String, deadLetters: Int) { runs[id]?.deadLetters = deadLetters }
 

@@ -61,6 +61,19 @@ final class NodeSettings: Sendable {
         var revision = 0
         /// By kind and name.
         var entries: [String: [String: Entry]] = [:]
+
+        /// Replaces the entry at `version`; nil deletes it. Returns the entry's new version.
+        mutating func change(
+            _ kind: Kind, _ name: String, from version: Int, to entry: Entry?
+        ) throws(Conflict) -> Int {
+            let known = entries[kind.rawValue]?[name]?.version ?? 0
+            guard known == version else { throw Conflict(version: known) }
+            revision += 1
+            var next = entry
+            next?.version = revision
+            entries[kind.rawValue, default: [:]][name] = next
+            return next?.version ?? 0
+        }
     }
 
     /// What came between a reading and a change.
@@ -84,18 +97,16 @@ final class NodeSettings: Sendable {
     /// Errors: `Conflict` where there is another version; `NodeError`.
     func change(_ kind: Kind, _ name: String, from version: Int, to entry: Entry?) throws -> Int {
         try table.withLock { table in
-            let known = table.entries[kind.rawValue]?[name]?.version ?? 0
-            guard known == version else { throw Conflict(version: known) }
             var changed = table
-            changed.revision += 1
-            var next = entry
-            next?.version = changed.revision
-            changed.entries[kind.rawValue, default: [:]][name] = next
+            let version = try changed.change(kind, name, from: version, to: entry)
             try files.write(changed)
             table = changed
-            return next?.version ?? 0
+            return version
         }
     }
+
+    /// Uses the cluster's entries, which the Raft log persists instead of `settings.json`.
+    func replace(with replicated: Table) { table.withLock { $0 = replicated } }
 
     // MARK: What counts for a run
 

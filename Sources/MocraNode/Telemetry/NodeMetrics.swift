@@ -24,6 +24,7 @@ struct NodeMetrics {
     var freeBytes: UInt64?
     /// The process's start. Units: seconds since 1970.
     var startedAt: Double
+    var cluster: ClusterReport?
 
     var text: String {
         var writer = MetricsWriter()
@@ -36,6 +37,7 @@ struct NodeMetrics {
         writeRuns(&writer)
         writeStore(&writer)
         writeAPI(&writer)
+        cluster?.writeMetrics(&writer)
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {
             writer.single(

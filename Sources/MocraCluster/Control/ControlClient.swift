@@ -1,0 +1,44 @@
+package import MocraEngine
+
+/// Sends commands and cache operations through the Raft log, from any member.
+package struct ControlClient: Sendable {
+    package let raft: RaftNode
+    package let replica: ControlReplica
+
+    package init(_ raft: RaftNode, _ replica: ControlReplica) {
+        self.raft = raft
+        self.replica = replica
+    }
+
+    /// Returns once the local replica has applied the command.
+    @discardableResult
+    package func send(_ command: ControlCommand) async throws(ClusterError) -> ControlResult {
+        try ControlCodec.decode(try await propose(.control, ControlCodec.json(command)))
+    }
+
+    private func propose(
+        _ kind: ControlCodec.Entry.Kind, _ payload: [UInt8]
+    ) async throws(ClusterError) -> [UInt8] {
+        let entry = ControlCodec.Entry(
+            kind: kind, timeMs: replica.clusterTimeMs, generation: raft.status.generation, payload: payload)
+        return try await raft.propose(ControlCodec.bytes(of: entry))
+    }
+}
+
+extension ControlClient: CacheBackend {
+    package func perform(_ operation: CacheOperation) async throws(SharedCacheError) -> CacheResult {
+        do throws(ClusterError) {
+            if operation.isRead {
+                try await raft.readBarrier()
+                // A read that sees an expiry first goes through the log, so that all members agree on it.
+                if let result = replica.readCache(operation) { return result }
+            }
+            guard let result = CacheResult(bytes: try await propose(.cache, operation.bytes)) else {
+                throw ControlCodec.malformed
+            }
+            return result
+        } catch {
+            throw .unavailable(error.description)
+        }
+    }
+}

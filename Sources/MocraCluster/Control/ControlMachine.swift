@@ -1,0 +1,273 @@
+import MocraEngine
+package import MocraRaft
+
+/// The replicated control state: nodes and their leases, runs and their placement, pauses, settings and cron.
+///
+/// Every member applies the same commands and must reach the same state, so no result may depend on the order
+/// of a dictionary or set. Time is *cluster time*, which commands carry: it follows the members' monotonic
+/// clocks, ignores changes of the wall clock and stands still while every member is down.
+package struct ControlMachine: Codable, Sendable, Equatable {
+    struct RecentAffinity: Codable, Sendable, Equatable {
+        var member: MemberID
+        var untilMs: Int64
+    }
+
+    /// Submissions are refused while the records of unfinished runs are larger than this.
+    private static let openBytesMax = 256 << 20
+
+    package private(set) var nowMs: Int64 = 0
+    package private(set) var nodes: [MemberID: ControlNode] = [:]
+    package private(set) var runs = ControlRunTable()
+    /// `namespace` and `module:NAME`.
+    package private(set) var paused: Set<String> = []
+    package private(set) var settings = ControlSettings(revision: 0, document: "")
+    package private(set) var schedules: [String: ControlSchedule] = [:]
+    private(set) var recentAffinity: [String: RecentAffinity] = [:]
+    /// Raised by forced recovery. With `grants`, it forms the epochs.
+    private(set) var generation: UInt64 = 0
+    private var grants: UInt64 = 0
+
+    package init() {}
+
+    // MARK: Commands
+
+    mutating func advance(toMs timeMs: Int64, generation: UInt64) {
+        nowMs = max(nowMs, timeMs)
+        self.generation = max(self.generation, generation)
+    }
+
+    mutating func apply(_ command: ControlCommand) -> ControlResult {
+        let result = perform(command)
+        releaseRunsOfLostNodes()
+        recentAffinity = recentAffinity.filter { $0.value.untilMs > nowMs }
+        place()
+        let retentionMs = nodes.values.map(\.profile.retentionMs).max()
+        runs.trim(endedBeforeMs: retentionMs.map { nowMs - $0 } ?? .min)
+        return result
+    }
+
+    mutating func takeChangedRuns() -> Set<String> { runs.takeChanged() }
+
+    private mutating func perform(_ command: ControlCommand) -> ControlResult {
+        switch command {
+        case .renew(let member, let profile, let acceptsRuns, let wallClockMs):
+            return renew(member, profile, acceptsRuns: acceptsRuns, wallClockMs: wallClockMs)
+        case .expire(let member, let renewals):
+            guard let node = nodes[member], node.isLive, node.renewals == renewals else { return .stale }
+            nodes[member]?.expiredAtMs = nowMs
+        case .forget(let member):
+            guard nodes[member]?.isLive == false else { return .stale }
+            nodes[member] = nil
+        case .submit(let run, let queueLimit, let sheds, let time):
+            return submit(run, queueLimit: queueLimit, shedsAt: sheds ? time : nil)
+        case .adopt(let member, let adopted):
+            for run in adopted where runs[run.id] == nil { adopt(run, from: member) }
+        case .claim(let member, let id, let epoch):
+            guard var run = runs[id], !run.isUnfinished, run.epoch == epoch else { return .stale }
+            (run.owner, run.epoch) = (member, nextEpoch())
+            runs.put(run)
+        case .report(let member, let id, let epoch, let report):
+            guard let run = runs[id], run.owner == member, run.epoch == epoch else { return .stale }
+            return accept(report, of: run)
+        case .cancel(let id, let time):
+            guard let run = runs[id] else { return .unknownRun }
+            guard run.phase != .ended else { return .stale }
+            cancel(run, .init(time: time))
+        case .setPaused(let scope, let isPaused):
+            if isPaused { paused.insert(scope) } else { paused.remove(scope) }
+        case .replaceSettings(let revision, let next):
+            guard settings.revision == revision else { return .stale }
+            settings = next
+        case .resetSchedule(let module, let cron, let sinceMs):
+            schedules[module] = ControlSchedule(
+                cron: cron, sinceMs: sinceMs, lastMs: sinceMs, run: schedules[module]?.run)
+        case .fire(let module, let timeMs, let run):
+            return fire(module, timeMs: timeMs, run)
+        }
+        return .done
+    }
+
+    // MARK: Queries
+
+    /// A module's newest version among live nodes, or else among all. The latest profile breaks a tie.
+    package func module(_ name: String, version: Int = 0) -> ControlNode.Module? {
+        func rank(_ entry: (key: MemberID, value: ControlNode)) -> (Int, Int, Int64, MemberID) {
+            let found = entry.value.profile.modules[name]?.version ?? 0
+            return (found == version ? 2 : entry.value.isLive ? 1 : 0, found, entry.value.changedAtMs, entry.key)
+        }
+        return nodes.filter { $0.value.profile.modules[name] != nil }.max { rank($0) < rank($1) }?
+            .value.profile.modules[name]
+    }
+
+    package var moduleNames: [String] { Set(nodes.values.flatMap(\.profile.modules.keys)).sorted() }
+
+    /// The scope that pauses a run, if any.
+    package static func pause(of run: ControlRun, among paused: Set<String>) -> String? {
+        guard !paused.isEmpty else { return nil }
+        return (["namespace"] + run.versions.keys.sorted().map { "module:" + $0 }).first(where: paused.contains)
+    }
+
+    package func hasUnfinishedRun(_ schedule: ControlSchedule) -> Bool {
+        schedule.run.flatMap { runs[$0] }?.isUnfinished ?? false
+    }
+
+    /// How far a clock with this offset is from the median of the live nodes' clocks.
+    package func clockSkewMs(of member: MemberID, offsetMs: Int64) -> Int64 {
+        let others = nodes.filter { $0.key != member && $0.value.isLive }.map(\.value.clockOffsetMs)
+        let offsets = (others + [offsetMs]).sorted()
+        // An even number of clocks has two medians, and either may be the correct one.
+        let medians = offsets[(offsets.count - 1) / 2]...offsets[offsets.count / 2]
+        return offsetMs - min(max(offsetMs, medians.lowerBound), medians.upperBound)
+    }
+
+    // MARK: Nodes
+
+    private mutating func renew(
+        _ member: MemberID, _ profile: ControlNode.Profile?, acceptsRuns: Bool, wallClockMs: Int64
+    ) -> ControlResult {
+        guard var node = nodes[member] ?? profile.map({ ControlNode(profile: $0) }) else { return .stale }
+        if let profile {
+            node.profile = profile
+            node.changedAtMs = nowMs
+        }
+        node.renewals += 1
+        node.expiredAtMs = nil
+        node.acceptsRuns = acceptsRuns
+        node.clockOffsetMs = wallClockMs - nowMs
+        nodes[member] = node
+        return .done
+    }
+
+    /// A run that has started waits for its node through the grace period, because it can resume only there.
+    private mutating func releaseRunsOfLostNodes() {
+        for var run in runs.open {
+            guard let owner = run.owner, nodes[owner]?.isLive != true else { continue }
+            if let node = nodes[owner], let expiredAtMs = node.expiredAtMs, run.hasStarted,
+                run.cancellation == nil, nowMs - expiredAtMs < node.profile.graceMs
+            {
+                continue
+            }
+            if run.cancellation == nil {
+                (run.phase, run.owner, run.epoch) = (.queued, nil, nil)
+                (run.hasStarted, run.waitsFor) = (false, nil)
+            } else {
+                (run.phase, run.endedAtMs) = (.ended, nowMs)
+            }
+            runs.put(run)
+        }
+    }
+
+    // MARK: Runs
+
+    private mutating func submit(_ run: ControlRun, queueLimit: Int, shedsAt time: String?) -> ControlResult {
+        if let id = runs[run.id]?.id ?? runs.id(forKey: run.idempotencyKey) { return .run(id: id) }
+        if let name = run.versions.keys.filter({ module($0) == nil }).min() {
+            return .unknownModule(name: name)
+        }
+        guard runs.openBytes < Self.openBytesMax else { return .queueFull }
+        let waiting = runs.waiting
+        if waiting.count >= queueLimit {
+            guard let time, let last = waiting.filter({ !$0.hasStarted }).max(by: Self.startsBefore),
+                last.priority < run.priority
+            else { return .queueFull }
+            cancel(last, .init(time: time, reason: "dropped for a higher-priority run (limits.overflow_policy)"))
+        }
+        runs.put(withConstraints(run))
+        return .run(id: run.id)
+    }
+
+    /// Fixes the module versions, and derives affinity keys and locks from the modules.
+    private func withConstraints(_ submitted: ControlRun) -> ControlRun {
+        var run = submitted
+        var keys = Set((run.seedDomains ?? []).map { "domain:" + $0 })
+        for (name, version) in submitted.versions {
+            guard let module = module(name, version: version) else { continue }
+            run.versions[name] = module.version
+            if module.isLocked { run.quotas["module \(name) (lock)"] = 1 }
+            // Runs from a module's own seeds visit the same hosts, even if its code computes those seeds.
+            if module.hasRateLimit || run.seedDomains == nil { keys.insert("module:" + name) }
+            if run.seedDomains == nil { keys.formUnion(module.seedDomains.map { "domain:" + $0 }) }
+        }
+        run.affinity = keys.sorted()
+        run.seedDomains = nil
+        return run
+    }
+
+    private mutating func adopt(_ adopted: ControlRun, from member: MemberID) {
+        var run = withConstraints(adopted)
+        // The key keeps pointing to the run that the cluster has already returned for it.
+        if runs.id(forKey: run.idempotencyKey) != nil { run.idempotencyKey = nil }
+        run.owner = member
+        run.epoch = nextEpoch()
+        if run.phase == .active { run.phase = .queued }
+        if run.phase == .ended { run.endedAtMs = nowMs }
+        runs.put(run)
+    }
+
+    private mutating func accept(_ report: ControlRun.Report, of known: ControlRun) -> ControlResult {
+        var run = known
+        // Only placement activates a run, and nothing reopens a cancelled one.
+        guard report.phase != .active || run.phase == .active,
+            run.cancellation == nil || run.phase == .active || report.phase == .ended
+        else { return .stale }
+        if run.phase == .active, report.phase != .active, run.politenessDelayMs > 0, let owner = run.owner {
+            for key in run.affinity {
+                recentAffinity[key] = RecentAffinity(member: owner, untilMs: nowMs + run.politenessDelayMs)
+            }
+        }
+        (run.phase, run.hasStarted, run.record) = (report.phase, report.hasStarted, report.record)
+        run.waitsFor = report.phase == .active ? report.waitsFor : nil
+        if report.phase == .ended { run.cancellation = nil }
+        if run.cancellation != nil, run.phase != .active { run.phase = .ended }
+        run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil
+        runs.put(run)
+        return .done
+    }
+
+    /// An active run ends once its owner has aborted it, so that its locks are held until then.
+    private mutating func cancel(_ known: ControlRun, _ cancellation: ControlRun.Cancellation) {
+        var run = known
+        run.cancellation = cancellation
+        run.waitsFor = nil
+        if run.phase != .active { (run.phase, run.endedAtMs) = (.ended, nowMs) }
+        runs.put(run)
+    }
+
+    private mutating func fire(_ module: String, timeMs: Int64?, _ run: ControlRun?) -> ControlResult {
+        guard var schedule = schedules[module], timeMs.map({ $0 > schedule.lastMs }) ?? true else {
+            return .stale
+        }
+        var result = ControlResult.done
+        if let run {
+            guard !hasUnfinishedRun(schedule) else { return .stale }
+            // A schedule has at most one unfinished run, so it cannot flood the queue.
+            result = submit(run, queueLimit: .max, shedsAt: nil)
+            guard case .run(let id) = result else { return result }
+            schedule.run = id
+        }
+        schedule.lastMs = timeMs ?? schedule.lastMs
+        schedules[module] = schedule
+        return result
+    }
+
+    private mutating func place() {
+        var placement = RunPlacementMachine(self)
+        guard placement.hasFreeSlot else { return }
+        for var run in runs.open.filter({ $0.phase == .queued }).sorted(by: Self.startsBefore) {
+            guard case .place(let member) = placement.decide(run) else { continue }
+            (run.phase, run.owner, run.epoch) = (.active, member, nextEpoch())
+            runs.put(run)
+            placement.record(run, on: member)
+            guard placement.hasFreeSlot else { return }
+        }
+    }
+
+    private mutating func nextEpoch() -> FencingToken {
+        grants += 1
+        return FencingToken(generation: generation, counter: grants)
+    }
+
+    private static func startsBefore(_ left: ControlRun, _ right: ControlRun) -> Bool {
+        left.priority != right.priority ? left.priority > right.priority : left.id < right.id
+    }
+}

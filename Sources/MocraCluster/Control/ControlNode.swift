@@ -1,0 +1,45 @@
+/// A node as the control state records it: what it can run, and its lease.
+package struct ControlNode: Codable, Sendable, Equatable {
+    /// What placement and cron need to know about a module.
+    package struct Module: Codable, Sendable, Equatable {
+        package var version: Int
+        package var cron: String?
+        package var isLocked = false
+        package var hasRateLimit = false
+        package var seedDomains: [String] = []
+
+        package init(version: Int) { self.version = version }
+    }
+
+    /// The part of a node's configuration that the cluster acts on.
+    package struct Profile: Codable, Sendable, Equatable {
+        package var name: String
+        package var modules: [String: Module] = [:]
+        /// Maximum concurrent runs.
+        package var capacity = 8
+        package var leaseMs: Int64 = 10_000
+        /// How long started runs wait for the node after its lease has expired.
+        package var graceMs: Int64 = 30_000
+        /// How long finished runs are retained.
+        package var retentionMs: Int64 = 2_592_000_000
+        /// The newest command version that the node can apply. A release that adds commands must check this
+        /// on every member before it proposes them.
+        package var commandVersion = ControlCodec.version
+
+        package init(name: String) { self.name = name }
+    }
+
+    package var profile: Profile
+    /// Counts lease renewals, so that an expiry applies only if no renewal overtook it.
+    package var renewals: UInt64 = 0
+    /// When the lease expired, in cluster time; nil while it is valid.
+    package var expiredAtMs: Int64?
+    /// False while the node is warming up, paused or stopping.
+    package var acceptsRuns = false
+    /// The node's wall clock minus cluster time, at its last renewal.
+    package var clockOffsetMs: Int64 = 0
+    /// When `profile` last changed, in cluster time.
+    package var changedAtMs: Int64 = 0
+
+    package var isLive: Bool { expiredAtMs == nil }
+}

@@ -1,0 +1,83 @@
+package import MocraEngine
+package import MocraRaft
+
+/// A run in the control state. Its pages, items and dead letters stay on the node that owns it.
+package struct ControlRun: Codable, Sendable, Equatable {
+    package enum Phase: String, Codable, Sendable {
+        /// It waits for placement. If it has an owner, it was reopened and resumes on that node.
+        case queued
+        /// Its owner may execute it.
+        case active
+        /// It waits for an approval.
+        case suspended
+        case ended
+    }
+
+    package let id: String
+    /// The modules, with the version that each needs. Version 0 asks for the newest one in the cluster.
+    package var versions: [String: Int]
+    package var priority = 0
+    package var idempotencyKey: String?
+    /// The domains of the task's own seed URLs; nil if the modules start from theirs.
+    package var seedDomains: [String]?
+    /// Active runs with a common key share a node. `submit` derives the keys.
+    package var affinity: [String] = []
+    /// How long the affinity outlasts the run, so that the next run on another node is not early.
+    package var politenessDelayMs: Int64 = 0
+    /// The maximum number of active runs for each key, such as a locked module or an account.
+    package var quotas: [String: Int] = [:]
+    /// The node's `run.json`, which the control state does not interpret.
+    package var record: String
+
+    package var phase = Phase.queued
+    package var owner: MemberID?
+    /// Identifies the latest grant. Reports with another epoch are ignored.
+    package var epoch: FencingToken?
+    package var hasStarted = false
+    /// Why the owner holds the run back. Such a run does not occupy a slot.
+    package var waitsFor: String?
+    /// A cancellation that the owner's record does not show yet.
+    package var cancellation: Cancellation?
+    /// Cluster time.
+    package var endedAtMs: Int64?
+
+    package struct Cancellation: Codable, Sendable, Equatable {
+        /// Wall-clock time, in RFC 3339.
+        package var time: String
+        package var reason: String?
+
+        package init(time: String, reason: String? = nil) {
+            self.time = time
+            self.reason = reason
+        }
+    }
+
+    /// What an owner says about its run.
+    package struct Report: Codable, Sendable, Equatable {
+        package var phase: Phase
+        package var hasStarted: Bool
+        package var waitsFor: String?
+        package var record: String
+
+        package init(phase: Phase, hasStarted: Bool, waitsFor: String?, record: String) {
+            self.phase = phase
+            self.hasStarted = hasStarted
+            self.waitsFor = waitsFor
+            self.record = record
+        }
+    }
+
+    package init(id: String, versions: [String: Int], record: String) {
+        self.id = id
+        self.versions = versions
+        self.record = record
+    }
+
+    /// The last report that was accepted.
+    package var report: Report {
+        Report(phase: phase, hasStarted: hasStarted, waitsFor: waitsFor, record: record)
+    }
+
+    /// Whether it is queued or active.
+    package var isUnfinished: Bool { phase == .queued || phase == .active }
+}

@@ -1,0 +1,90 @@
+package import MocraRaft
+
+/// Chooses nodes for queued runs. It is a view of the control state, built for one round of decisions.
+package struct RunPlacementMachine {
+    package enum Decision: Equatable {
+        case place(on: MemberID)
+        case wait(reason: String)
+    }
+
+    private let nodes: [MemberID: ControlNode]
+    private let paused: Set<String>
+    /// Active runs that occupy a slot.
+    private var load: [MemberID: Int] = [:]
+    private var quotasUsed: [String: Int] = [:]
+    /// The node of each affinity key of an active run.
+    private var bound: [String: MemberID] = [:]
+    /// The node of each affinity key of a run that ended within its politeness delay.
+    private let recent: [String: ControlMachine.RecentAffinity]
+
+    package init(_ state: ControlMachine) {
+        nodes = state.nodes
+        paused = state.paused
+        recent = state.recentAffinity
+        // Sorted, because two nodes can hold one key after runs were adopted.
+        for run in state.runs.open.filter({ $0.phase == .active }).sorted(by: { $0.id < $1.id }) {
+            if let owner = run.owner { record(run, on: owner) }
+        }
+    }
+
+    var hasFreeSlot: Bool { nodes.keys.contains(where: hasFreeSlot) }
+
+    mutating func record(_ run: ControlRun, on member: MemberID) {
+        if run.waitsFor == nil { load[member, default: 0] += 1 }
+        for key in run.quotas.keys { quotasUsed[key, default: 0] += 1 }
+        for key in run.affinity { bound[key] = member }
+    }
+
+    package func decide(_ run: ControlRun) -> Decision {
+        if let scope = ControlMachine.pause(of: run, among: paused) {
+            return .wait(reason: "\(scope) is paused")
+        }
+        if let key = run.quotas.filter({ quotasUsed[$0.key, default: 0] >= $0.value }).keys.min() {
+            return .wait(reason: "the limit of concurrent runs for \(key) is reached")
+        }
+        let capable = capableNodes(for: run)
+        guard !capable.isEmpty else {
+            guard run.owner == nil else { return .wait(reason: "the node that has its state is unavailable") }
+            let wanted = run.versions.sorted { $0.key < $1.key }.map { "\($0.key) version \($0.value)" }
+            return .wait(reason: "no available node has \(wanted.joined(separator: " and "))")
+        }
+        let required = Set(run.affinity.compactMap { bound[$0] ?? recent[$0]?.member })
+        let allowed = capable.filter { required.isSubset(of: [$0]) }
+        let best = allowed.filter(hasFreeSlot).min { left, right in
+            // Compares load ÷ capacity without dividing.
+            (load[left, default: 0] * capacity(of: right), left)
+                < (load[right, default: 0] * capacity(of: left), right)
+        }
+        if let best { return .place(on: best) }
+        return .wait(
+            reason: required.isEmpty
+                ? "every node is at crawler.task_concurrency"
+                : "it shares a seed domain or a rate limit with runs on a busy or unavailable node")
+    }
+
+    /// Available nodes with the run's module versions. Newer versions count only once no live node has the
+    /// requested ones, which lets queued runs outlast a rolling upgrade.
+    private func capableNodes(for run: ControlRun) -> [MemberID] {
+        if let owner = run.owner { return isAvailable(owner) ? [owner] : [] }
+        func liveNodes(_ matches: (Int, Int) -> Bool) -> [MemberID] {
+            nodes.filter { _, node in
+                node.isLive
+                    && run.versions.allSatisfy { name, wanted in
+                        node.profile.modules[name].map { matches($0.version, wanted) } ?? false
+                    }
+            }.map(\.key)
+        }
+        let exact = liveNodes(==)
+        return (exact.isEmpty ? liveNodes(>=) : exact).filter(isAvailable)
+    }
+
+    private func isAvailable(_ member: MemberID) -> Bool {
+        nodes[member].map { $0.isLive && $0.acceptsRuns } ?? false
+    }
+
+    private func capacity(of member: MemberID) -> Int { nodes[member]?.profile.capacity ?? 0 }
+
+    private func hasFreeSlot(_ member: MemberID) -> Bool {
+        isAvailable(member) && load[member, default: 0] < capacity(of: member)
+    }
+}

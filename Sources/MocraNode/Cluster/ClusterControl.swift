@@ -1,0 +1,145 @@
+import Foundation
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+/// The operations that go through the control state in a cluster: dispatch, cancel, pause and settings.
+struct ClusterControl: RunDispatcher {
+    /// The settings are replicated as one document.
+    private static let settingsBytesMax = 1 << 20
+    private static let identifiers = UUIDv7Generator()
+
+    let client: ControlClient
+    let office: RunOffice
+
+    init(_ client: ControlClient, _ office: RunOffice) {
+        self.client = client
+        self.office = office
+    }
+
+    var isReplicated: Bool { true }
+
+    /// The modules of this node and of all others.
+    var moduleNames: [String] {
+        Set(client.replica.read(\.moduleNames) + office.setup.modules.map(\.name)).sorted()
+    }
+
+    var pausedScopes: Set<String> { client.replica.read(\.paused) }
+
+    func runID(forKey key: String?) -> String? { client.replica.read { $0.runs.id(forKey: key) } }
+
+    func unfinishedRuns(of module: String) -> Int {
+        client.replica.read { $0.runs.open.count { $0.isUnfinished && $0.versions[module] != nil } }
+    }
+
+    /// Waits until the replica has every acknowledged change. False without a quorum.
+    func refresh() async -> Bool {
+        guard client.raft.status.leader != nil, (try? await client.raft.readBarrier()) != nil else {
+            return false
+        }
+        await office.applyClusterSettings(client.replica)
+        return true
+    }
+
+    // MARK: Runs
+
+    func dispatch(_ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
+        let earlier = [order.id?.description, runID(forKey: order.idempotencyKey)]
+        if let known = earlier.lazy.compactMap({ $0.flatMap(record) }).first { return known }
+        let record = try await office.makeRecord(for: order, knownModules: moduleNames)
+        let limits = office.setup.configuration.limits
+        let run = ControlRun(record, office)
+        let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
+        var hasWaited = false
+        while true {
+            let command = ControlCommand.submit(
+                run: run, queueLimit: limits.maxQueueDepth, sheds: limits.overflowPolicy == .shed,
+                time: record.createdAt)
+            switch try await send(command) {
+            case .run(let id): return self.record(id) ?? record
+            case .unknownModule(let name):
+                throw NodeError(.unavailable("no node with module \(name) has joined the cluster yet"))
+            case .queueFull where limits.overflowPolicy == .queue && LoopInstant.now() < deadline:
+                if !hasWaited { await office.countEnforced("queue") }
+                hasWaited = true
+                guard await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline) else { throw .full }
+            case .queueFull, .done, .stale, .unknownRun:
+                await office.countEnforced("reject")
+                throw .full
+            }
+        }
+    }
+
+    func waitForEnd(_ id: String) async -> RunRecord? {
+        while let record = record(id) {
+            if record.state.isOver { return record }
+            guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { break }
+        }
+        return nil
+    }
+
+    func cancel(_ id: String) async throws(NodeError) {
+        switch try await send(.cancel(run: id, time: WallClockInstant.now().description)) {
+        case .unknownRun: throw .noRun(id)
+        case .stale: throw .state("run \(id) has already ended")
+        case .done, .run, .queueFull, .unknownModule: break
+        }
+    }
+
+    /// The run for a cron time, or for a manual trigger if `time` is nil.
+    func scheduledRun(of module: String, at time: WallClockInstant?) -> ControlRun {
+        var order = RunOffice.Order(modules: [module], origin: .schedule)
+        order.idempotencyKey = time.map { "schedule \(module) \(ScheduledRun.text(of: $0))" }
+        return ControlRun(RunRecord(order, id: Self.identifiers.next()), office)
+    }
+
+    private func record(_ id: String) -> RunRecord? {
+        client.replica.read { $0.runs[id] }.flatMap(RunRecord.init)
+    }
+
+    /// Watches the replica, so that waiting callers add nothing to the log.
+    private func waitForFreeSpace(limit: Int, until deadline: LoopInstant) async -> Bool {
+        while LoopInstant.now() < deadline, (try? await Task.sleep(for: ClusterMember.tick)) != nil {
+            if client.replica.read(\.runs.waiting.count) < limit { return true }
+        }
+        return false
+    }
+
+    // MARK: Pauses and settings
+
+    func setPaused(_ scope: String, _ isPaused: Bool) async throws(NodeError) {
+        _ = try await send(.setPaused(scope: scope, isPaused: isPaused))
+        await office.applyClusterSettings(client.replica)
+    }
+
+    /// As `NodeSettings.change`, for the whole cluster.
+    func changeSetting(
+        _ kind: NodeSettings.Kind, _ name: String, from version: Int, to entry: NodeSettings.Entry?
+    ) async throws -> Int {
+        while true {
+            try await client.raft.readBarrier()
+            let current = client.replica.read(\.settings)
+            var table = NodeSettings.Table(current) ?? NodeSettings.Table()
+            let changed = try table.change(kind, name, from: version, to: entry)
+            let next = ControlSettings(table)
+            guard next.document.utf8.count <= max(Self.settingsBytesMax, current.document.utf8.count) else {
+                throw NodeError.state("the entries under /config would exceed 1 MiB: delete unused ones")
+            }
+            // Otherwise another change came first, and the version is checked again.
+            guard try await send(.replaceSettings(revision: current.revision, with: next)) == .done else {
+                continue
+            }
+            await office.applyClusterSettings(client.replica)
+            return changed
+        }
+    }
+
+    private func send(_ command: ControlCommand) async throws(NodeError) -> ControlResult {
+        do {
+            return try await client.send(command)
+        } catch {
+            throw NodeError(error)
+        }
+    }
+}

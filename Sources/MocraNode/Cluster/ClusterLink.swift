@@ -1,0 +1,70 @@
+import Logging
+import MocraCluster
+import MocraEngine
+
+/// This node's Raft member with its replica of the control state. It exists before the rest of the node,
+/// which needs it for the shared cache.
+struct ClusterLink: Sendable {
+    let client: ControlClient
+    /// Yields when the control state or a local run has changed. Changes are coalesced.
+    let changes: AsyncStream<Void>
+    let wake: @Sendable () -> Void
+
+    /// Opens the Raft log. Nil without `[raft]`.
+    ///
+    /// - Parameter onFailure: Called if the member cannot continue, for example on a full disk.
+    init?(
+        name: String, _ setup: RunOffice.Setup, _ log: Logger,
+        onFailure: @escaping @Sendable (NodeError) -> Void
+    ) throws(NodeError) {
+        let raft = setup.configuration.raft
+        guard raft.isEnabled, let address = raft.address else { return nil }
+        for module in setup.modules { _ = try module.schedule() }
+        var options = RaftOptions(
+            clusterName: name, nodeName: setup.nodeID, address: address,
+            directory: raft.dataDirectory ?? setup.configuration.node.dataDirectory + "/raft")
+        options.advertise = raft.advertise
+        options.peers = raft.peers
+        options.heartbeatMs = raft.heartbeatMs
+        options.electionTimeoutMs = raft.electionTimeoutMs
+        options.snapshotInterval = raft.snapshotInterval
+        options.votersWanted = raft.voters
+        (options.tlsCert, options.tlsKey, options.tlsCA) = (raft.tlsCert, raft.tlsKey, raft.tlsCA)
+        options.allowsPlaintext = raft.allowsPlaintext
+        let (stream, continuation) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+        changes = stream
+        wake = { continuation.yield() }
+        let replica = ControlReplica(onChange: wake)
+        do throws(ClusterError) {
+            let node = try RaftNode(options, state: replica, log: log) { onFailure(NodeError($0)) }
+            client = ControlClient(node, replica)
+        } catch {
+            throw NodeError(error)
+        }
+    }
+
+    /// Nil if the cache's backend is local.
+    func replicatedCache(_ configuration: CacheConfiguration) -> SharedCache? {
+        configuration.backend == .raftRocksDB ? SharedCache(client, configuration) : nil
+    }
+
+    func close() async { await client.raft.stop() }
+}
+
+extension NodeError {
+    /// Stands in a `store` error for a cluster without a quorum; the released enum cannot gain a case.
+    static let clusterPath = "cluster"
+
+    init(_ error: ClusterError) {
+        switch error {
+        case .unavailable(let reason): self = .store(.io(path: Self.clusterPath, reason: reason))
+        case .refused(let reason): self = .state(reason)
+        case .configuration(let reason): self = .configuration(reason)
+        case .storage(let reason): self = .store(.io(path: "raft", reason: reason))
+        }
+    }
+
+    var isClusterUnavailable: Bool {
+        if case .store(.io(Self.clusterPath, _)) = self { true } else { false }
+    }
+}

@@ -1,0 +1,74 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import Synchronization
+
+/// The parts that make a node a member of a cluster, and the order in which they start and stop.
+final class ClusterMember: Sendable {
+    /// How often the loops look at their clocks.
+    static let tick = Duration.milliseconds(100)
+
+    let control: ClusterControl
+    let schedules: ClusterSchedules
+    let peers: ClusterPeers
+    private let link: ClusterLink
+    private let office: RunOffice
+    private let lease: NodeLease
+    private let synchronizer: RunSynchronizer
+    private let loops = Mutex<[Task<Void, Never>]>([])
+
+    init(_ link: ClusterLink, _ office: RunOffice) {
+        self.link = link
+        self.office = office
+        control = ClusterControl(link.client, office)
+        schedules = ClusterSchedules(control)
+        peers = ClusterPeers(link.client)
+        lease = NodeLease(link.client, office)
+        synchronizer = RunSynchronizer(control, lease)
+    }
+
+    var raft: RaftNode { link.client.raft }
+
+    var report: ClusterReport { ClusterReport(link.client, office.setup, hasLease: lease.isValid) }
+
+    /// Returns once the member listens. It joins and acquires its lease in the background.
+    func start(acceptsRuns: @escaping @Sendable () async -> Bool) async throws(NodeError) {
+        do throws(ClusterError) {
+            try await raft.start()
+        } catch {
+            throw NodeError(error)
+        }
+        let duties = LeaderDuties(link.client, schedules, office.log)
+        let started = [
+            Self.repeating { [lease] in await lease.renewIfDue(acceptsRuns: await acceptsRuns()) },
+            Self.repeating { await duties.perform() },
+            Self.repeating { [office, link] in
+                await office.abortIfLeaseLapsed()
+                link.wake()
+            },
+            Task { [link, synchronizer] in
+                for await _ in link.changes { await synchronizer.synchronize() }
+            },
+        ]
+        loops.withLock { $0 = started }
+    }
+
+    /// Call after the runs have drained. Reports them, gives up the lease and hands over leadership.
+    func stop() async {
+        let running = loops.withLock { $0 }
+        for loop in running { loop.cancel() }
+        for loop in running { await loop.value }
+        if raft.status.leader != nil {
+            await synchronizer.synchronize()
+            await lease.release()
+        }
+        await link.close()
+    }
+
+    private static func repeating(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
+        Task {
+            // The sleep fails only when the task is cancelled.
+            repeat { await body() } while (try? await Task.sleep(for: tick)) != nil
+        }
+    }
+}

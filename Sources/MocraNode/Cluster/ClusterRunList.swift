@@ -1,0 +1,93 @@
+import Foundation
+import HTTPTypes
+import MocraCluster
+import MocraEngine
+import MocraRaft
+
+/// `GET /runs` in a cluster: records from the control state, with live figures from the nodes that run them.
+struct ClusterRunList: Sendable {
+    private struct Page: Encodable {
+        var runs: [Shown]
+        var next: String?
+    }
+
+    private struct Shown: Encodable {
+        var view: NodeRoutes.RunView
+        /// The owner's current view of the same run, which replaces `view`.
+        var live: APIValue?
+
+        func encode(to encoder: any Encoder) throws {
+            if let live { try live.encode(to: encoder) } else { try view.encode(to: encoder) }
+        }
+    }
+
+    /// Live figures are optional, so a slow owner must not hold up the list.
+    private static let ownerTimeoutMs = 500
+
+    private let cluster: ClusterMember
+    private let node: NodeRoutes
+
+    init(_ cluster: ClusterMember, _ node: NodeRoutes) {
+        self.cluster = cluster
+        self.node = node
+    }
+
+    @Sendable func one(_ call: APICall) async throws -> APIAnswer {
+        let id = call.place["id"] ?? ""
+        guard let run = cluster.control.client.replica.read({ $0.runs[id] }), let record = RunRecord(run) else {
+            throw NodeError.noRun(id)
+        }
+        return try .json(try await show([(run, record)], call)[0])
+    }
+
+    @Sendable func list(_ call: APICall) async throws -> APIAnswer {
+        let (limit, state) = (try node.limit(call), try node.stateFilter(call))
+        let (before, module) = (try node.cursor(call)?.description, call.query["module"])
+        let candidates = cluster.control.client.replica.read { control in
+            control.runs.all.values.filter { run in
+                (before.map { run.id < $0 } ?? true) && (module.map { run.versions[$0] != nil } ?? true)
+                    && (state.map { $0.isOver != run.isUnfinished } ?? true)
+            }
+        }
+        var found: [(ControlRun, RunRecord)] = []
+        for run in candidates.sorted(by: { $0.id > $1.id }) where found.count <= limit {
+            if let record = RunRecord(run), state ?? record.state == record.state { found.append((run, record)) }
+        }
+        let page = Array(found.prefix(limit))
+        return try .json(Page(runs: try await show(page, call), next: found.count > limit ? page.last?.0.id : nil))
+    }
+
+    private func show(_ runs: [(ControlRun, RunRecord)], _ call: APICall) async throws -> [Shown] {
+        let views = cluster.control.client.replica.read { control in
+            let placement = runs.contains { $0.0.phase == .queued } ? RunPlacementMachine(control) : nil
+            return runs.map { run, record in
+                let pause = run.isUnfinished ? ControlMachine.pause(of: run, among: control.paused) : nil
+                var waitsFor = run.waitsFor
+                if run.phase == .queued, case .wait(let reason)? = placement?.decide(run) { waitsFor = reason }
+                if run.isUnfinished, let owner = run.owner.flatMap({ control.nodes[$0] }), !owner.isLive {
+                    waitsFor = "node \(owner.profile.name) is down: the run moves after raft.grace_ms"
+                }
+                return NodeRoutes.RunView(record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
+            }
+        }
+        let owners = Set(runs.filter { $0.1.state == .running }.compactMap(\.0.owner))
+        let live = try await runningRuns(on: owners, caller: call.caller)
+        return views.map { view in
+            let current = view.record.state == .running && view.record.isCancelled != true
+            return Shown(view: view, live: current ? live[[view.record.id, view.record.node]] : nil)
+        }
+    }
+
+    /// Keyed by run id and node name: a fenced node may still list a run that has moved.
+    private func runningRuns(on owners: Set<MemberID>, caller: APICaller) async throws -> [[String?]: APIValue] {
+        guard !owners.isEmpty else { return [:] }
+        let call = APICall(query: ["state": "running", "limit": "1000"], caller: caller)
+        let replies = try await cluster.peers.ask(.get, "/runs", call, of: owners, timeoutMs: Self.ownerTimeoutMs)
+        var found: [[String?]: APIValue] = [:]
+        for answer in [try await node.runs(call)] + replies.compactMap(\.answer) {
+            guard case .array(let runs)? = answer.json?["runs"] else { continue }
+            for run in runs { found[[run["id"]?.string, run["node"]?.string]] = run }
+        }
+        return found
+    }
+}

@@ -1,0 +1,184 @@
+import HTTPTypes
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraRaft
+
+/// Makes the routes about runs and their data respond for the whole cluster, from any node.
+struct ClusterWideRoutes: Sendable {
+    private typealias Handler = @Sendable (APICall) async throws -> APIAnswer
+
+    private let cluster: ClusterMember
+    private let node: NodeRoutes
+
+    init(_ cluster: ClusterMember, _ node: NodeRoutes) {
+        self.cluster = cluster
+        self.node = node
+    }
+
+    func widen(_ local: APIRoute) -> APIRoute {
+        var route = local
+        let runs = ClusterRunList(cluster, node)
+        switch (local.method, local.pattern) {
+        case (.get, "/runs"): route.handle = refreshing(runs.list)
+        case (.get, "/runs/{id}"): route.handle = refreshing(runs.one)
+        case (.post, "/runs/{id}/cancel"):
+            route.handle = { call in
+                try await cluster.control.cancel(call.place["id"] ?? "")
+                return NodeRoutes.doneAnswer
+            }
+        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"):
+            route.handle = refreshing { try await askOwner(local, $0) }
+        case (.get, "/modules"), (_, "/schedules"), (_, "/schedules/{id}/fire"):
+            route.handle = refreshing(local.handle)
+        case (_, let pattern) where pattern.hasPrefix("/config/"): route.handle = refreshing(local.handle)
+        case (_, let pattern) where pattern.hasPrefix("/dlq/messages/"):
+            route.handle = { try await askUntilFound(local, $0) }
+        case (_, "/dlq/messages"), (_, "/dlq/stats"), (_, "/dlq/requeue"), (_, "/why"), (_, "/suspensions"),
+            (_, "/control/fallback-gates/{module}"):
+            route.handle = { try await askAll(local, $0) }
+            if case .object(let members)? = local.answers.1 {
+                route.answers.1 = .object(members + [.init("unavailable", .array(.string), isRequired: false)])
+            }
+        default: return local
+        }
+        if !route.others.contains(where: { $0.0 == 503 }) {
+            route.others.append((503, "The cluster has no quorum, or a node that is needed is unreachable."))
+        }
+        return route
+    }
+
+    /// Reads are linearizable with a quorum. Without one they use the local replica, and say so.
+    private func refreshing(_ handle: @escaping Handler) -> Handler {
+        { call in
+            if await cluster.control.refresh() { return try await handle(call) }
+            do {
+                var answer = try await handle(call)
+                if let name = HTTPField.Name("Mocra-Stale") { answer.headers[name] = "true" }
+                return answer
+            } catch {
+                // What this replica lacks may well exist.
+                guard fault(error).status == 404 else { throw error }
+                throw ClusterError.unavailable("the cluster has no leader, or this node cannot reach it")
+            }
+        }
+    }
+
+    private func askOwner(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+        // A suspension's id starts with its run's.
+        let id = String((call.place["id"] ?? "").prefix { $0 != "." })
+        guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
+            return try await route.handle(call)
+        }
+        guard let owner = run.owner else {
+            guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
+            return try .json(["fetches": [String]()])
+        }
+        if owner == cluster.raft.status.memberID { return try await route.handle(call) }
+        let reply = try await cluster.peers.ask(route.method, route.pattern, call, of: [owner]).first
+        guard let answer = reply?.answer else { throw Self.unreachable([reply?.node ?? "that ran it"]) }
+        return answer
+    }
+
+    /// For a dead letter, which exists on one node at most.
+    private func askUntilFound(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+        let own = await ownAnswer(route, call)
+        guard own.status == 404 || own.status == 409 else { return own }
+        let replies = try await cluster.peers.ask(route.method, route.pattern, call)
+        if let found = replies.compactMap(\.answer).filter({ $0.status != 404 && $0.status != 409 })
+            .min(by: { $0.status < $1.status })
+        {
+            return found
+        }
+        let missing = replies.filter { $0.answer == nil }.map(\.node)
+        guard missing.isEmpty else { throw Self.unreachable(missing) }
+        return own
+    }
+
+    /// Merges the responses of all nodes, and lists the nodes that are missing from the result.
+    private func askAll(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+        let own = await ownAnswer(route, call)
+        guard own.status != 400 else { return own }
+        var replies = [ClusterPeers.Reply(node: node.office.setup.nodeID, answer: own)]
+        if route.method == .post, let limit = try call.body?.number("limit", 1...100_000) {
+            replies += try await askInTurn(route, call, limit: limit, after: own)
+        } else {
+            replies += try await cluster.peers.ask(route.method, route.pattern, call)
+        }
+        let missing = replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node)
+        let parts = replies.compactMap { $0.answer?.json }
+        guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) }) else {
+            guard missing.isEmpty else { throw Self.unreachable(missing) }
+            return own
+        }
+        if case .array(let messages)? = merged["messages"] {
+            let limit = try node.limit(call)
+            let page = messages.sorted { $0["id"]?.string ?? "" > $1["id"]?.string ?? "" }.prefix(limit)
+            merged["next"] = merged["next"] != nil || messages.count > limit ? page.last?["id"] : nil
+            merged["messages"] = .array(Array(page))
+        }
+        if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
+        return try .json(merged)
+    }
+
+    /// Requeues on one node after another, so that `limit` holds for the cluster.
+    private func askInTurn(
+        _ route: APIRoute, _ call: APICall, limit: Int, after own: APIAnswer
+    ) async throws -> [ClusterPeers.Reply] {
+        func used(_ answer: APIAnswer?) -> Int {
+            ["done", "gone", "scheduled"].reduce(0) { $0 + (answer?.json?[$1]?.integer ?? 0) }
+        }
+        guard case .object(var fields)? = APIAnswer(content: .bytes(call.body?.bytes ?? [])).json else { return [] }
+        var (left, replies) = (limit - used(own), [ClusterPeers.Reply]())
+        for member in cluster.raft.status.members where left > 0 {
+            fields["limit"] = .number(Double(left))
+            var part = call
+            part.body = try APIBody(APIAnswer.json(fields).bytes, known: Array(fields.keys))
+            for reply in try await cluster.peers.ask(route.method, route.pattern, part, of: [member.id]) {
+                left -= used(reply.answer)
+                replies.append(reply)
+            }
+        }
+        return replies
+    }
+
+    private func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
+        do {
+            return try await route.handle(call)
+        } catch {
+            return fault(error).answer
+        }
+    }
+
+    private func fault(_ error: any Error) -> APIFault { APIFault(error, node.office.log, request: "API request") }
+
+    private static func unreachable(_ nodes: [String]) -> APIFault {
+        APIFault(
+            503, "node_unavailable", "the data may be on an unreachable node: \(nodes.joined(separator: ", "))",
+            hint: "see GET /cluster/nodes", retryAfterS: 10)
+    }
+}
+
+extension APIValue {
+    subscript(name: String) -> APIValue? {
+        if case .object(let members) = self { members[name] } else { nil }
+    }
+
+    var string: String? {
+        if case .string(let text) = self { text } else { nil }
+    }
+
+    fileprivate var integer: Int? {
+        if case .number(let number) = self { Int(exactly: number) } else { nil }
+    }
+
+    /// Adds numbers, concatenates arrays and merges objects by member.
+    fileprivate func merged(with other: APIValue) -> APIValue {
+        switch (self, other) {
+        case (.number(let left), .number(let right)): .number(left + right)
+        case (.array(let left), .array(let right)): .array(left + right)
+        case (.object(let left), .object(let right)): .object(left.merging(right) { $0.merged(with: $1) })
+        default: self
+        }
+    }
+}

@@ -1,0 +1,83 @@
+// Conversions between the node's records and the JSON documents that the control state carries for it.
+
+import Foundation
+import MocraCluster
+import MocraEngine
+
+private func json(_ value: some Encodable) -> String {
+    do {
+        return String(decoding: try NodeFiles.encoder.encode(value), as: UTF8.self)
+    } catch {
+        preconditionFailure("strings and integers always encode: \(error)")
+    }
+}
+
+extension ControlRun {
+    /// A module that this node lacks gets version 0, which asks for the newest one in the cluster.
+    init(_ record: RunRecord, _ office: RunOffice) {
+        let setup = office.setup
+        let versions = record.modules.map { name in (name, setup.modules.first { $0.name == name }?.version ?? 0) }
+        self.init(id: record.id, versions: Dictionary(versions) { first, _ in first }, record: json(record))
+        priority = record.priority
+        idempotencyKey = record.idempotencyKey
+        if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
+        let configuration = office.settings.resolve(setup.configuration, .init(record)).configuration
+        politenessDelayMs = Int64(configuration.politeness.delayMs)
+        if let limit = configuration.limits.accounts.first(where: { $0.matches(record.account) }) {
+            quotas["account \(limit.match) (limits.accounts)"] = limit.runsMax
+        }
+        phase = Phase(record.state)
+        hasStarted = record.starts > 0
+    }
+}
+
+extension ControlRun.Phase {
+    init(_ state: RunRecord.State) {
+        switch state {
+        case .queued: self = .queued
+        case .running: self = .active
+        case .suspended: self = .suspended
+        case .completed, .limited, .stopped, .failed, .cancelled: self = .ended
+        }
+    }
+}
+
+extension ControlRun.Report {
+    init(_ record: RunRecord, phase: ControlRun.Phase, waitsFor: String?) {
+        self.init(phase: phase, hasStarted: record.starts > 0, waitsFor: waitsFor, record: json(record))
+    }
+}
+
+extension RunRecord {
+    /// The owner's last report, with what the cluster has decided since. Nil if the record does not decode.
+    init?(_ run: ControlRun) {
+        guard let decoded = try? NodeFiles.decoder.decode(Self.self, from: Data(run.record.utf8)) else {
+            return nil
+        }
+        self = decoded
+        if run.isUnfinished, epoch != run.epoch || run.phase == .queued {
+            state = .queued
+            if run.owner == nil { (node, epoch) = (nil, nil) }
+        }
+        guard let cancellation = run.cancellation else { return }
+        if run.phase == .ended {
+            (state, endedAt, reason, isCancelled) = (.cancelled, cancellation.time, cancellation.reason, nil)
+        } else {
+            isCancelled = true
+        }
+    }
+}
+
+extension ControlSettings {
+    init(_ table: NodeSettings.Table) { self.init(revision: table.revision, document: json(table)) }
+}
+
+extension NodeSettings.Table {
+    /// Nil if the cluster has no settings yet.
+    init?(_ settings: ControlSettings) {
+        guard let table = try? NodeFiles.decoder.decode(Self.self, from: Data(settings.document.utf8)) else {
+            return nil
+        }
+        self = table
+    }
+}

@@ -1,0 +1,72 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+
+/// What only the Raft leader does: it expires leases, drops removed nodes and fires cron schedules.
+/// Every command is conditional, so a deposed leader that still sends one does no harm.
+actor LeaderDuties {
+    /// How long a new leader waits before it hands over because of its clock. The members' clock offsets are
+    /// outdated until each has renewed its lease.
+    private static let settleMs = 10_000
+
+    private let client: ControlClient
+    private let schedules: ClusterSchedules
+    private let log: Logger
+    private var leadership: (term: UInt64, since: LoopInstant)?
+    /// The last renewal seen of each live node, on this node's monotonic clock.
+    private var seen: [MemberID: (renewals: UInt64, at: LoopInstant)] = [:]
+
+    init(_ client: ControlClient, _ schedules: ClusterSchedules, _ log: Logger) {
+        self.client = client
+        self.schedules = schedules
+        self.log = log
+    }
+
+    func perform() async {
+        let status = client.raft.status
+        guard status.role == .leader, let member = status.memberID else { return }
+        if leadership?.term != status.term {
+            // Nobody could renew without a leader, so every node gets a full term from now.
+            leadership = (status.term, .now())
+            seen = [:]
+        }
+        do throws(ClusterError) {
+            try await expireLeases(status)
+            if ClusterReport.clockSkewMs(of: member, client.replica) == nil {
+                try await schedules.fireDue()
+            } else if let since = leadership?.since, since.milliseconds(to: .now()) > Self.settleMs {
+                log.error("this node's clock differs from the other nodes': handing over leadership")
+                leadership?.since = .now()
+                try await client.raft.transferLeadership(to: nil)
+            }
+        } catch {
+            log.debug("a leader task will be retried: \(error)")
+        }
+    }
+
+    private func expireLeases(_ status: RaftStatus) async throws(ClusterError) {
+        let nodes = client.replica.read(\.nodes)
+        let now = LoopInstant.now()
+        seen = seen.filter { nodes[$0.key]?.renewals == $0.value.renewals }
+        for (member, node) in nodes {
+            guard node.isLive else {
+                if !status.members.contains(where: { $0.id == member }) {
+                    try await client.send(.forget(member: member))
+                }
+                continue
+            }
+            guard let last = seen[member] else {
+                seen[member] = (node.renewals, now)
+                continue
+            }
+            guard last.at.milliseconds(to: now) >= node.profile.leaseMs,
+                try await client.send(.expire(member: member, renewals: last.renewals)) == .done
+            else { continue }
+            log.warning(
+                "the lease of node \(node.profile.name) expired: its runs move unless it returns within raft.grace_ms"
+            )
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+import Synchronization
+
+/// Renews this node's lease through the Raft log. The node fetches only while it holds the lease.
+final class NodeLease: Sendable {
+    private struct State {
+        /// When the last confirmed renewal was sent.
+        var renewedAt: LoopInstant?
+        var validUntil = LoopInstant(nanoseconds: 0)
+    }
+
+    private let client: ControlClient
+    private let office: RunOffice
+    private let state = Mutex(State())
+
+    init(_ client: ControlClient, _ office: RunOffice) {
+        self.client = client
+        self.office = office
+    }
+
+    var isValid: Bool { state.withLock { LoopInstant.now() < $0.validUntil } }
+
+    /// Whether a renewal has ever been applied here, which shows that the replica has caught up.
+    var wasAcquired: Bool { state.withLock { $0.renewedAt != nil } }
+
+    /// Renews four times per term, and whenever the node's profile or availability changes.
+    func renewIfDue(acceptsRuns: Bool) async {
+        let status = client.raft.status
+        guard let member = status.memberID, status.leader != nil else { return }
+        let profile = ControlNode.Profile(office.setup)
+        let known = client.replica.read { $0.nodes[member] }
+        let sentAt = LoopInstant.now()
+        let ageMs = state.withLock { $0.renewedAt?.milliseconds(to: sentAt) }
+        let isCurrent = known?.profile == profile && ageMs != nil
+        if isCurrent, known?.acceptsRuns == acceptsRuns, known?.isLive == true, let ageMs,
+            ageMs < profile.leaseMs / 4
+        {
+            return
+        }
+        let command = ControlCommand.renew(
+            member: member, profile: isCurrent ? nil : profile, acceptsRuns: acceptsRuns,
+            wallClockMs: WallClockInstant.now().milliseconds)
+        // The next tick retries, and health reports the missing lease.
+        guard (try? await client.send(command)) == .done else { return }
+        // The leader waits a full term from when it applied the renewal. The margin covers clock drift.
+        let validUntil = sentAt.advanced(byMs: Int(profile.leaseMs * 8 / 10))
+        state.withLock { $0 = State(renewedAt: sentAt, validUntil: validUntil) }
+        await office.extendLease(to: validUntil, of: member, client.replica)
+    }
+
+    /// Ends the lease early, so that runs which have not started move at once. No engine may be running.
+    func release() async {
+        guard let member = client.raft.status.memberID, wasAcquired,
+            let renewals = client.replica.read({ $0.nodes[member]?.renewals })
+        else { return }
+        // If this fails, the lease expires at the end of its term.
+        _ = try? await client.send(.expire(member: member, renewals: renewals))
+    }
+}
+
+extension ControlNode.Profile {
+    fileprivate init(_ setup: RunOffice.Setup) {
+        self.init(name: setup.nodeID)
+        let configuration = setup.configuration
+        capacity = configuration.crawler.taskConcurrency
+        leaseMs = Int64(configuration.raft.leaseMs)
+        graceMs = Int64(configuration.raft.graceMs)
+        retentionMs = Int64(configuration.store.runsKeptMs)
+        for module in setup.modules {
+            var entry = ControlNode.Module(version: module.version)
+            entry.cron = module.cron
+            entry.isLocked = module.traits.isLocked
+            entry.hasRateLimit = module.traits.hasRateLimit || configuration.download.rateLimit != nil
+            entry.seedDomains = module.traits.seedDomains
+            modules[module.name] = entry
+        }
+    }
+}

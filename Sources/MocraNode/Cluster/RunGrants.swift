@@ -1,0 +1,61 @@
+import MocraEngine
+import MocraFastPath
+
+/// The runs that the cluster lets this node execute, and the lease that fences them.
+struct RunGrants: Sendable {
+    /// Runs that are active on this node in the control state.
+    private(set) var granted: Set<String> = []
+    /// Runs that ended under their current epoch. If one is reopened, it needs a new grant.
+    private(set) var spent: Set<String> = []
+    /// Cluster-wide pauses.
+    var pauses: Set<PauseScope> = []
+    var settingsRevision = 0
+    private var validUntil = LoopInstant(nanoseconds: 0)
+    /// One per engine, so that a renewal never revives a run that has moved.
+    private var leases: [String: LeaseDeadline] = [:]
+    private var changed: Set<String> = []
+    private let onChange: @Sendable () -> Void
+
+    init(onChange: @escaping @Sendable () -> Void) { self.onChange = onChange }
+
+    var hasLease: Bool { LoopInstant.now() < validUntil }
+
+    func allows(_ id: String) -> Bool { granted.contains(id) && !spent.contains(id) && hasLease }
+
+    mutating func grant(_ id: String) { granted.insert(id) }
+
+    mutating func revoke(_ id: String) {
+        granted.remove(id)
+        spent.remove(id)
+        leases[id] = nil
+    }
+
+    mutating func extend(to deadline: LoopInstant) {
+        validUntil = deadline
+        for lease in leases.values { lease.extend(to: deadline) }
+    }
+
+    /// The deadline for an engine that starts now. It has already passed if the grant was revoked meanwhile.
+    mutating func lease(for id: String) -> LeaseDeadline {
+        let lease = LeaseDeadline()
+        guard granted.contains(id) else { return lease }
+        lease.extend(to: validUntil)
+        leases[id] = lease
+        return lease
+    }
+
+    mutating func engineEnded(_ id: String, isOver: Bool) {
+        leases[id] = nil
+        if isOver, granted.contains(id) { spent.insert(id) }
+    }
+
+    mutating func recordChanged(_ id: String) {
+        changed.insert(id)
+        onChange()
+    }
+
+    mutating func takeChanged() -> Set<String> {
+        defer { changed = [] }
+        return changed
+    }
+}

@@ -1,0 +1,143 @@
+// Aligns the node's runs with the control state. The control state decides who owns a run; the owner's record
+// decides how far the run has come.
+
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+
+extension RunOffice {
+    /// What the control state has to be told about a run.
+    enum Update: Sendable {
+        case report(id: String, epoch: FencingToken, ControlRun.Report)
+        /// The run is on this disk, but belongs to an earlier member id.
+        case claim(id: String, epoch: FencingToken)
+        /// The control state does not know the run.
+        case adopt(ControlRun)
+    }
+
+    /// Called after a renewal has been applied locally. Runs that moved meanwhile are fenced first.
+    func extendLease(to deadline: LoopInstant, of member: MemberID, _ replica: ControlReplica) {
+        for id in grants?.granted ?? [] {
+            let run = replica.read { $0.runs[id] }
+            guard run?.owner != member || run?.phase != .active || run?.epoch != table.runs[id]?.epoch else {
+                continue
+            }
+            revoke(id)
+        }
+        grants?.extend(to: deadline)
+        applyClusterSettings(replica)
+        beginNext()
+    }
+
+    func abortIfLeaseLapsed() {
+        guard grants?.hasLease == false else { return }
+        for engine in engines.values { engine.cancel() }
+    }
+
+    func applyClusterSettings(_ replica: ControlReplica) {
+        let (replicated, scopes) = replica.read { ($0.settings, $0.paused) }
+        let pauses = Set(scopes.compactMap(PauseScope.init))
+        guard replicated.revision != grants?.settingsRevision || pauses != grants?.pauses else { return }
+        if let table = NodeSettings.Table(replicated) { settings.replace(with: table) }
+        grants?.settingsRevision = replicated.revision
+        grants?.pauses = pauses
+        applyPauses()
+    }
+
+    /// Aligns the given runs and those that changed locally; nil `ids` means all of this node's runs.
+    func align(_ ids: Set<String>?, as member: MemberID, _ replica: ControlReplica) -> [Update] {
+        applyClusterSettings(replica)
+        var pending = (ids ?? Set(table.runs.keys)).union(replica.takeChangedRuns())
+        pending.formUnion(grants?.takeChanged() ?? [])
+        // A pause or a circuit breaker can block a run without changing its record.
+        for id in grants?.granted ?? [] {
+            guard let record = table.runs[id], record.state == .queued else { continue }
+            if replica.read({ $0.runs[id]?.waitsFor }) != blocker(of: record) { pending.insert(id) }
+        }
+        guard !pending.isEmpty else { return [] }
+        let runs = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
+        for (id, run) in runs { follow(run, id: id, as: member) }
+        beginNext()
+        return runs.compactMap { update(of: $0.run, id: $0.id, as: member) }
+    }
+
+    func countEnforced(_ policy: String) { enforced[policy, default: 0] += 1 }
+
+    /// Applies the cluster's decisions to the local record.
+    private func follow(_ run: ControlRun?, id: String, as member: MemberID) {
+        let local = table.runs[id]
+        let isGranted = run?.owner == member && run?.phase == .active
+        if local != nil, !isGranted || local?.epoch != run?.epoch { revoke(id) }
+        guard let run, !Self.isClaimable(run, local, by: member) else { return }
+        if run.owner != member || local?.epoch != run.epoch {
+            // The record changes only after its engine has ended, which triggers another round.
+            guard tasks[id] == nil else { return }
+            guard run.owner == member else { return abandon(local) }
+            guard var record = local ?? (isGranted ? RunRecord(run)?.restarted : nil) else { return }
+            // A run that comes back resumes from the state that it left here.
+            if isGranted { (record.state, record.endedAt, record.reason) = (.queued, nil, nil) }
+            (record.node, record.epoch) = (setup.nodeID, run.epoch)
+            table.put(record)
+            save(id)
+        }
+        if isGranted { grants?.grant(id) }
+        if run.cancellation != nil, table.runs[id]?.isCancelled != true {
+            // It fails only for a run that has already ended, whose report then settles the state.
+            try? cancel(id)
+        }
+    }
+
+    private func update(of run: ControlRun?, id: String, as member: MemberID) -> Update? {
+        guard let record = table.runs[id] else { return nil }
+        guard let run else {
+            // Finished runs that the cluster once knew were dropped by its retention.
+            let isNew = record.node == nil || ControlRun.Phase(record.state) != .ended
+            var named = record
+            named.node = setup.nodeID
+            return isNew ? .adopt(ControlRun(named, self)) : nil
+        }
+        guard let epoch = run.epoch, epoch == record.epoch else { return nil }
+        if Self.isClaimable(run, record, by: member) { return .claim(id: id, epoch: epoch) }
+        guard run.owner == member else { return nil }
+        var phase = ControlRun.Phase(record.state)
+        if phase == .queued, run.phase == .active, grants?.spent.contains(id) == false { phase = .active }
+        let waitsFor = phase == .active && record.state == .queued ? blocker(of: record) : nil
+        let report = ControlRun.Report(record, phase: phase, waitsFor: waitsFor)
+        return report == run.report ? nil : .report(id: id, epoch: epoch, report)
+    }
+
+    private static func isClaimable(_ run: ControlRun, _ local: RunRecord?, by member: MemberID) -> Bool {
+        run.owner != member && !run.isUnfinished && run.epoch != nil && run.epoch == local?.epoch
+    }
+
+    private func blocker(of record: RunRecord) -> String? {
+        table.pause(of: record).map { "\($0) is paused" } ?? holdUp(of: record, table) ?? record.reason
+    }
+
+    private func revoke(_ id: String) {
+        grants?.revoke(id)
+        engines[id]?.cancel()
+    }
+
+    /// Keeps the directory of a run that moved until retention removes it, but hides its dead letters.
+    private func abandon(_ local: RunRecord?) {
+        guard var record = local, record.node == nil || record.epoch != nil else { return }
+        record.node = setup.nodeID
+        (record.state, record.epoch, record.isCancelled, record.deadLetters) = (.cancelled, nil, nil, 0)
+        (record.reason, record.endedAt) = ("moved to another node", WallClockInstant.now().description)
+        table.put(record)
+        save(record.id)
+        log(of: record).warning("run \(record.id) moved to another node while this node had no lease")
+    }
+}
+
+extension RunRecord {
+    /// The record for a node that has none of the run's state.
+    fileprivate var restarted: RunRecord {
+        var record = self
+        (record.figures, record.deadLetters, record.isCancelled) = (RunFigures(), 0, nil)
+        return record
+    }
+}

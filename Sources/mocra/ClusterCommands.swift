@@ -1,0 +1,213 @@
+// `mocra cluster`: status and membership through a node's API.
+import ArgumentParser
+internal import Foundation
+internal import MocraEngine
+internal import MocraFastPath
+
+struct ClusterCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cluster", abstract: "Create, inspect and change a Raft cluster.",
+        discussion: "Example: mocra cluster status --api http://127.0.0.1:8080 --key-file keys",
+        subcommands: [
+            Certs.self, Init.self, Join.self, Status.self, Ping.self, WaitHealthy.self, Add.self, Remove.self,
+            Transfer.self, Recover.self,
+        ])
+
+    struct Init: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Found a cluster with this node as its first member.",
+            discussion: """
+                Run it once, against one node. Nodes that list it in raft.peers then join by themselves. It is \
+                refused if the node or one of its peers already belongs to a cluster.
+
+                Example: mocra cluster init --api http://10.0.0.1:8080 --key-file keys
+                """)
+
+        @OptionGroup var node: NodeAddress
+
+        func run() async throws {
+            _ = try await node.ask("/cluster/init", method: "POST")
+            let id = try await node.ask("/cluster/nodes")["cluster_id"].text ?? ""
+            Terminal.printError("mocra: founded cluster \(id)")
+        }
+    }
+
+    struct Join: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Make this node join the cluster of a peer.",
+            discussion: "Example: mocra cluster join 10.0.0.1:7000 --api http://10.0.0.4:8080")
+
+        @OptionGroup var node: NodeAddress
+        @Argument(help: "Raft address of any member, as HOST:PORT.")
+        var address: String
+
+        func run() async throws {
+            _ = try await node.ask("/cluster/join", method: "POST", body: ["address": address])
+            Terminal.printError("mocra: joined through \(address)")
+        }
+    }
+
+    struct Status: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the leader and the members.", discussion: "Example: mocra cluster status")
+
+        @OptionGroup var node: NodeOptions
+
+        func run() async throws {
+            let status = try await node.ask("/cluster/nodes")
+            if node.json { return status.printRaw() }
+            print("cluster  \(status["cluster_id"].text ?? "none"), generation \(status["generation"].count)")
+            print("leader   \(status["leader"].text ?? "none"), term \(status["term"].count)")
+            print(
+                "node     \(status["node"].text ?? ""), \(status["role"].text ?? ""),"
+                    + " committed \(status["commit_index"].count), applied \(status["applied_index"].count)")
+            for warning in status["warnings"].texts { print("warning  \(warning)") }
+            let members = status["nodes"].list.map { member in
+                let modules = member["modules"].names.map { "\($0)@\(member["modules"][$0].count)" }
+                return ["name", "address", "role"].map { member[$0].text ?? "" } + [
+                    member["healthy"].number == 0 ? "unreachable" : member["live"].number == 0 ? "no lease" : "up",
+                    "\(member["runs"].count)", modules.joined(separator: " "),
+                ]
+            }
+            guard !members.isEmpty else { return }
+            let rows = [["NAME", "ADDRESS", "ROLE", "STATE", "RUNS", "MODULES"]] + members
+            let widths = rows[0].indices.map { column in rows.map(\.[column].count).max() ?? 0 }
+            print("")
+            for row in rows {
+                let padded = zip(row, widths).map { $0 + String(repeating: " ", count: $1 - $0.count + 2) }
+                print(padded.joined().trimmingCharacters(in: .whitespaces))
+            }
+        }
+    }
+
+    struct Ping: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Measure the round trip from a node to the other members.",
+            discussion: """
+                Exits with 1 if a member is unreachable.
+
+                Example: mocra cluster ping
+                """)
+
+        @OptionGroup var node: NodeOptions
+
+        func run() async throws {
+            let answer = try await node.ask("/cluster/ping")
+            let members = answer["nodes"].list
+            if node.json {
+                answer.printRaw()
+            } else {
+                if members.isEmpty { Terminal.printError("mocra: this node knows no other member") }
+                for member in members {
+                    let time = "\(member["round_trip_ms"].number) ms"
+                    print("\(member["name"].text ?? "")  \(member["reachable"].number == 0 ? "unreachable" : time)")
+                }
+            }
+            if members.contains(where: { $0["reachable"].number == 0 }) { throw Ending(Ending.failed) }
+        }
+    }
+
+    struct WaitHealthy: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Wait until there is a leader and every member is reachable and holds its lease.",
+            discussion: """
+                Use it between the steps of a rolling restart. It retries while the node's API is down.
+
+                Example: mocra cluster wait-healthy --nodes 3 --timeout 120
+                """)
+
+        @OptionGroup var node: NodeAddress
+        @Option(help: ArgumentHelp("Minimum number of members.", valueName: "count"))
+        var nodes = 1
+        @Option(help: ArgumentHelp("Give up after this time.", valueName: "seconds"))
+        var timeout = 60
+
+        func validate() throws {
+            guard nodes >= 1, 0...86_400 ~= timeout else {
+                throw ValidationError("--nodes must be at least 1, and --timeout from 0 to 86400")
+            }
+        }
+
+        func run() async throws {
+            let deadline = LoopInstant.now().advanced(byMs: timeout * 1_000)
+            while let problem = try await problem() {
+                guard LoopInstant.now() < deadline else {
+                    throw Ending(Ending.failed, "the cluster is not healthy after \(timeout) s: \(problem)")
+                }
+                try await Task.sleep(for: .milliseconds(250))
+            }
+            Terminal.printError("mocra: the cluster is healthy")
+        }
+
+        private func problem() async throws -> String? {
+            let (code, bytes): (Int, [UInt8])
+            do {
+                (code, bytes) = try await node.answer("/cluster/nodes")
+            } catch let ending as Ending where ending.code == Ending.failed {
+                return ending.message ?? "the node is unreachable"
+            }
+            // A wrong key or a standalone node will not get better, and `ask` explains the error.
+            let status = code == 200 ? NodeAnswer(bytes: bytes) : try await node.ask("/cluster/nodes")
+            let members = status["nodes"].list
+            guard status["leader"].text != nil else { return status["warnings"].texts.first ?? "there is no leader" }
+            guard members.count >= nodes else { return "it has \(members.count) of \(nodes) nodes" }
+            let down = members.filter { $0["healthy"].number == 0 || $0["live"].number == 0 }
+            guard down.isEmpty else { return "waiting for " + down.compactMap { $0["name"].text }.joined(separator: ", ") }
+            let voters = members.count { $0["role"].text != "learner" }
+            if voters < min(members.count, status["voters_wanted"].count) { return "a learner is still catching up" }
+            // This view may be the replayed log of a node that has just restarted.
+            let raft = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]["raft"]
+            return raft["status"].text == "down" ? raft["error"].text : nil
+        }
+    }
+
+    struct Add: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Add a running node that has not joined a cluster.",
+            discussion: "Example: mocra cluster add 10.0.0.4:7000")
+
+        @OptionGroup var node: NodeAddress
+        @Argument(help: "Raft address of the new node, as HOST:PORT.")
+        var address: String
+
+        func run() async throws {
+            _ = try await node.ask("/cluster/members", method: "POST", body: ["address": address])
+            Terminal.printError("mocra: added \(address)")
+        }
+    }
+
+    struct Remove: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove a member.",
+            discussion: """
+                Its unfinished runs restart on other nodes. Its item files and dead letters stay on its disk.
+
+                Example: mocra cluster remove node-3
+                """)
+
+        @OptionGroup var node: NodeAddress
+        @Argument(help: "Name or id of the member.")
+        var member: String
+
+        func run() async throws {
+            let segment = member.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? member
+            _ = try await node.ask("/cluster/members/\(segment)", method: "DELETE")
+            Terminal.printError("mocra: removed \(member)")
+        }
+    }
+
+    struct Transfer: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Transfer leadership to another voter.", discussion: "Example: mocra cluster transfer node-2")
+
+        @OptionGroup var node: NodeAddress
+        @Argument(help: "Name or id of the new leader (default: the most up-to-date voter).")
+        var member: String?
+
+        func run() async throws {
+            _ = try await node.ask(
+                "/cluster/transfer-leadership", method: "POST", body: member.map { ["to": $0] } ?? [:])
+            Terminal.printError("mocra: leadership transferred")
+        }
+    }
+}
