@@ -27,7 +27,7 @@ struct ClusterWideRoutes: Sendable {
                 try await cluster.control.cancel(call.place["id"] ?? "")
                 return NodeRoutes.doneAnswer
             }
-        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"):
+        case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (.get, "/modules"), (_, "/schedules"), (_, "/schedules/{id}/fire"):
             route.handle = refreshing(local.handle)
@@ -66,7 +66,7 @@ struct ClusterWideRoutes: Sendable {
 
     private func askOwner(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
         // A suspension's id starts with its run's.
-        let id = String((call.place["id"] ?? "").prefix { $0 != "." })
+        let id = String(try (call.place["id"] ?? call.body?.text("run") ?? "").prefix { $0 != "." })
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
         }
