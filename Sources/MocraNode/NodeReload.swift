@@ -58,7 +58,9 @@ public struct NodeReload: Sendable, Equatable {
             Dictionary(uniqueKeysWithValues: setup.modules.map { ($0.name, $0.digest) })
         }
         if digests(old) != digests(new) { applied.append("modules") }
-        if times(old) != times(new), !old.configuration.raft.isEnabled { needsRestart.append("modules: cron") }
+        if times(old) != times(new), !old.configuration.raft.isEnabled {
+            needsRestart.append("modules: cron")
+        }
     }
 }
 

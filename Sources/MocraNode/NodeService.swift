@@ -152,7 +152,8 @@ public final class NodeService: Service {
         ) { [end] in end.yield(.failed(.stuck($0))) }
         state.withLock { $0.office = office }
         let cluster = link.map { ClusterMember($0, office) }
-        let schedules = cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
+        let schedules =
+            cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
         let health = NodeHealth(office, warmup, cluster)
         var listeners: [APIListener] = []
@@ -298,7 +299,8 @@ public final class NodeService: Service {
         if let warning = keys.warning { logger.warning("\(warning)") }
         let meter = APIMeter()
         let routes = NodeRoutes(
-            name: name, office: office, cluster: cluster, schedules: schedules, health: health, log: log, meter: meter,
+            name: name, office: office, cluster: cluster, schedules: schedules, health: health, log: log,
+            meter: meter,
             startedAt: Date.now.timeIntervalSince1970,
             reloadsNode: { [weak self] in
                 guard let self else { throw NodeError.stopping }

@@ -17,8 +17,8 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Found a cluster with this node as its first member.",
             discussion: """
-                Run it once, against one node. Nodes that list it in raft.peers then join by themselves. It is \
-                refused if the node or one of its peers already belongs to a cluster.
+                Run it once, against one node. Nodes that list it in raft.peers then join by themselves. \
+                It is refused if the node or one of its peers already belongs to a cluster.
 
                 Example: mocra cluster init --api http://10.0.0.1:8080 --key-file keys
                 """)
@@ -65,7 +65,8 @@ struct ClusterCommand: ParsableCommand {
             let members = status["nodes"].list.map { member in
                 let modules = member["modules"].names.map { "\($0)@\(member["modules"][$0].count)" }
                 return ["name", "address", "role"].map { member[$0].text ?? "" } + [
-                    member["healthy"].number == 0 ? "unreachable" : member["live"].number == 0 ? "no lease" : "up",
+                    member["healthy"].number == 0
+                        ? "unreachable" : member["live"].number == 0 ? "no lease" : "up",
                     "\(member["runs"].count)", modules.joined(separator: " "),
                 ]
             }
@@ -100,7 +101,7 @@ struct ClusterCommand: ParsableCommand {
                 if members.isEmpty { Terminal.printError("mocra: this node knows no other member") }
                 for member in members {
                     let time = "\(member["round_trip_ms"].number) ms"
-                    print("\(member["name"].text ?? "")  \(member["reachable"].number == 0 ? "unreachable" : time)")
+                    print(member["name"].text ?? "", member["reachable"].number == 0 ? "unreachable" : time)
                 }
             }
             if members.contains(where: { $0["reachable"].number == 0 }) { throw Ending(Ending.failed) }
@@ -149,12 +150,18 @@ struct ClusterCommand: ParsableCommand {
             // A wrong key or a standalone node will not get better, and `ask` explains the error.
             let status = code == 200 ? NodeAnswer(bytes: bytes) : try await node.ask("/cluster/nodes")
             let members = status["nodes"].list
-            guard status["leader"].text != nil else { return status["warnings"].texts.first ?? "there is no leader" }
+            guard status["leader"].text != nil else {
+                return status["warnings"].texts.first ?? "there is no leader"
+            }
             guard members.count >= nodes else { return "it has \(members.count) of \(nodes) nodes" }
             let down = members.filter { $0["healthy"].number == 0 || $0["live"].number == 0 }
-            guard down.isEmpty else { return "waiting for " + down.compactMap { $0["name"].text }.joined(separator: ", ") }
+            guard down.isEmpty else {
+                return "waiting for " + down.compactMap { $0["name"].text }.joined(separator: ", ")
+            }
             let voters = members.count { $0["role"].text != "learner" }
-            if voters < min(members.count, status["voters_wanted"].count) { return "a learner is still catching up" }
+            if voters < min(members.count, status["voters_wanted"].count) {
+                return "a learner is still catching up"
+            }
             // This view may be the replayed log of a node that has just restarted.
             let raft = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]["raft"]
             return raft["status"].text == "down" ? raft["error"].text : nil
@@ -198,7 +205,8 @@ struct ClusterCommand: ParsableCommand {
 
     struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Transfer leadership to another voter.", discussion: "Example: mocra cluster transfer node-2")
+            abstract: "Transfer leadership to another voter.",
+            discussion: "Example: mocra cluster transfer node-2")
 
         @OptionGroup var node: NodeAddress
         @Argument(help: "Name or id of the new leader (default: the most up-to-date voter).")

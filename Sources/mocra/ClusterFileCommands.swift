@@ -7,8 +7,8 @@ extension ClusterCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create a CA and node certificates for mutual TLS.",
             discussion: """
-                Writes ca.pem, ca.key, and NODE.pem and NODE.key for each node. An existing CA in the directory \
-                is reused, so the same command adds a node later. Nodes do not need ca.key.
+                Writes ca.pem, ca.key, and NODE.pem and NODE.key for each node. An existing CA in the \
+                directory is reused, so the same command adds a node later. Nodes do not need ca.key.
 
                 Example: mocra cluster certs --dir certs --cluster shop node-1 node-2 node-3
                 """)
@@ -36,9 +36,9 @@ extension ClusterCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make a stopped node the only member, after the majority is lost for good.",
             discussion: """
-                Without --force it only prints the node's log position; compare the survivors and recover the \
-                one with the highest term and index. Changes that never reached this node are lost. The other \
-                nodes must remove their Raft directories and join again.
+                Without --force it only prints the node's log position; compare the survivors and recover \
+                the one with the highest term and index. Changes that never reached this node are lost. \
+                The other nodes must remove their Raft directories and join again.
 
                 Example: mocra cluster recover --force --data-dir data
                 """)
@@ -57,12 +57,14 @@ extension ClusterCommand {
                 print(before)
                 Terminal.printError(
                     "warning: recovery loses the runs, cancellations, pauses, settings, cron firings and cache"
-                        + " writes after log index \(before.lastIndex), and the other nodes' runs restart")
+                        + " writes after log index \(before.lastIndex); other nodes' runs restart")
                 guard force else {
-                    throw Ending(Ending.wrongUse, "nothing was changed: stop all other nodes, then add --force")
+                    throw Ending(
+                        Ending.wrongUse, "nothing was changed: stop all other nodes, then add --force")
                 }
                 let after = try RaftDirectory.recover(path)
-                Terminal.printError("mocra: recovered as generation \(after.generation); start this node first")
+                Terminal.printError(
+                    "mocra: recovered as generation \(after.generation); start this node first")
             } catch let error as ClusterError {
                 throw Ending(error)
             }

@@ -213,7 +213,9 @@ struct ControlMachineTests {
         }
         var replicas = [Control(), Control()]
         for step in 0..<300 {
-            let (action, member, id, number) = (pick(8), MemberID(pick(3) + 1), "r\(pick(step / 4 + 1))", pick(4))
+            let (action, member, id, number) = (
+                pick(8), MemberID(pick(3) + 1), "r\(pick(step / 4 + 1))", pick(4)
+            )
             for index in replicas.indices {
                 switch action {
                 case 0: replicas[index].join(member) { $0.isLocked = seed == 1 }

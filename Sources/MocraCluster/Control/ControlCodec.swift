@@ -36,7 +36,8 @@ enum ControlCodec {
             case let timeMs = number(bytes[2..<10]), timeMs < 1 << 60
         else { throw malformed }
         return Entry(
-            kind: kind, timeMs: Int64(timeMs), generation: number(bytes[10..<18]), payload: Array(bytes[18...]))
+            kind: kind, timeMs: Int64(timeMs), generation: number(bytes[10..<18]),
+            payload: Array(bytes[18...]))
     }
 
     static func snapshot(_ control: ControlMachine, _ cache: CacheMachine) -> [UInt8] {

@@ -93,7 +93,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     package func module(_ name: String, version: Int = 0) -> ControlNode.Module? {
         func rank(_ entry: (key: MemberID, value: ControlNode)) -> (Int, Int, Int64, MemberID) {
             let found = entry.value.profile.modules[name]?.version ?? 0
-            return (found == version ? 2 : entry.value.isLive ? 1 : 0, found, entry.value.changedAtMs, entry.key)
+            return (
+                found == version ? 2 : entry.value.isLive ? 1 : 0, found, entry.value.changedAtMs, entry.key
+            )
         }
         return nodes.filter { $0.value.profile.modules[name] != nil }.max { rank($0) < rank($1) }?
             .value.profile.modules[name]
@@ -104,7 +106,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     /// The scope that pauses a run, if any.
     package static func pause(of run: ControlRun, among paused: Set<String>) -> String? {
         guard !paused.isEmpty else { return nil }
-        return (["namespace"] + run.versions.keys.sorted().map { "module:" + $0 }).first(where: paused.contains)
+        return (["namespace"] + run.versions.keys.sorted().map { "module:" + $0 }).first(
+            where: paused.contains)
     }
 
     package func hasUnfinishedRun(_ schedule: ControlSchedule) -> Bool {
@@ -170,7 +173,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             guard let time, let last = waiting.filter({ !$0.hasStarted }).max(by: Self.startsBefore),
                 last.priority < run.priority
             else { return .queueFull }
-            cancel(last, .init(time: time, reason: "dropped for a higher-priority run (limits.overflow_policy)"))
+            cancel(
+                last, .init(time: time, reason: "dropped for a higher-priority run (limits.overflow_policy)"))
         }
         runs.put(withConstraints(run))
         return .run(id: run.id)

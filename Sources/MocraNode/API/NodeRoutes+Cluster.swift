@@ -24,7 +24,8 @@ extension NodeRoutes {
         .init("cluster_id", .string, isRequired: false), .init("generation", .integer(nil)),
         .init("node", .string), .init("role", .string), .init("term", .integer(nil)),
         .init("commit_index", .integer(nil)), .init("applied_index", .integer(nil)),
-        .init("leader", .string, isRequired: false), .init("voters_wanted", .integer(nil)), .init("warnings", .array(.string)),
+        .init("leader", .string, isRequired: false), .init("voters_wanted", .integer(nil)),
+        .init("warnings", .array(.string)),
         .init(
             "nodes",
             .array(
@@ -40,7 +41,8 @@ extension NodeRoutes {
         .init("id", .string), .init("name", .string), .init("address", .string), .init("term", .integer(nil)),
     ])
     private static let ping: APISchema = .object([
-        .init("name", .string), .init("reachable", .boolean), .init("round_trip_ms", .number, isRequired: false),
+        .init("name", .string), .init("reachable", .boolean),
+        .init("round_trip_ms", .number, isRequired: false),
     ])
     private static let address: APISchema = .object([.init("address", .text(APIBody.textMax))])
 
@@ -50,7 +52,8 @@ extension NodeRoutes {
                 cluster, _ in try .json(cluster.report.summary)
             }
         } + [
-            clusterRoute(.get, "/cluster/leader", "Get the Raft leader.", answers: Self.leader) { cluster, _ in
+            clusterRoute(.get, "/cluster/leader", "Get the Raft leader.", answers: Self.leader) {
+                cluster, _ in
                 let status = cluster.raft.status
                 guard let leader = status.members.first(where: { $0.id == status.leader }) else {
                     throw ClusterError.unavailable("the cluster has no leader, or this node cannot reach it")
@@ -121,14 +124,17 @@ extension NodeRoutes {
 
     private static func address(_ call: APICall) throws(APIFault) -> String {
         guard let address = try call.body?.text("address") else {
-            throw APIFault(400, "field", "address is required", hint: "the node's raft.advertise, as HOST:PORT")
+            throw APIFault(
+                400, "field", "address is required", hint: "the node's raft.advertise, as HOST:PORT")
         }
         return address
     }
 
     private static func member(_ text: String, of cluster: ClusterMember) throws(APIFault) -> MemberID {
         let members = cluster.raft.status.members
-        guard let member = members.first(where: { $0.name == text }) ?? members.first(where: { "\($0.id)" == text })
+        guard
+            let member = members.first(where: { $0.name == text })
+                ?? members.first(where: { "\($0.id)" == text })
         else {
             throw APIFault(
                 404, "no_member", "unknown member \(text.prefix(100).debugDescription)",
@@ -145,7 +151,8 @@ extension NodeRoutes {
                 let elapsedMs = Double((LoopInstant.now().nanoseconds - start.nanoseconds) / 1_000) / 1_000
                 let isReachable = reply.answer != nil
                 pings.append(
-                    Ping(name: reply.node, reachable: isReachable, roundTripMs: isReachable ? elapsedMs : nil))
+                    Ping(name: reply.node, reachable: isReachable, roundTripMs: isReachable ? elapsedMs : nil)
+                )
             }
         }
         return try .json(["nodes": pings])

@@ -138,7 +138,7 @@ extension NodeRoutes {
     private func shown(_ query: HostQuery) async -> [ShownHost] {
         let orders = office.orders.all
         var all: [String: ShownHost] = [:]
-        for (run, engine) in await office.enginesNow {
+        for (run, engine) in await office.engines {
             for look in await engine.hosts(query) {
                 all[look.host, default: ShownHost(look.host, orders[look.host])].add(look, run: run)
             }

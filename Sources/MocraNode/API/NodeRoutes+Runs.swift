@@ -1,6 +1,7 @@
 // Runs, modules and schedules by the API.
 
 import HTTPTypes
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -84,7 +85,10 @@ extension NodeRoutes {
                 method: .post, pattern: "/tasks/dispatch", access: .write,
                 text: "Queue a run of one or more modules. A repeated idempotency key returns the same run.",
                 body: RunOffice.Order.schema,
-                others: [(404, "Module not found."), (409, "A module is listed twice, is disabled or cannot take the task.")],
+                others: [
+                    (404, "Module not found."),
+                    (409, "A module is listed twice, is disabled or cannot take the task."),
+                ],
                 answers: (202, .object([.init("run_id", .string)])), handle: dispatch),
             APIRoute(
                 method: .get, pattern: "/runs", access: .read, text: "List runs, newest first.",
@@ -309,7 +313,8 @@ extension NodeRoutes {
         if let cluster {
             return cluster.schedules.all.map {
                 ShownSchedule(
-                    id: $0.module, cron: $0.state.cron, next: $0.next?.description, running: $0.isBusy ? 1 : 0)
+                    id: $0.module, cron: $0.state.cron, next: $0.next?.description, running: $0.isBusy ? 1 : 0
+                )
             }
         }
         return (schedules?.status ?? []).map { status in

@@ -201,7 +201,9 @@ extension NodeRoutes {
         }
         do {
             let known = text.flatMap { Int($0) } ?? 0
-            if let cluster { return try await cluster.control.changeSetting(kind, name, from: known, to: entry) }
+            if let cluster {
+                return try await cluster.control.changeSetting(kind, name, from: known, to: entry)
+            }
             let version = try office.settings.change(kind, name, from: known, to: entry)
             await office.reconsider()
             return version

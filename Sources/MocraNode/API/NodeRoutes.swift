@@ -117,7 +117,8 @@ struct NodeRoutes: Sendable {
             deadLetters: deadLetters(table, pulse.last),
             enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
             accounts: Set(table.runs.values.filter { $0.state == .running }.map(\.account)).count,
-            breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:], api: meter.reading,
+            breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:],
+            api: meter.reading,
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
             cluster: cluster?.report)
     }

@@ -45,8 +45,9 @@ struct ClusterControl: RunDispatcher {
     // MARK: Runs
 
     func dispatch(_ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
-        let earlier = [order.id?.description, runID(forKey: order.idempotencyKey)]
-        if let known = earlier.lazy.compactMap({ $0.flatMap(record) }).first { return known }
+        for case let id? in [order.id?.description, runID(forKey: order.idempotencyKey)] {
+            if let known = self.record(id) { return known }
+        }
         let record = try await office.makeRecord(for: order, knownModules: moduleNames)
         let limits = office.setup.configuration.limits
         let run = ControlRun(record, office)
@@ -63,7 +64,9 @@ struct ClusterControl: RunDispatcher {
             case .queueFull where limits.overflowPolicy == .queue && LoopInstant.now() < deadline:
                 if !hasWaited { await office.countEnforced("queue") }
                 hasWaited = true
-                guard await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline) else { throw .full }
+                guard await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline) else {
+                    throw .full
+                }
             case .queueFull, .done, .stale, .unknownRun:
                 await office.countEnforced("reject")
                 throw .full

@@ -64,7 +64,8 @@ struct ClusterPeers: Sendable {
                     let status = Int(bytes[0]) << 8 | Int(bytes[1])
                     return Reply(
                         node: member.name,
-                        answer: APIAnswer(status: min(max(status, 200), 599), content: .bytes(Array(bytes[2...]))))
+                        answer: APIAnswer(
+                            status: min(max(status, 200), 599), content: .bytes(Array(bytes[2...]))))
                 }
             }
             var replies: [Reply] = []
@@ -76,7 +77,9 @@ struct ClusterPeers: Sendable {
     private static func handle(_ payload: [UInt8], _ routes: [APIRoute]) async throws -> APIAnswer {
         let request = try JSONDecoder().decode(Request.self, from: Data(payload))
         guard
-            let route = routes.first(where: { $0.method.rawValue == request.method && $0.pattern == request.pattern })
+            let route = routes.first(where: {
+                $0.method.rawValue == request.method && $0.pattern == request.pattern
+            })
         else { throw APIFault(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
         var call = APICall(place: request.place, query: request.query, caller: APICaller(name: "cluster"))
         call.isFromPeer = true

@@ -76,13 +76,16 @@ struct ClusterReport: Sendable {
             clusterId: status.clusterID, generation: status.generation, node: setup.nodeID,
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
-            votersWanted: setup.configuration.raft.voters, warnings: [status.error].compactMap(\.self) + status.warnings + clocks,
+            votersWanted: setup.configuration.raft.voters,
+            warnings: [status.error].compactMap(\.self) + status.warnings + clocks,
             nodes: status.members.sorted { $0.name < $1.name }.map(node))
     }
 
     /// Public, so it names no node or address.
     var notReadyReason: String? {
-        if status.role == .unjoined { return "this node is not a member of a cluster: see mocra cluster status" }
+        if status.role == .unjoined {
+            return "this node is not a member of a cluster: see mocra cluster status"
+        }
         if status.leader == nil { return "the cluster has no leader, or this node cannot reach it" }
         return hasLease ? nil : "this node does not hold its lease"
     }
@@ -91,7 +94,8 @@ struct ClusterReport: Sendable {
         if let reason = notReadyReason { return .init(status: "down", error: reason) }
         let missing = status.members.count { !$0.isHealthy }
         if missing > 0 {
-            return .init(status: "degraded", error: "\(missing) of \(status.members.count) nodes are unreachable")
+            return .init(
+                status: "degraded", error: "\(missing) of \(status.members.count) nodes are unreachable")
         }
         guard skewsMs.isEmpty else { return .init(status: "degraded", error: "the nodes' clocks differ") }
         return .init(status: "up")

@@ -2,6 +2,7 @@ import Foundation
 import HTTPTypes
 import MocraCluster
 import MocraEngine
+import MocraFastPath
 import MocraRaft
 
 /// `GET /runs` in a cluster: records from the control state, with live figures from the nodes that run them.
@@ -34,7 +35,8 @@ struct ClusterRunList: Sendable {
 
     @Sendable func one(_ call: APICall) async throws -> APIAnswer {
         let id = call.place["id"] ?? ""
-        guard let run = cluster.control.client.replica.read({ $0.runs[id] }), let record = RunRecord(run) else {
+        guard let run = cluster.control.client.replica.read({ $0.runs[id] }), let record = RunRecord(run)
+        else {
             throw NodeError.noRun(id)
         }
         return try .json(try await show([(run, record)], call)[0])
@@ -51,10 +53,13 @@ struct ClusterRunList: Sendable {
         }
         var found: [(ControlRun, RunRecord)] = []
         for run in candidates.sorted(by: { $0.id > $1.id }) where found.count <= limit {
-            if let record = RunRecord(run), state ?? record.state == record.state { found.append((run, record)) }
+            if let record = RunRecord(run), state ?? record.state == record.state {
+                found.append((run, record))
+            }
         }
         let page = Array(found.prefix(limit))
-        return try .json(Page(runs: try await show(page, call), next: found.count > limit ? page.last?.0.id : nil))
+        return try .json(
+            Page(runs: try await show(page, call), next: found.count > limit ? page.last?.0.id : nil))
     }
 
     private func show(_ runs: [(ControlRun, RunRecord)], _ call: APICall) async throws -> [Shown] {
@@ -63,11 +68,14 @@ struct ClusterRunList: Sendable {
             return runs.map { run, record in
                 let pause = run.isUnfinished ? ControlMachine.pause(of: run, among: control.paused) : nil
                 var waitsFor = run.waitsFor
-                if run.phase == .queued, case .wait(let reason)? = placement?.decide(run) { waitsFor = reason }
+                if run.phase == .queued, case .wait(let reason)? = placement?.decide(run) {
+                    waitsFor = reason
+                }
                 if run.isUnfinished, let owner = run.owner.flatMap({ control.nodes[$0] }), !owner.isLive {
                     waitsFor = "node \(owner.profile.name) is down: the run moves after raft.grace_ms"
                 }
-                return NodeRoutes.RunView(record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
+                return NodeRoutes.RunView(
+                    record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
             }
         }
         let owners = Set(runs.filter { $0.1.state == .running }.compactMap(\.0.owner))
@@ -79,10 +87,13 @@ struct ClusterRunList: Sendable {
     }
 
     /// Keyed by run id and node name: a fenced node may still list a run that has moved.
-    private func runningRuns(on owners: Set<MemberID>, caller: APICaller) async throws -> [[String?]: APIValue] {
+    private func runningRuns(on owners: Set<MemberID>, caller: APICaller) async throws -> [[String?]:
+        APIValue]
+    {
         guard !owners.isEmpty else { return [:] }
         let call = APICall(query: ["state": "running", "limit": "1000"], caller: caller)
-        let replies = try await cluster.peers.ask(.get, "/runs", call, of: owners, timeoutMs: Self.ownerTimeoutMs)
+        let replies = try await cluster.peers.ask(
+            .get, "/runs", call, of: owners, timeoutMs: Self.ownerTimeoutMs)
         var found: [[String?]: APIValue] = [:]
         for answer in [try await node.runs(call)] + replies.compactMap(\.answer) {
             guard case .array(let runs)? = answer.json?["runs"] else { continue }

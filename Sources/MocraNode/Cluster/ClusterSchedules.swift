@@ -91,9 +91,8 @@ final class ClusterSchedules: Sendable {
         guard result != .stale else { return false }
         if isLate || time > next {
             misses.withLock { $0[schedule.module, default: 0] += 1 }
-            control.office.log.warning(
-                "missed the scheduled run of \(schedule.module) at \(next): the previous run had not finished, or the cluster had no leader"
-            )
+            let reason = "the previous run had not finished, or the cluster had no leader"
+            control.office.log.warning("missed the scheduled run of \(schedule.module) at \(next): \(reason)")
         }
         return run != nil
     }
@@ -104,7 +103,8 @@ final class ClusterSchedules: Sendable {
             do throws(CronError) {
                 parsed[text] = try CronExpression(text)
             } catch {
-                control.office.log.error("this node cannot fire the schedule \(text.debugDescription): \(error)")
+                control.office.log.error(
+                    "this node cannot fire the schedule \(text.debugDescription): \(error)")
                 parsed[text] = .some(nil)
             }
             return parsed[text] ?? nil

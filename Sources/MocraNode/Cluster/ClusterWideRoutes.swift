@@ -38,7 +38,8 @@ struct ClusterWideRoutes: Sendable {
             (_, "/control/fallback-gates/{module}"):
             route.handle = { try await askAll(local, $0) }
             if case .object(let members)? = local.answers.1 {
-                route.answers.1 = .object(members + [.init("unavailable", .array(.string), isRequired: false)])
+                route.answers.1 = .object(
+                    members + [.init("unavailable", .array(.string), isRequired: false)])
             }
         default: return local
         }
@@ -107,7 +108,8 @@ struct ClusterWideRoutes: Sendable {
         }
         let missing = replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node)
         let parts = replies.compactMap { $0.answer?.json }
-        guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) }) else {
+        guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) })
+        else {
             guard missing.isEmpty else { throw Self.unreachable(missing) }
             return own
         }
@@ -128,7 +130,9 @@ struct ClusterWideRoutes: Sendable {
         func used(_ answer: APIAnswer?) -> Int {
             ["done", "gone", "scheduled"].reduce(0) { $0 + (answer?.json?[$1]?.integer ?? 0) }
         }
-        guard case .object(var fields)? = APIAnswer(content: .bytes(call.body?.bytes ?? [])).json else { return [] }
+        guard case .object(var fields)? = APIAnswer(content: .bytes(call.body?.bytes ?? [])).json else {
+            return []
+        }
         var (left, replies) = (limit - used(own), [ClusterPeers.Reply]())
         for member in cluster.raft.status.members where left > 0 {
             fields["limit"] = .number(Double(left))
@@ -150,11 +154,14 @@ struct ClusterWideRoutes: Sendable {
         }
     }
 
-    private func fault(_ error: any Error) -> APIFault { APIFault(error, node.office.log, request: "API request") }
+    private func fault(_ error: any Error) -> APIFault {
+        APIFault(error, node.office.log, request: "API request")
+    }
 
     private static func unreachable(_ nodes: [String]) -> APIFault {
         APIFault(
-            503, "node_unavailable", "the data may be on an unreachable node: \(nodes.joined(separator: ", "))",
+            503, "node_unavailable",
+            "the data may be on an unreachable node: \(nodes.joined(separator: ", "))",
             hint: "see GET /cluster/nodes", retryAfterS: 10)
     }
 }

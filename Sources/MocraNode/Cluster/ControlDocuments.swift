@@ -16,7 +16,9 @@ extension ControlRun {
     /// A module that this node lacks gets version 0, which asks for the newest one in the cluster.
     init(_ record: RunRecord, _ office: RunOffice) {
         let setup = office.setup
-        let versions = record.modules.map { name in (name, setup.modules.first { $0.name == name }?.version ?? 0) }
+        let versions = record.modules.map { name in
+            (name, setup.modules.first { $0.name == name }?.version ?? 0)
+        }
         self.init(id: record.id, versions: Dictionary(versions) { first, _ in first }, record: json(record))
         priority = record.priority
         idempotencyKey = record.idempotencyKey

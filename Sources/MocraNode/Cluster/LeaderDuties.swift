@@ -64,9 +64,8 @@ actor LeaderDuties {
             guard last.at.milliseconds(to: now) >= node.profile.leaseMs,
                 try await client.send(.expire(member: member, renewals: last.renewals)) == .done
             else { continue }
-            log.warning(
-                "the lease of node \(node.profile.name) expired: its runs move unless it returns within raft.grace_ms"
-            )
+            let effect = "its runs move unless it returns within raft.grace_ms"
+            log.warning("the lease of node \(node.profile.name) expired: \(effect)")
         }
     }
 }

@@ -137,7 +137,8 @@ struct RunTableMachine: Sendable {
     /// The locked modules that have a running run.
     private var heldLocks: Set<String> {
         guard !limits.lockedModules.isEmpty else { return [] }
-        return limits.lockedModules.intersection(runs.values.filter { $0.state == .running }.flatMap(\.modules))
+        return limits.lockedModules.intersection(
+            runs.values.filter { $0.state == .running }.flatMap(\.modules))
     }
 
     /// How many runs go on under each limit of accounts, by its `match`.
