@@ -250,7 +250,8 @@ final class Outbox: Sendable {
 
     private func drain(_ index: Int) async throws(EngineError) {
         let sink = sinks[index]
-        let mayRepeat = state.withLock { $0.position.sinks[names[index]]?.position == nil }
+        let mayRepeat =
+            !(sink is NoSink) && state.withLock { $0.position.sinks[names[index]]?.position == nil }
         var last: UInt64 = 0
         var uncommitted = 0
         var committedAt = LoopInstant.now()

@@ -1,0 +1,147 @@
+import MocraFastPath
+import TestSupport
+import Testing
+
+@testable import MocraEngine
+
+private struct Paged: Spider {
+    struct Token: Login {
+        func signIn(_ client: LoginClient) async throws -> [HeaderField] {
+            _ = try await client.fetch("http://a.test/login")
+            return []
+        }
+    }
+
+    static let name = "paged"
+    var start: [Request] { ["http://a.test/"] }
+    var login: (any Login)?
+
+    func parse(_ page: borrowing Response, into output: inout Output<String>) throws {
+        output.emit(page.url.href)
+        output.follow(page.links())
+    }
+}
+
+/// Blocks the lane just before a request, as a frozen process would, until the lease has expired.
+private struct Freeze: Middleware {
+    let lease: LeaseDeadline
+
+    func send(_ request: inout FetchRequest, _ place: MiddlewarePlace) { _ = waitUntil { !lease.isValid } }
+}
+
+@Suite("Engine: the node's lease", .timeLimit(.minutes(5)))
+struct EngineLeaseTests {
+    private let site = FakeSite([
+        "http://a.test/": .page(["/1"]), "http://a.test/1": .page(["/2"]), "http://a.test/2": .page(),
+    ])
+    private let store = MemoryStore()
+
+    private func run(
+        _ spider: Paged = Paged(), _ lease: LeaseDeadline, robots: RobotsMode = .ignore,
+        to sink: RecordingServerSink = RecordingServerSink()
+    ) async throws -> RunSummary {
+        let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = robots })
+        try engine.register(spider)
+        try engine.add(sink)
+        var options = RunOptions()
+        options.lease = lease
+        return try await engine.run(options, downloader: FakeDownloader(site), store: Reopened(store))
+    }
+
+    private func lease(ms: Int) -> LeaseDeadline {
+        let lease = LeaseDeadline()
+        lease.extend(to: LoopInstant.now().advanced(byMs: ms))
+        return lease
+    }
+
+    /// Runs under a lease that is renewed until `isLost` holds.
+    private func run(
+        to sink: RecordingServerSink, until isLost: @escaping @Sendable () -> Bool
+    ) async throws -> RunSummary {
+        let lease = lease(ms: 2_000)
+        async let summary = run(Paged(), lease, to: sink)
+        _ = try await eventually(withinMs: 10_000) {
+            lease.extend(to: LoopInstant.now().advanced(byMs: 2_000))
+            return isLost()
+        }
+        return try await summary
+    }
+
+    /// Resumes the run, and returns the items that it delivers.
+    private func finish(_ spider: Paged = Paged()) async throws -> [OutgoingItem] {
+        let sink = RecordingServerSink()
+        let summary = try await run(spider, lease(ms: 3_600_000), to: sink)
+        #expect(summary.outcome == .completed && summary.ledger.done == 3)
+        #expect(summary.retries == 0 && summary.errors.isEmpty)
+        return sink.items
+    }
+
+    @Test func `a lease starts expired and never moves back`() {
+        let lease = LeaseDeadline()
+        #expect(!lease.isValid)
+        lease.extend(to: LoopInstant.now().advanced(byMs: 3_600_000))
+        lease.extend(to: LoopInstant(nanoseconds: 1))
+        #expect(lease.isValid)
+    }
+
+    @Test(arguments: ["page", "robots.txt", "login"])
+    func `without a lease no request is sent`(first: String) async throws {
+        let spider = Paged(login: first == "login" ? Paged.Token() : nil)
+        let summary = try await run(spider, LeaseDeadline(), robots: first == "robots.txt" ? .obey : .ignore)
+        #expect(summary.outcome == .cancelled && site.visits.isEmpty)
+        #expect(try await finish(spider).count == 3)
+    }
+
+    @Test func `a renewal does not revive a run that was fenced`() async {
+        let lease = LeaseDeadline()
+        let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
+        let fence = RunFence(lease, coordinator)
+        #expect(!fence.permitsSending())
+        lease.extend(to: LoopInstant.now().advanced(byMs: 3_600_000))
+        #expect(!fence.permitsSending())
+        if case .cancelled = await coordinator.waitForEnd() {
+        } else {
+            Issue.record("the run was not cancelled")
+        }
+    }
+
+    @Test func `the lease is checked after the last wait before a request`() async throws {
+        let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
+        let lease = lease(ms: 500)
+        try engine.register(Paged())
+        try engine.use(Freeze(lease: lease))
+        var options = RunOptions()
+        options.lease = lease
+        let summary = try await engine.crawl(options, downloader: FakeDownloader(site))
+        #expect(summary.outcome == .cancelled && site.visits.isEmpty && summary.ledger.dead == 0)
+    }
+
+    @Test func `expiry aborts a fetch in flight`() async throws {
+        site.set("http://a.test/1", FakeAnswer(hangs: true))
+        let sink = RecordingServerSink()
+        let summary = try await run(to: sink) { [site] in site.count("http://a.test/1") == 1 }
+        #expect(summary.outcome == .cancelled && site.count("http://a.test/2") == 0)
+        site.set("http://a.test/1", .page(["/2"]))
+        let items = try await sink.items + finish()
+        #expect(Set(items.map(\.identity)).count == 3)
+    }
+
+    @Test func `expiry stops deliveries, and the items wait for the next start`() async throws {
+        let attempts = Locked(0)
+        let sink = RecordingServerSink {
+            attempts.update { $0 += 1 }
+            return .failed("down", retryAfterMs: 3_600_000)
+        }
+        let summary = try await run(to: sink) { [site] in attempts.value > 0 && site.visits.count == 3 }
+        #expect(summary.outcome == .cancelled && attempts.value <= 1)
+        #expect(try await finish().count == 3)
+    }
+
+    @Test func `a sender asks before each delivery`() async throws {
+        let sink = RecordingServerSink()
+        sink.sender.guardDeliveries { false }
+        try await sink.write(ItemBatch(lines: Array("1\n".utf8), count: 1))
+        await #expect(throws: SinkError.self) { try await sink.close() }
+        #expect(sink.items.isEmpty)
+    }
+}
