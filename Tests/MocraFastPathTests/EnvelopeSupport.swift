@@ -95,6 +95,7 @@ extension TaskMessage {
         message.input = someBytes(&random)
         message.cause = someText(&random)
         message.idempotencyKey = someText(&random)
+        message.seeds = (0..<Int.random(in: 0...3, using: &random)).map { _ in someText(&random) }
         return message
     }
 }

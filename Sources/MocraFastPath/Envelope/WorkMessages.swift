@@ -13,6 +13,8 @@ public struct TaskMessage: EnvelopeMessage {
     public var idempotencyKey: String = ""
     /// Links from a start to the page that it came from.
     public var depth: UInt32 = 0
+    /// URLs that replace the module's seed URLs; empty: none.
+    public var seeds: [String] = []
 
     /// An empty message, to be filled in.
     public init() {}
@@ -24,6 +26,7 @@ public struct TaskMessage: EnvelopeMessage {
         cause = try fields.readString(1, "cause")
         idempotencyKey = try fields.readString(2, "idempotency_key")
         depth = try fields.readInteger(3, "depth")
+        seeds = try fields.readStrings(4, "seeds")
         try fields.finish()
     }
 
@@ -34,6 +37,7 @@ public struct TaskMessage: EnvelopeMessage {
         fields.write(1, "cause", cause)
         fields.write(2, "idempotency_key", idempotencyKey)
         fields.write(3, "depth", depth)
+        fields.write(4, "seeds", seeds)
         return fields.finish()
     }
 }
