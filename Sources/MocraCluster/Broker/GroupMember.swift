@@ -1,0 +1,158 @@
+import MocraFastPath
+import Synchronization
+
+/// One broker's side of a group membership. Only the member's thread calls it, and it may block briefly.
+protocol GroupDriver: AnyObject {
+    var saturatedPartitions: Int { get }
+    /// Whether `poll` should run again at once, without waiting for a wake-up.
+    var isBusy: Bool { get }
+
+    func acknowledge(_ positions: [BrokerPosition])
+
+    /// Keeps the membership alive, and takes at most `limit` messages.
+    func poll(limit: Int) -> [GroupEvent]
+
+    /// Commits, and leaves the group.
+    func leave()
+}
+
+/// A group member that runs its driver on a thread, and hands events to the task that waits for them.
+final class GroupMember: GroupConsumer {
+    private struct State {
+        var events: [GroupEvent] = []
+        var waiter: (limit: Int, continuation: CheckedContinuation<GroupEvent?, Never>)?
+        var acknowledged: [BrokerPosition] = []
+        var saturatedPartitions = 0
+        var isPaused = false
+        var isClosed = false
+        var lastFailureAt: LoopInstant?
+
+        /// Gives the waiting task its next event, if there is one.
+        mutating func serve() {
+            guard let (limit, continuation) = waiter,
+                let index = events.firstIndex(where: { !isPaused || $0.messages == nil })
+            else { return }
+            waiter = nil
+            if let messages = events[index].messages, messages.count > limit {
+                events[index] = .messages(Array(messages[limit...]))
+                continuation.resume(returning: .messages(Array(messages[..<limit])))
+            } else {
+                continuation.resume(returning: events.remove(at: index))
+            }
+        }
+
+        mutating func add(_ event: GroupEvent) {
+            switch event {
+            case .messages, .assigned: break
+            case .revoked(let partitions):
+                events = events.compactMap { queued in
+                    guard let messages = queued.messages else { return queued }
+                    let kept = messages.filter { !partitions.contains($0.position.partition) }
+                    return kept.isEmpty ? nil : .messages(kept)
+                }
+            case .failure(.offsetOutOfRange): break
+            case .failure:
+                // A broker that is down fails many times a second.
+                let now = LoopInstant.now()
+                if let last = lastFailureAt, now < last.advanced(byMs: GroupMember.failureIntervalMs) {
+                    return
+                }
+                lastFailureAt = now
+                events.removeAll { $0 == event }
+            }
+            events.append(event)
+        }
+    }
+
+    private static let tickMs: Int32 = 100
+    private static let failureIntervalMs = 10_000
+    private static let closeLimitMs = 10_000
+
+    private let state = Mutex(State())
+    private let wakeup: Wakeup
+    private let ended = Outcome<Void>()
+    private let measureLag: @Sendable () async throws(BrokerError) -> [Int32: Int64]
+
+    /// Starts the thread, which owns the driver and runs until ``close()``.
+    init(
+        wakeup: Wakeup, driver: @escaping @Sendable () -> any GroupDriver,
+        lag: @escaping @Sendable () async throws(BrokerError) -> [Int32: Int64]
+    ) {
+        self.wakeup = wakeup
+        measureLag = lag
+        BlockingCall.detach {
+            self.run(driver())
+            self.ended.set(())
+        }
+    }
+
+    var saturatedPartitions: Int { state.withLock { $0.saturatedPartitions } }
+
+    func receive(limit: Int) async -> GroupEvent? {
+        precondition(limit > 0)
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                state.withLock { state in
+                    precondition(state.waiter == nil, "only one task may wait for a group's events")
+                    if state.isClosed || Task.isCancelled { return continuation.resume(returning: nil) }
+                    state.waiter = (limit, continuation)
+                    state.serve()
+                }
+                wakeup.signal()
+            }
+        } onCancel: {
+            state.withLock { $0.waiter.take() }?.continuation.resume(returning: nil)
+        }
+    }
+
+    func acknowledge(_ position: BrokerPosition) {
+        state.withLock { if !$0.isClosed { $0.acknowledged.append(position) } }
+        wakeup.signal()
+    }
+
+    func setPaused(_ isPaused: Bool) {
+        state.withLock { state in
+            state.isPaused = isPaused
+            state.serve()
+        }
+        wakeup.signal()
+    }
+
+    func lag() async throws(BrokerError) -> [Int32: Int64] { try await measureLag() }
+
+    func close() async {
+        let wasClosed = state.withLock { state in
+            defer { state.isClosed = true }
+            state.waiter.take()?.continuation.resume(returning: nil)
+            return state.isClosed
+        }
+        guard !wasClosed else { return }
+        wakeup.signal()
+        await ended.wait(limitMs: Self.closeLimitMs)
+    }
+
+    private func run(_ driver: any GroupDriver) {
+        while true {
+            let (acknowledged, limit, isClosed) = state.withLock { state in
+                defer { state.acknowledged = [] }
+                return (state.acknowledged, state.isPaused ? 0 : state.waiter?.limit ?? 0, state.isClosed)
+            }
+            driver.acknowledge(acknowledged)
+            if isClosed { return driver.leave() }
+            let events = driver.poll(limit: limit)
+            let saturatedPartitions = driver.saturatedPartitions
+            state.withLock { state in
+                state.saturatedPartitions = saturatedPartitions
+                for event in events { state.add(event) }
+                state.serve()
+            }
+            if !driver.isBusy { wakeup.wait(limitMs: Self.tickMs) }
+        }
+    }
+}
+
+extension GroupEvent {
+    fileprivate var messages: [BrokerMessage]? {
+        if case .messages(let messages) = self { messages } else { nil }
+    }
+}

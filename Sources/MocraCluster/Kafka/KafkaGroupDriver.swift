@@ -1,0 +1,284 @@
+import CRdKafka
+import MocraFastPath
+
+/// A member of a Kafka consumer group.
+///
+/// Each partition has a queue of its own, apart from the queue of group events. The driver always polls the
+/// events, which keeps it in the group, and takes messages only on demand. A partition is paused by leaving
+/// its queue alone: librdkafka stops fetching once that queue is full.
+@safe final class KafkaGroupDriver: GroupDriver {
+    @safe private final class Partition {
+        let number: Int32
+        let queue: OpaquePointer
+        var window: OffsetWindowMachine
+        var committed: OffsetCheckpoint?
+
+        init(_ number: Int32, queue: OpaquePointer, checkpoint: OffsetCheckpoint?) {
+            self.number = number
+            unsafe self.queue = unsafe queue
+            window = OffsetWindowMachine(checkpoint)
+            committed = checkpoint
+        }
+
+        deinit {
+            unsafe rd_kafka_queue_cb_event_enable(queue, nil, nil)
+            unsafe rd_kafka_queue_destroy(queue)
+        }
+    }
+
+    private static let commitIntervalMs = 250
+    /// How long a revocation or a close waits for the broker.
+    private static let leaveTimeoutMs: Int32 = 3_000
+
+    private let topics: KafkaTopics
+    private let topic: String
+    private let inFlightMax: Int
+    private let wakeup: Wakeup
+    private let groupQueue: OpaquePointer
+    private var partitions: [Int32: Partition] = [:]
+    private var events: [GroupEvent] = []
+    private var nextCommitAt = LoopInstant.now()
+    private var isCommitting = false
+    private var turn = 0
+
+    private var handle: OpaquePointer { unsafe topics.client.handle }
+    private var errors: KafkaErrors { topics.client.errors }
+
+    init(_ topics: KafkaTopics, topic: String, inFlightMax: Int, wakeup: Wakeup) {
+        self.topics = topics
+        self.topic = topic
+        self.inFlightMax = inFlightMax
+        self.wakeup = wakeup
+        unsafe groupQueue = unsafe rd_kafka_queue_get_consumer(topics.client.handle)
+        unsafe watch(groupQueue)
+        let list = KafkaPartitionList(topic, partitions: [-1])
+        report(withExtendedLifetime(list) { unsafe rd_kafka_subscribe(handle, list.pointer) })
+    }
+
+    var isBusy: Bool { false }
+
+    var saturatedPartitions: Int { partitions.values.count { $0.window.inFlight >= inFlightMax } }
+
+    func acknowledge(_ positions: [BrokerPosition]) {
+        for position in positions { partitions[position.partition]?.window.acknowledge(position.offset) }
+    }
+
+    func poll(limit: Int) -> [GroupEvent] {
+        while serveGroupEvent(waitMs: 0) {}
+        if limit > 0 { take(limit) }
+        if !isCommitting, nextCommitAt < .now() {
+            nextCommitAt = LoopInstant.now().advanced(byMs: Self.commitIntervalMs)
+            isCommitting = unsafe commit(Array(partitions.values), replyingTo: groupQueue)
+        }
+        defer { events = [] }
+        return events
+    }
+
+    func leave() {
+        commitAndWait(Array(partitions.values))
+        if let error = unsafe rd_kafka_consumer_close_queue(handle, groupQueue) {
+            unsafe rd_kafka_error_destroy(error)
+        }
+        let deadline = LoopInstant.now().advanced(byMs: Int(Self.leaveTimeoutMs))
+        while unsafe rd_kafka_consumer_closed(handle) == 0, LoopInstant.now() < deadline {
+            serveGroupEvent(waitMs: 20)
+        }
+        partitions = [:]
+        unsafe rd_kafka_queue_cb_event_enable(groupQueue, nil, nil)
+        unsafe rd_kafka_queue_destroy(groupQueue)
+    }
+
+    // MARK: Messages
+
+    /// Takes messages from the partitions in turn, so that none starves.
+    private func take(_ limit: Int) {
+        var open = partitions.values.sorted { $0.number < $1.number }
+        var messages: [BrokerMessage] = []
+        while messages.count < limit, !open.isEmpty {
+            turn = (turn + 1) % open.count
+            let partition = open[turn]
+            let share = max(1, (limit - messages.count) / open.count)
+            let goal = messages.count + min(share, inFlightMax - partition.window.inFlight)
+            var hasMore = messages.count < goal
+            while hasMore, messages.count < goal { hasMore = takeOne(from: partition, into: &messages) }
+            if !hasMore { open.remove(at: turn) }
+        }
+        if !messages.isEmpty { events.append(.messages(messages)) }
+    }
+
+    /// False if the partition's queue is empty.
+    private func takeOne(from partition: Partition, into messages: inout [BrokerMessage]) -> Bool {
+        guard let message = unsafe rd_kafka_consume_queue(partition.queue, 0) else { return false }
+        defer { unsafe rd_kafka_message_destroy(message) }
+        guard unsafe message.pointee.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
+            unsafe report(message.pointee.err, String(cString: rd_kafka_message_errstr(message)))
+            return true
+        }
+        let offset = unsafe message.pointee.offset
+        if let expected = partition.window.expected, offset != expected {
+            if offset < expected { messages.removeAll { $0.position.partition == partition.number } }
+            explainJump(of: partition, from: expected, to: offset)
+        }
+        if case .deliver(let isRedelivered) = partition.window.receive(offset) {
+            unsafe messages.append(BrokerMessage(message, isRedelivered: isRedelivered))
+        }
+        return true
+    }
+
+    /// librdkafka silently moves to the oldest message when the group's offset no longer exists.
+    private func explainJump(of partition: Partition, from expected: Int64, to offset: Int64) {
+        let subject = "\(errors.place), topic \(topic), partition \(partition.number)"
+        if offset < expected {
+            partition.window = OffsetWindowMachine(nil)
+            let reason = "offset \(expected) no longer exists, because the topic was recreated or truncated"
+            events += [
+                .failure(.offsetOutOfRange("\(subject): \(reason); resuming at \(offset)")),
+                .revoked([partition.number]), .assigned([partition.number]),
+            ]
+            return
+        }
+        // Transaction markers leave gaps too, but above the start of the log.
+        var (start, end): (Int64, Int64) = (0, 0)
+        unsafe rd_kafka_get_watermark_offsets(handle, topic, partition.number, &start, &end)
+        guard start > expected else { return }
+        let reason = "offsets \(expected) to \(start - 1) were deleted before they were consumed"
+        events.append(.failure(.offsetOutOfRange("\(subject): \(reason); raise the topic's retention")))
+    }
+
+    // MARK: Group events
+
+    @discardableResult
+    private func serveGroupEvent(waitMs: Int32) -> Bool {
+        guard let event = unsafe rd_kafka_queue_poll(groupQueue, waitMs) else { return false }
+        defer { unsafe rd_kafka_event_destroy(event) }
+        let code = unsafe rd_kafka_event_error(event)
+        switch unsafe rd_kafka_event_type(event) {
+        case RD_KAFKA_EVENT_REBALANCE:
+            let list = unsafe KafkaPartitionList(copying: rd_kafka_event_topic_partition_list(event))
+            let numbers = list.entries.map(\.partition).sorted()
+            if code == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS { assign(numbers) } else { revoke(numbers) }
+        case RD_KAFKA_EVENT_OFFSET_COMMIT:
+            isCommitting = false
+            unsafe noteCommit(event)
+        case RD_KAFKA_EVENT_ERROR:
+            let text = unsafe String(cString: rd_kafka_event_error_string(event))
+            errors.note(code, text)
+            report(code, text)
+        default: break
+        }
+        return true
+    }
+
+    private var isCooperative: Bool {
+        unsafe rd_kafka_rebalance_protocol(handle).map { unsafe String(cString: $0) } == "COOPERATIVE"
+    }
+
+    private func assign(_ numbers: [Int32]) {
+        // Without the checkpoints, librdkafka finds the offsets itself, and more messages are redelivered.
+        let checkpoints = numbers.isEmpty ? [:] : (try? topics.checkpoints(of: topic, numbers)) ?? [:]
+        var offsets: [Int32: Int64] = [:]
+        for number in numbers {
+            offsets[number] = checkpoints[number]?.offset ?? Int64(RD_KAFKA_OFFSET_STORED)
+            partitions[number] = nil
+            guard let queue = unsafe rd_kafka_queue_get_partition(handle, topic, number) else {
+                preconditionFailure("a consumer has a queue for every partition")
+            }
+            // This must precede the assignment, or the first messages reach the group's queue.
+            unsafe rd_kafka_queue_forward(queue, nil)
+            unsafe watch(queue)
+            partitions[number] = unsafe Partition(number, queue: queue, checkpoint: checkpoints[number])
+        }
+        let list = KafkaPartitionList(topic, offsets: offsets)
+        defer { withExtendedLifetime(list) {} }
+        if isCooperative {
+            unsafe report(rd_kafka_incremental_assign(handle, list.pointer))
+        } else {
+            unsafe report(rd_kafka_assign(handle, list.pointer))
+        }
+        if !numbers.isEmpty { events.append(.assigned(numbers)) }
+    }
+
+    private func revoke(_ numbers: [Int32]) {
+        let revoked = numbers.compactMap { partitions[$0] }
+        if unsafe rd_kafka_assignment_lost(handle) == 0 { commitAndWait(revoked) }
+        for number in numbers { partitions[number] = nil }
+        let list = KafkaPartitionList(topic, partitions: numbers)
+        defer { withExtendedLifetime(list) {} }
+        if isCooperative {
+            unsafe report(rd_kafka_incremental_unassign(handle, list.pointer))
+        } else {
+            unsafe report(rd_kafka_assign(handle, nil))
+        }
+        if !numbers.isEmpty { events.append(.revoked(numbers)) }
+    }
+
+    // MARK: Commits
+
+    /// Whether a commit was sent. Its result arrives on `queue`.
+    private func commit(_ chosen: [Partition], replyingTo queue: OpaquePointer?) -> Bool {
+        var checkpoints: [Int32: OffsetCheckpoint] = [:]
+        for partition in chosen {
+            let checkpoint = partition.window.checkpoint
+            if checkpoint != partition.committed { checkpoints[partition.number] = checkpoint }
+        }
+        guard !checkpoints.isEmpty else { return false }
+        let list = KafkaPartitionList(topic, checkpoints: checkpoints)
+        defer { withExtendedLifetime(list) {} }
+        return unsafe rd_kafka_commit_queue(handle, list.pointer, queue, nil, nil)
+            == RD_KAFKA_RESP_ERR_NO_ERROR
+    }
+
+    private func commitAndWait(_ chosen: [Partition]) {
+        let queue = unsafe rd_kafka_queue_new(handle)
+        defer { unsafe rd_kafka_queue_destroy(queue) }
+        guard unsafe commit(chosen, replyingTo: queue),
+            let event = unsafe rd_kafka_queue_poll(queue, Self.leaveTimeoutMs)
+        else {
+            return
+        }
+        unsafe noteCommit(event)
+        unsafe rd_kafka_event_destroy(event)
+    }
+
+    /// Records what the broker stored. Whatever it did not store goes into the next commit.
+    private func noteCommit(_ event: OpaquePointer) {
+        let code = unsafe rd_kafka_event_error(event)
+        guard code == RD_KAFKA_RESP_ERR_NO_ERROR, let list = unsafe rd_kafka_event_topic_partition_list(event)
+        else {
+            let routine = [
+                RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS, RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION,
+                RD_KAFKA_RESP_ERR__ASSIGNMENT_LOST,
+            ]
+            if !routine.contains(code) { report(code) }
+            return
+        }
+        for entry in unsafe KafkaPartitionList(copying: list).entries
+        where entry.error == RD_KAFKA_RESP_ERR_NO_ERROR {
+            partitions[entry.partition]?.committed = OffsetCheckpoint(
+                offset: entry.offset, metadata: entry.metadata)
+        }
+    }
+
+    // MARK: Helpers
+
+    private func watch(_ queue: OpaquePointer) {
+        unsafe rd_kafka_queue_cb_event_enable(
+            queue,
+            { _, context in
+                if let context = unsafe context {
+                    unsafe Unmanaged<Wakeup>.fromOpaque(context).takeUnretainedValue().signal()
+                }
+            }, unsafe Unmanaged.passUnretained(wakeup).toOpaque())
+    }
+
+    private func report(_ code: rd_kafka_resp_err_t, _ detail: String? = nil) {
+        guard code != RD_KAFKA_RESP_ERR_NO_ERROR else { return }
+        events.append(.failure(errors.error(code, topic: topic, detail: detail)))
+    }
+
+    private func report(_ error: OpaquePointer?) {
+        guard let error = unsafe error else { return }
+        unsafe report(rd_kafka_error_code(error), String(cString: rd_kafka_error_string(error)))
+        unsafe rd_kafka_error_destroy(error)
+    }
+}

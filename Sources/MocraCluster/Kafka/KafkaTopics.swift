@@ -1,0 +1,250 @@
+import CRdKafka
+import Glibc
+import MocraFastPath
+
+/// Blocking requests about topics: metadata, offsets, reading, trimming, creation and validation.
+struct KafkaTopics {
+    /// What the cluster's metadata says about a topic.
+    struct Layout {
+        var partitions: [Int32]
+        var replicas: Int
+        var brokers: Int
+        /// The id of one live broker.
+        var anyBroker: Int32
+    }
+
+    let client: KafkaClient
+    let timeoutMs: Int32
+
+    private var errors: KafkaErrors { client.errors }
+
+    /// Counts the brokers, which takes one round trip.
+    @discardableResult
+    func brokerCount() throws(BrokerError) -> Int {
+        var metadata: UnsafePointer<rd_kafka_metadata_t>?
+        try unsafe errors.check(rd_kafka_metadata(client.handle, 0, nil, &metadata, timeoutMs))
+        defer { unsafe rd_kafka_metadata_destroy(metadata) }
+        errors.clear()
+        return unsafe Int(metadata?.pointee.broker_cnt ?? 0)
+    }
+
+    func layout(of topic: String) throws(BrokerError) -> Layout {
+        guard let handle = unsafe rd_kafka_topic_new(client.handle, topic, nil) else {
+            throw errors.error(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, topic: topic)
+        }
+        defer { unsafe rd_kafka_topic_destroy(handle) }
+        var metadata: UnsafePointer<rd_kafka_metadata_t>?
+        try unsafe errors.check(
+            rd_kafka_metadata(client.handle, 0, handle, &metadata, timeoutMs), topic: topic)
+        defer { unsafe rd_kafka_metadata_destroy(metadata) }
+        errors.clear()
+        guard let cluster = unsafe metadata?.pointee, unsafe cluster.topic_cnt == 1,
+            unsafe cluster.broker_cnt > 0
+        else {
+            throw errors.error(RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC, topic: topic)
+        }
+        let found = unsafe cluster.topics.pointee
+        try unsafe errors.check(found.err, topic: topic)
+        let partitions = unsafe UnsafeBufferPointer(start: found.partitions, count: Int(found.partition_cnt))
+        return unsafe Layout(
+            partitions: partitions.map { unsafe $0.id },
+            replicas: unsafe Int(partitions.map { unsafe $0.replica_cnt }.min() ?? 0),
+            brokers: unsafe Int(cluster.broker_cnt), anyBroker: cluster.brokers.pointee.id)
+    }
+
+    func offsets(of topic: String) throws(BrokerError) -> [Int32: Range<Int64>] {
+        let partitions = try layout(of: topic).partitions
+        // The protocol uses these two logical offsets as timestamps too.
+        let starts = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_BEGINNING)
+        let ends = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_END)
+        return Dictionary(uniqueKeysWithValues: ends.map { ($0, min(starts[$0] ?? 0, $1)..<$1) })
+    }
+
+    /// The group's checkpoints, for the partitions that have one. The client must be a member of the group.
+    func checkpoints(of topic: String, _ partitions: [Int32]) throws(BrokerError) -> [Int32: OffsetCheckpoint]
+    {
+        let list = KafkaPartitionList(topic, partitions: partitions)
+        try unsafe errors.check(rd_kafka_committed(client.handle, list.pointer, timeoutMs), topic: topic)
+        var checkpoints: [Int32: OffsetCheckpoint] = [:]
+        for entry in list.entries {
+            try errors.check(entry.error, topic: topic)
+            guard entry.offset >= 0 else { continue }
+            checkpoints[entry.partition] = OffsetCheckpoint(offset: entry.offset, metadata: entry.metadata)
+        }
+        return checkpoints
+    }
+
+    /// Reads the start of `offsets`, which must exist. The client must be a reader.
+    func read(
+        _ topic: String, partition: Int32, offsets: Range<Int64>, limit: Int
+    ) throws(BrokerError) -> [BrokerMessage] {
+        let handle = unsafe rd_kafka_topic_new(client.handle, topic, nil)
+        guard unsafe handle != nil else {
+            throw errors.error(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, topic: topic)
+        }
+        defer { unsafe rd_kafka_topic_destroy(handle) }
+        guard unsafe rd_kafka_consume_start(handle, partition, offsets.lowerBound) == 0 else {
+            throw errors.error(rd_kafka_last_error(), topic: topic)
+        }
+        defer { unsafe rd_kafka_consume_stop(handle, partition) }
+        var messages: [BrokerMessage] = []
+        var bytes = 0
+        while messages.count < limit, bytes < BrokerLimits.readBytes,
+            messages.last?.position.offset != offsets.last
+        {
+            guard let message = unsafe rd_kafka_consume(handle, partition, timeoutMs) else {
+                throw errors.timedOut
+            }
+            defer { unsafe rd_kafka_message_destroy(message) }
+            if unsafe message.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF { break }
+            try unsafe errors.check(message.pointee.err, topic: topic)
+            unsafe messages.append(BrokerMessage(message))
+            unsafe bytes += message.pointee.len
+        }
+        return messages
+    }
+
+    func trim(_ topic: String, partition: Int32, before offset: Int64) throws(BrokerError) {
+        // Kafka reads a negative offset as the end of the partition.
+        guard offset > 0 else { return }
+        let list = KafkaPartitionList(topic, offsets: [partition: offset])
+        var request = unsafe rd_kafka_DeleteRecords_new(list.pointer)
+        defer { withExtendedLifetime(list) { unsafe rd_kafka_DeleteRecords_destroy(request) } }
+        let event = try unsafe administer(topic) {
+            unsafe rd_kafka_DeleteRecords(client.handle, &request, 1, $0, $1)
+        }
+        defer { unsafe rd_kafka_event_destroy(event) }
+        let results = unsafe KafkaPartitionList(copying: rd_kafka_DeleteRecords_result_offsets(event))
+        for entry in results.entries { try errors.check(entry.error, topic: topic) }
+    }
+
+    // MARK: Creation and validation
+
+    func prepare(
+        _ topic: TopicSpecification, partitions: Int, replication: Int?
+    ) throws(BrokerError) -> [String] {
+        var plan = KafkaTopicPlan(topic, partitions: partitions, replication: replication)
+        var found: Layout
+        do throws(BrokerError) {
+            found = try layout(of: topic.name)
+        } catch .missingTopic {
+            plan.brokers = try brokerCount()
+            do throws(BrokerError) {
+                try create(plan)
+            } catch .refused(let reason) {
+                return ["\(reason). The topic is missing and mocra cannot create it. Run: \(plan.command)"]
+            }
+            found = try layoutOnceLed(topic.name)
+        }
+        plan.brokers = found.brokers
+        var warnings = plan.warnings(partitions: found.partitions.count, replicas: found.replicas)
+        do throws(BrokerError) {
+            warnings += plan.warnings(
+                settings: try settings(of: topic.name, from: found.anyBroker), replicas: found.replicas)
+        } catch {
+            if let needs = plan.needs {
+                warnings.append("cannot read its settings (\(error)); it needs \(needs)")
+            }
+        }
+        return warnings.map { "Kafka topic \(topic.name): \($0)" }
+    }
+
+    private func create(_ plan: KafkaTopicPlan) throws(BrokerError) {
+        let name = plan.topic.name
+        var request = unsafe rd_kafka_NewTopic_new(name, Int32(plan.partitions), Int32(plan.replicas), nil, 0)
+        guard unsafe request != nil else {
+            throw errors.error(RD_KAFKA_RESP_ERR_INVALID_PARTITIONS, topic: name)
+        }
+        defer { unsafe rd_kafka_NewTopic_destroy(request) }
+        for (key, value) in plan.settings { unsafe rd_kafka_NewTopic_set_config(request, key, value) }
+        let event = try unsafe administer(name) {
+            unsafe rd_kafka_CreateTopics(client.handle, &request, 1, $0, $1)
+        }
+        defer { unsafe rd_kafka_event_destroy(event) }
+        var count = 0
+        guard let results = unsafe rd_kafka_CreateTopics_result_topics(event, &count), count == 1 else {
+            return
+        }
+        let code = unsafe rd_kafka_topic_result_error(results[0])
+        // Nodes that start together race to create it.
+        guard code != RD_KAFKA_RESP_ERR_NO_ERROR, code != RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS else {
+            return
+        }
+        let detail = unsafe rd_kafka_topic_result_error_string(results[0]).map { unsafe String(cString: $0) }
+        throw errors.error(code, topic: name, detail: detail)
+    }
+
+    /// Waits until the brokers have heard of a new topic, and its partitions have leaders.
+    private func layoutOnceLed(_ topic: String) throws(BrokerError) -> Layout {
+        let deadline = LoopInstant.now().advanced(byMs: Int(timeoutMs))
+        while LoopInstant.now() < deadline, (try? offsets(of: topic)) == nil { usleep(50_000) }
+        return try layout(of: topic)
+    }
+
+    private func settings(of topic: String, from broker: Int32) throws(BrokerError) -> [String: String] {
+        var request = unsafe rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic)
+        defer { unsafe rd_kafka_ConfigResource_destroy(request) }
+        let event = try unsafe administer(topic, broker: broker) {
+            unsafe rd_kafka_DescribeConfigs(client.handle, &request, 1, $0, $1)
+        }
+        defer { unsafe rd_kafka_event_destroy(event) }
+        var count = 0
+        guard let resources = unsafe rd_kafka_DescribeConfigs_result_resources(event, &count), count == 1
+        else {
+            return [:]
+        }
+        try unsafe errors.check(rd_kafka_ConfigResource_error(resources[0]), topic: topic)
+        let entries = unsafe rd_kafka_ConfigResource_configs(resources[0], &count)
+        var settings: [String: String] = [:]
+        for index in 0..<count {
+            guard let value = unsafe rd_kafka_ConfigEntry_value(entries?[index]) else { continue }
+            unsafe settings[String(cString: rd_kafka_ConfigEntry_name(entries?[index]))] = unsafe String(
+                cString: value)
+        }
+        return settings
+    }
+
+    // MARK: Requests
+
+    private func offsets(
+        of topic: String, _ partitions: [Int32], at end: Int32
+    ) throws(BrokerError) -> [Int32: Int64] {
+        let list = KafkaPartitionList(topic, partitions: partitions, offset: end)
+        try unsafe errors.check(
+            rd_kafka_offsets_for_times(client.handle, list.pointer, timeoutMs), topic: topic)
+        var offsets: [Int32: Int64] = [:]
+        for entry in list.entries {
+            try errors.check(entry.error, topic: topic)
+            guard entry.offset >= 0 else {
+                throw errors.error(RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE, topic: topic)
+            }
+            offsets[entry.partition] = entry.offset
+        }
+        return offsets
+    }
+
+    /// Sends an admin request, and returns its result event for the caller to destroy.
+    /// - Parameter broker: Without one, the request waits for the controller or the partition's leader.
+    private func administer(
+        _ topic: String, broker: Int32? = nil,
+        _ send: (_ options: OpaquePointer?, _ queue: OpaquePointer?) -> Void
+    ) throws(BrokerError) -> OpaquePointer {
+        let options = unsafe rd_kafka_AdminOptions_new(client.handle, RD_KAFKA_ADMIN_OP_ANY)
+        let queue = unsafe rd_kafka_queue_new(client.handle)
+        defer {
+            unsafe rd_kafka_AdminOptions_destroy(options)
+            unsafe rd_kafka_queue_destroy(queue)
+        }
+        unsafe rd_kafka_AdminOptions_set_request_timeout(options, timeoutMs, nil, 0)
+        if let broker { unsafe rd_kafka_AdminOptions_set_broker(options, broker, nil, 0) }
+        unsafe send(options, queue)
+        guard let event = unsafe rd_kafka_queue_poll(queue, 2 * timeoutMs) else { throw errors.timedOut }
+        let code = unsafe rd_kafka_event_error(event)
+        guard code == RD_KAFKA_RESP_ERR_NO_ERROR else {
+            defer { unsafe rd_kafka_event_destroy(event) }
+            throw unsafe errors.error(
+                code, topic: topic, detail: String(cString: rd_kafka_event_error_string(event)))
+        }
+        return unsafe event
+    }
+}

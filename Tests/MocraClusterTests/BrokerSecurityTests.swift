@@ -1,0 +1,118 @@
+import Foundation
+import MocraCluster
+import MocraEngine
+import TestSupport
+import Testing
+
+/// Credentials, TLS and invalid settings.
+struct BrokerSecurityTests {
+    /// The SASL_SSL listener of a real broker, as `HOST:PORT,CA_FILE,USER,PASSWORD`.
+    private static let securedKafka = ProcessInfo.processInfo.environment["MOCRA_TEST_KAFKA_SASL"]?
+        .split(separator: ",").map(String.init)
+
+    private func health(_ broker: any Broker) async -> BrokerError? {
+        let error = await BrokerError.of { try await broker.checkHealth() }
+        await broker.close()
+        return error
+    }
+
+    @Test func natsChecksPasswordAndCertificate() async throws {
+        let certificates = try await onThread { try TestCertificates.shared() }
+        let server = try await onThread {
+            let own = try certificates.certificate()
+            return try NATSServer(
+                configuration: """
+                    authorization { user: ann, password: hunter22, timeout: 30 }
+                    tls { cert_file: "\(own.certificatePath)", key_file: "\(own.keyPath)", timeout: 30 }
+                    """)
+        }
+        let directory = try TemporaryDirectory()
+        var settings = NATSConfiguration("nats://localhost:\(server.port)")
+        (settings.tls, settings.caFile, settings.username) = (true, certificates.caPath, "ann")
+        settings.passwordFile = try directory.write("password", "hunter22\n")
+        #expect(await health(try Brokers.open(settings)) == nil)
+
+        var untrusting = settings
+        untrusting.caFile = nil
+        let distrust = await health(try Brokers.open(untrusting))
+        #expect(distrust?.kind == "refused" && distrust?.description.contains("ca_file") == true)
+
+        var wrong = NATSConfiguration("tls://ann:hunter23@localhost:\(server.port)")
+        wrong.caFile = certificates.caPath
+        let refusal = try #require(await health(try Brokers.open(wrong)))
+        #expect(refusal.kind == "refused" && !refusal.description.contains("hunter"), "\(refusal)")
+        withExtendedLifetime((server, directory)) {}
+    }
+
+    @Test func natsRefusesACertificateForAnotherHost() async throws {
+        let certificates = try await onThread { try TestCertificates.shared() }
+        let server = try await onThread {
+            let own = try certificates.certificate(for: ["other.test"])
+            return try NATSServer(
+                configuration: "tls { cert_file: \"\(own.certificatePath)\", key_file: \"\(own.keyPath)\" }")
+        }
+        var settings = NATSConfiguration("tls://localhost:\(server.port)")
+        settings.caFile = certificates.caPath
+        let error = try #require(await health(try Brokers.open(settings)))
+        #expect(error.kind == "refused", "\(error)")
+        withExtendedLifetime(server) {}
+    }
+
+    @Test func natsWithoutJetStreamSaysSo() async throws {
+        let server = try await onThread {
+            try NATSServer(configuration: "authorization { token: t0 }", hasJetStream: false)
+        }
+        var settings = NATSConfiguration(server.url)
+        settings.token = "t0"
+        #expect(await health(try Brokers.open(settings))?.description.contains("JetStream") == true)
+        withExtendedLifetime(server) {}
+    }
+
+    @Test func aNATSUserWhoMayNotCreateStreamsGetsTheCommand() async throws {
+        let user = "{ user: u, password: p, permissions: { publish: { deny: \"$JS.API.STREAM.CREATE.*\" } } }"
+        let server = try await onThread {
+            try NATSServer(configuration: "authorization { users = [\(user)] }")
+        }
+        let broker = try Brokers.open(
+            NATSConfiguration("nats://u:p@127.0.0.1:\(server.port)"), timeoutMs: 3_000)
+        let warnings = try await broker.prepare(.init("demo.task", purpose: .tasks))
+        #expect(warnings.first?.contains("nats stream add demo_task --subjects demo.task") == true)
+        await broker.close()
+        withExtendedLifetime(server) {}
+    }
+
+    @Test func invalidKafkaSettingsFailAtOnce() async throws {
+        let port = try RefusedPort()
+        var (unknown, missing) = (
+            KafkaConfiguration("127.0.0.1:\(port.port)"), KafkaConfiguration("127.0.0.1:\(port.port)")
+        )
+        unknown.properties = ["no.such.property": "1"]
+        (missing.username, missing.passwordFile) = ("ann", "/nonexistent/password")
+        for (settings, word) in [(unknown, "no.such.property"), (missing, "password_file")] {
+            let error = await BrokerError.of { try Brokers.open(settings) }
+            #expect(error?.kind == "configuration" && error?.description.contains(word) == true)
+        }
+    }
+
+    @Test(.enabled(if: securedKafka?.count == 4))
+    func kafkaChecksPasswordAndCertificate() async throws {
+        let words = try #require(Self.securedKafka)
+        var settings = KafkaConfiguration(words[0])
+        (settings.tls, settings.caFile, settings.username, settings.password) = (
+            true, words[1], words[2], words[3]
+        )
+        #expect(await health(try Brokers.open(settings)) == nil)
+
+        var (wrong, untrusting, scram) = (settings, settings, settings)
+        wrong.password = "wrong"
+        untrusting.caFile = nil
+        scram.saslMechanism = .scramSHA256
+        for (settings, advice) in [(wrong, "password_file"), (untrusting, "ca_file")] {
+            let error = try #require(await health(try Brokers.open(settings, timeoutMs: 4_000)))
+            #expect(error.kind == "refused" && error.description.contains(advice), "\(error)")
+        }
+        // SCRAM works with a recent librdkafka, and its failure is explained with an old one.
+        let error = await health(try Brokers.open(scram, timeoutMs: 4_000))
+        #expect(error?.description.contains("install librdkafka 2.6.1") ?? true)
+    }
+}

@@ -1,0 +1,70 @@
+import TestSupport
+import Testing
+
+@testable import MocraCluster
+
+struct KafkaMachineTests {
+    /// Owners follow each other at random points, and pass on nothing but the committed offset and metadata.
+    @Test(arguments: [3, 400])
+    func noMessageIsLostAcrossOwners(inFlightMax: Int) {
+        var random = SeededRandom(seed: UInt64(inFlightMax))
+        var done: Set<Int64> = []
+        var checkpoint = OffsetCheckpoint(next: 0, pending: [])
+        var repeats = 0
+        while checkpoint.offset < 2_000 {
+            var window = OffsetWindowMachine(checkpoint)
+            var held: [Int64] = []
+            for _ in 0..<Int.random(in: 1...900, using: &random) {
+                if let offset = window.expected, offset < 2_000, held.count < inFlightMax,
+                    random.next() % 4 > 0
+                {
+                    guard window.receive(offset) != .skip else { continue }
+                    held.append(offset)
+                    if done.contains(offset) { repeats += 1 }
+                } else if let index = held.indices.randomElement(using: &random) {
+                    done.insert(held[index])
+                    window.acknowledge(held.remove(at: index))
+                }
+            }
+            let last = window.checkpoint ?? checkpoint
+            #expect(last.metadata.utf8.count <= 4_096)
+            checkpoint = OffsetCheckpoint(offset: last.offset, metadata: last.metadata)
+            #expect(checkpoint == last)
+            #expect(checkpoint.lag(in: 0..<2_000) >= 2_000 - done.count)
+        }
+        #expect(done.count == 2_000)
+        #expect(repeats == 0 || inFlightMax > OffsetCheckpoint.pendingMax)
+    }
+
+    @Test(arguments: [
+        "", "x", "mocra1", "mocra2 5 9", "mocra1 4 9", "mocra1 5 9 7", "mocra1 5 x 9", "mocra1 5 5",
+    ])
+    func foreignMetadataSkipsNothing(_ metadata: String) {
+        #expect(OffsetCheckpoint(offset: 5, metadata: metadata) == OffsetCheckpoint(next: 5, pending: []))
+    }
+
+    @Test func damagedMetadataNeverMovesTheOffset() {
+        var random = SeededRandom(seed: 1)
+        let words = ["5", "6", "70", "-1", "", "x", "9223372036854775807", "99999999999999999999"]
+        for _ in 0..<2_000 {
+            let text = (0..<random.next() % 5).map { _ in words[Int(random.next() % 8)] }.joined(
+                separator: " ")
+            let checkpoint = OffsetCheckpoint(offset: 5, metadata: "mocra1 " + text)
+            #expect(checkpoint.offset == 5 && (0...95).contains(checkpoint.lag(in: 0..<100)))
+        }
+    }
+
+    @Test func theTopicPlanNamesWhatIsNeeded() {
+        var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 12, replication: nil)
+        plan.brokers = 5
+        #expect(plan.command.contains("--topic demo.task --partitions 12 --replication-factor 3"))
+        #expect(plan.warnings(partitions: 12, replicas: 3) == [])
+        #expect(plan.warnings(partitions: 1, replicas: 1).count == 2)
+        #expect(
+            plan.warnings(settings: ["cleanup.policy": "compact", "min.insync.replicas": "1"], replicas: 3)
+                == [
+                    "cleanup.policy=compact can lose messages; set cleanup.policy=delete",
+                    "min.insync.replicas=1 can lose messages; set min.insync.replicas=2",
+                ])
+    }
+}
