@@ -56,8 +56,8 @@ extension ClusterCommand {
                 let before = try RaftDirectory.inspect(path)
                 print(before)
                 Terminal.printError(
-                    "warning: recovery loses the runs, cancellations, pauses, settings, cron firings and cache"
-                        + " writes after log index \(before.lastIndex); other nodes' runs restart")
+                    "warning: recovery loses the runs, cancellations, pauses, settings, cron firings and"
+                        + " cache writes after log index \(before.lastIndex); other nodes' runs restart")
                 guard force else {
                     throw Ending(
                         Ending.wrongUse, "nothing was changed: stop all other nodes, then add --force")

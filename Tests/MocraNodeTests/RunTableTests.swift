@@ -37,6 +37,16 @@ struct RunTableTests {
         #expect(table.next(at: Self.now)?.id == "3")
     }
 
+    @Test func lockedModuleHasOneRunAtATime() {
+        var table = RunTableMachine(
+            .init(lockedModules: ["a"]), [record("1"), record("2"), record("3", "b")])
+        #expect([table.next(at: Self.now)?.id, table.next(at: Self.now)?.id] == ["1", "3"])
+        #expect(table.next(at: Self.now) == nil)
+        #expect(table.holdUp(of: record("2"), at: Self.now)?.contains("lock") == true)
+        table.ended("1", .outcome(.completed), nil, isStopping: false, at: Self.now)
+        #expect(table.next(at: Self.now)?.id == "2")
+    }
+
     @Test("the same key is the same run, also when it is over")
     func idempotency() {
         var table = table()

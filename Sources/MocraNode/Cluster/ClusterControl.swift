@@ -52,7 +52,6 @@ struct ClusterControl: RunDispatcher {
         let limits = office.setup.configuration.limits
         let run = ControlRun(record, office)
         let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
-        var hasWaited = false
         while true {
             let command = ControlCommand.submit(
                 run: run, queueLimit: limits.maxQueueDepth, sheds: limits.overflowPolicy == .shed,
@@ -61,15 +60,11 @@ struct ClusterControl: RunDispatcher {
             case .run(let id): return self.record(id) ?? record
             case .unknownModule(let name):
                 throw NodeError(.unavailable("no node with module \(name) has joined the cluster yet"))
-            case .queueFull where limits.overflowPolicy == .queue && LoopInstant.now() < deadline:
-                if !hasWaited { await office.countEnforced("queue") }
-                hasWaited = true
-                guard await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline) else {
-                    throw .full
-                }
             case .queueFull, .done, .stale, .unknownRun:
-                await office.countEnforced("reject")
-                throw .full
+                try await office.admitWaiter(order)
+                let hasSpace = await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline)
+                await office.waiterLeft()
+                guard hasSpace else { throw .full }
             }
         }
     }

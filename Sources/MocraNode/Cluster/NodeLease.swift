@@ -74,7 +74,7 @@ extension ControlNode.Profile {
             var entry = ControlNode.Module(version: module.version)
             entry.cron = module.cron
             entry.isLocked = module.traits.isLocked
-            entry.hasRateLimit = module.traits.hasRateLimit || configuration.download.rateLimit != nil
+            entry.hasRateLimit = module.traits.hasRateLimit
             entry.seedDomains = module.traits.seedDomains
             modules[module.name] = entry
         }

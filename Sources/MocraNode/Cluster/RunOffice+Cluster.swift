@@ -63,8 +63,6 @@ extension RunOffice {
         return runs.compactMap { update(of: $0.run, id: $0.id, as: member) }
     }
 
-    func countEnforced(_ policy: String) { enforced[policy, default: 0] += 1 }
-
     /// Applies the cluster's decisions to the local record.
     private func follow(_ run: ControlRun?, id: String, as member: MemberID) {
         let local = table.runs[id]

@@ -62,6 +62,7 @@ actor RunOffice: RunDispatcher {
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
+    private var waiterCount = 0
     /// False while the node warms up: runs are taken, and none begins.
     private var isOpen = false
     private var isStopping = false
@@ -72,7 +73,7 @@ actor RunOffice: RunDispatcher {
     private var endedAt = LoopInstant.now()
     private var proxies: (declared: ProxyDeclaration?, pool: ProxyPool?)?
     /// What became of runs that were asked for beyond a limit, by policy.
-    var enforced: [String: Int] = ["queue": 0, "reject": 0]
+    private(set) var enforced: [String: Int] = ["queue": 0, "reject": 0]
     /// Runs whose stores could not be read, and of which the log has heard.
     private var unreadable: Set<String> = []
 
@@ -152,14 +153,8 @@ actor RunOffice: RunDispatcher {
                 guard let known = table.runs[id] else { throw .noRun(id) }
                 return known
             case .full:
-                // Each caller has one of the API's places, and whoever makes room needs one too.
-                let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
-                let most = min(setup.configuration.limits.maxInflight, places)
-                guard table.limits.policy == .queue, roomWaiters.count < most else {
-                    enforced["reject", default: 0] += 1
-                    throw .full
-                }
-                enforced["queue", default: 0] += 1
+                try admitWaiter(order)
+                defer { waiterLeft() }
                 guard await waitForRoom(until: until) else { throw .full }
             case .accepted(let dropped):
                 do throws(NodeError) {
@@ -180,6 +175,23 @@ actor RunOffice: RunDispatcher {
             }
         }
     }
+
+    /// Counts a caller that waits for space in the run queue, until `waiterLeft`.
+    ///
+    /// Errors: `full`, if the policy or the number of waiting callers does not allow it.
+    func admitWaiter(_ order: Order) throws(NodeError) {
+        // Each caller has one of the API's places, and whoever makes room needs one too.
+        let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
+        guard table.limits.policy == .queue, waiterCount < min(setup.configuration.limits.maxInflight, places)
+        else {
+            enforced["reject", default: 0] += 1
+            throw .full
+        }
+        enforced["queue", default: 0] += 1
+        waiterCount += 1
+    }
+
+    func waiterLeft() { waiterCount -= 1 }
 
     /// Validates a request, and counts it against its account's rate limit.
     func makeRecord(for order: Order, knownModules: [String]) throws(NodeError) -> RunRecord {
