@@ -57,6 +57,11 @@ struct ClusterNodeTests {
         #expect(try await second.run(queued, reaches: .completed).node == "a")
         #expect(try first.items(queued).count == 2)
         #expect(try await second.ask("/runs/\(queued)/logs").text.contains(origin.url("/1")))
+        let guide = try readText(TestData.packageRoot + "/docs/guides/monitoring.md")
+        let documented = Set(guide.matches(of: /`(mocra_(?:raft|cluster)_[a-z_]+)/).map(\.output.1))
+        let metrics = try await second.ask("/metrics").text
+        #expect(
+            Set(metrics.matches(of: /# TYPE (mocra_(?:raft|cluster)_[a-z_]+)/).map(\.output.1)) == documented)
         try await second.stop()
         try await first.stop()
     }

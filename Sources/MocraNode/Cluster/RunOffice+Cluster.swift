@@ -42,6 +42,10 @@ extension RunOffice {
         guard replicated.revision != grants?.settingsRevision || pauses != grants?.pauses else { return }
         if let table = NodeSettings.Table(replicated) { settings.replace(with: table) }
         grants?.settingsRevision = replicated.revision
+        if pauses != grants?.pauses {
+            log.info(
+                "cluster-wide pauses: \(scopes.isEmpty ? "none" : scopes.sorted().joined(separator: ", "))")
+        }
         grants?.pauses = pauses
         applyPauses()
     }

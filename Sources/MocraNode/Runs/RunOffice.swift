@@ -449,19 +449,16 @@ actor RunOffice: RunDispatcher {
         let next = isPaused ? ownPauses.union([scope]) : ownPauses.subtracting([scope])
         try files.write(next)
         ownPauses = next
+        log.info("\(isPaused ? "paused" : "resumed"): \(scope)")
         applyPauses()
     }
 
     func applyPauses() {
         let wanted = ownPauses.union(grants?.pauses ?? [])
         for scope in wanted.subtracting(table.paused) {
-            log.info("paused: \(scope)")
             for id in table.pause(scope) { engines[id]?.stop() }
         }
-        for scope in table.paused.subtracting(wanted) {
-            log.info("resumed: \(scope)")
-            table.resume(scope)
-        }
+        for scope in table.paused.subtracting(wanted) { table.resume(scope) }
         beginNext()
     }
 
