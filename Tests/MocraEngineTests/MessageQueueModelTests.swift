@@ -8,12 +8,6 @@ import Testing
 
 /// What is known of each message from outside.
 private struct Known {
-    var lane: QueueLane
-    /// Not handed out earlier.
-    var notBeforeNs: UInt64
-    /// Handed out from then on.
-    var freeFromNs: UInt64
-    var isDelayed: Bool
     var deliveries = 0
     /// Deliveries as of the last commit that is known of.
     var deliveriesFlushed = 0
@@ -28,7 +22,7 @@ private struct Model {
     let rig: QueueRig
     var random: SeededRandom
     var known: [UInt64: Known] = [:]
-    var lastFresh: [QueueLane: UInt64] = [:]
+    var lastFresh: UInt64 = 0
     var number: UInt64 = 0
     /// Since the last crash, in which order says nothing any more.
     var isOrdered = true
@@ -50,8 +44,7 @@ private struct Model {
         switch Int.random(in: 0..<100, using: &random) {
         case 0..<30: await publish()
         case 30..<60: try await lease()
-        case 60..<80: acknowledge()
-        case 80..<88: negativeAcknowledge()
+        case 60..<88: acknowledge()
         case 88..<96: rig.clock.advance(ms: Int.random(in: 0...700, using: &random))
         case 96..<98:
             try await rig.queue.flush()
@@ -68,14 +61,8 @@ private struct Model {
         var messages: [QueueMessage] = []
         for _ in 0..<Int.random(in: 1...8, using: &random) {
             number += 1
-            let delay =
-                Int.random(in: 0..<6, using: &random) == 0
-                ? UInt64.random(in: 1...900, using: &random) : 0
             messages.append(
-                QueueMessage(
-                    id: UUIDv7(high: 1, low: number), body: Array("body \(number)".utf8),
-                    lane: QueueLane.allCases.randomElement(using: &random)!,
-                    notBeforeMs: delay == 0 ? 0 : rig.clock.wallMs() + delay))
+                QueueMessage(id: UUIDv7(high: 1, low: number), body: Array("body \(number)".utf8)))
         }
         if let error = await refusal(messages) {
             let open = known.values.count { !$0.isDone }
@@ -87,12 +74,7 @@ private struct Model {
                 return
             }
         }
-        for message in messages {
-            let waitMs = message.notBeforeMs == 0 ? 0 : message.notBeforeMs - rig.clock.wallMs()
-            known[message.id.low] = Known(
-                lane: message.lane, notBeforeNs: nowNs + waitMs * 1_000_000,
-                freeFromNs: nowNs + waitMs * 1_000_000, isDelayed: waitMs > 0)
-        }
+        for message in messages { known[message.id.low] = Known() }
     }
 
     private func refusal(_ messages: [QueueMessage]) async -> QueueError? {
@@ -110,7 +92,7 @@ private struct Model {
         let taken = try await rig.queue.lease(max: max, forMs: forMs, waitMs: 0)
         for one in taken { take(one, forMs: forMs) }
         let free = known.values.contains {
-            !$0.isDone && $0.heldUntilNs <= nowNs && $0.freeFromNs <= nowNs
+            !$0.isDone && $0.heldUntilNs <= nowNs
         }
         if taken.count < max, free { fault = fault ?? "\(taken.count) of \(max) handed out, others are free" }
     }
@@ -125,16 +107,12 @@ private struct Model {
         if one.message.body != Array("body \(id)".utf8) { fault = fault ?? "\(id) has another body" }
         if message.isDone { fault = fault ?? "\(id) is done and came again" }
         if message.heldUntilNs > nowNs { fault = fault ?? "\(id) is out twice" }
-        if message.notBeforeNs > nowNs { fault = fault ?? "\(id) came too early" }
         if one.deliveries != message.deliveries + 1 {
             fault = fault ?? "\(id) has \(one.deliveries) deliveries, not \(message.deliveries + 1)"
         }
-        if one.isExhausted != (one.deliveries > rig.limits.retriesMax + 1) {
-            fault = fault ?? "\(id) exhausted after \(one.deliveries)"
-        }
-        if one.deliveries == 1, !message.isDelayed, isOrdered {
-            if let last = lastFresh[message.lane], last > id { fault = fault ?? "\(id) came after \(last)" }
-            lastFresh[message.lane] = id
+        if one.deliveries == 1, isOrdered {
+            if lastFresh > id { fault = fault ?? "\(id) came after \(lastFresh)" }
+            lastFresh = id
         }
         message.deliveries = one.deliveries
         message.heldUntilNs = nowNs + UInt64(forMs) * 1_000_000
@@ -156,26 +134,6 @@ private struct Model {
             if rig.queue.acknowledge(lease) != wasOpen { fault = fault ?? "\(id) done twice, or not at all" }
             known[id]?.isDone = true
         }
-    }
-
-    private mutating func negativeAcknowledge() {
-        guard let (id, lease) = some(), var message = known[id] else { return }
-        let waitMs = Bool.random(using: &random) ? nil : Int.random(in: 0...300, using: &random)
-        let isHeld = !message.isDone && message.heldUntilNs > nowNs
-        switch rig.queue.negativeAcknowledge(lease, afterMs: waitMs) {
-        case .again(let afterMs):
-            if !isHeld { fault = fault ?? "\(id) given back by nobody" }
-            if message.deliveries > rig.limits.retriesMax { fault = fault ?? "\(id) retried too often" }
-            if let waitMs, waitMs != afterMs { fault = fault ?? "\(id) after \(afterMs)" }
-            message.heldUntilNs = 0
-            message.notBeforeNs = nowNs + UInt64(afterMs) * 1_000_000
-            message.freeFromNs = message.notBeforeNs
-        case .exhausted:
-            if message.deliveries <= rig.limits.retriesMax { fault = fault ?? "\(id) exhausted early" }
-        case .stale:
-            if isHeld { fault = fault ?? "\(id) is held, yet stale" }
-        }
-        known[id] = message
     }
 
     private mutating func flushed() {
@@ -211,8 +169,6 @@ private struct Model {
             known[id]!.deliveriesFlushed = found
         }
         if let strange = all.keys.first(where: { known[$0] == nil }) { fault = fault ?? "\(strange) is new" }
-        // A backoff that was not committed is gone; which ones were is not known here.
-        if !isFlushed { for id in known.keys where known[id]!.lease != nil { known[id]!.notBeforeNs = 0 } }
         for id in known.keys { known[id]!.lease = nil }
     }
 
@@ -227,7 +183,6 @@ private struct Model {
         try copy.write(batch, durably: true)
         let writer = StoreWriter(copy, syncMode: .fsync)
         let clock = ManualQueueClock()
-        clock.setWall(byMs: 1_000_000_000)
         let queue = try StoredMessageQueue(
             name: "q", copy, writer: writer, limits: rig.limits, clock: clock)
         var found: [UInt64: Int] = [:]

@@ -31,50 +31,12 @@ struct MessageQueueTests {
             try await rig.queue.publish([])
             #expect(rig.queue.depth.ready == 4 && rig.queue.depth.bytes == 3)
             let first = try await rig.take(2)
-            #expect(first.texts == ["a", "b"] && first.allSatisfy { $0.deliveries == 1 && !$0.isExhausted })
+            #expect(first.texts == ["a", "b"] && first.allSatisfy { $0.deliveries == 1 })
             #expect(try await rig.take().texts == ["c", ""])
             #expect(rig.queue.depth.leased == 4 && rig.queue.depth.ready == 0)
             #expect(rig.queue.acknowledge(first.leases) == 2)
             #expect(rig.queue.acknowledge(first.leases) == 0)
             #expect(rig.queue.depth.leased == 2 && rig.queue.depth.bytes == 1)
-        }
-    }
-
-    @Test(arguments: QueueBackend.allCases) func `higher lanes go first and starve none`(
-        backend: QueueBackend
-    ) async throws {
-        try await with(backend) { rig in
-            for number in 0..<20 {
-                try await rig.queue.publish([
-                    rig.message("l\(number)", lane: .low), rig.message("n\(number)"),
-                    rig.message("h\(number)", lane: .high),
-                ])
-            }
-            let texts = try await rig.take(24).texts
-            #expect(texts.count { $0.hasPrefix("l") } == 3)
-            #expect(texts[..<7] == ["h0", "h1", "h2", "h3", "h4", "h5", "h6"] && texts[7] == "l0")
-            #expect(texts.filter { $0.hasPrefix("h") } == (0..<20).map { "h\($0)" })
-            #expect(QueueLane(priority: 5) == .high && QueueLane(priority: -1) == .low)
-            #expect(QueueLane(priority: 0) == .normal)
-        }
-    }
-
-    @Test(arguments: QueueBackend.allCases) func `not before its time, and then at once`(
-        backend: QueueBackend
-    ) async throws {
-        try await with(backend) { rig in
-            try await rig.queue.publish([
-                rig.message("later", afterMs: 1_000), rig.message("now"), rig.message("soon", afterMs: 10),
-            ])
-            #expect(rig.queue.depth.delayed == 2)
-            #expect(try await rig.take().texts == ["now"])
-            rig.clock.advance(ms: 999)
-            #expect(try await rig.take().texts == ["soon"])
-            // A clock on the wall that jumps moves nothing that waits here.
-            rig.clock.setWall(byMs: 3_600_000)
-            #expect(try await rig.take().isEmpty)
-            rig.clock.advance(ms: 1)
-            #expect(try await rig.take().texts == ["later"])
         }
     }
 
@@ -90,8 +52,7 @@ struct MessageQueueTests {
             rig.clock.advance(ms: 1)
             let again = try await rig.take()
             #expect(again.texts == ["a", "b", "d"] && again.map(\.deliveries) == [2, 2, 1])
-            // Whoever had it before cannot give it back, but what he did is done.
-            #expect(rig.queue.negativeAcknowledge(first[0].lease) == .stale)
+            // The previous holder can still acknowledge it.
             #expect(rig.queue.acknowledge(first[0].lease))
             #expect(!rig.queue.acknowledge(again[0].lease))
             #expect(rig.queue.depth.leased == 3)
@@ -108,57 +69,8 @@ struct MessageQueueTests {
             #expect(rig.queue.depth.ready == 2)
             #expect(rig.queue.acknowledge(first[0].lease))
             #expect(try await rig.take().texts == ["b"])
-            // And one that waits for its backoff.
-            let third = try await rig.take()
-            #expect(third.isEmpty)
-            rig.clock.advance(ms: 10_000)
-            let b = try await rig.take()
-            #expect(rig.queue.negativeAcknowledge(b[0].lease) == .again(afterMs: 1_000 * 2))
-            #expect(rig.queue.acknowledge(b[0].lease))
-            rig.clock.advance(ms: 100_000)
-            #expect(try await rig.take().isEmpty && rig.queue.depth == QueueDepth())
-        }
-    }
-
-    @Test(arguments: QueueBackend.allCases) func `what fails comes again after its backoff, then no more`(
-        backend: QueueBackend
-    ) async throws {
-        try await with(backend) { rig in
-            try await rig.publish(["a"])
-            for (round, waitMs) in [500, 1_000, 2_000].enumerated() {
-                let taken = try await rig.take()
-                #expect(taken.map(\.deliveries) == [round + 1] && !taken[0].isExhausted)
-                #expect(rig.queue.negativeAcknowledge(taken[0].lease) == .again(afterMs: waitMs))
-                #expect(rig.queue.negativeAcknowledge(taken[0].lease) == .stale)
-                rig.clock.advance(ms: waitMs - 1)
-                #expect(try await rig.take().isEmpty && rig.queue.depth.delayed == 1)
-                rig.clock.advance(ms: 1)
-            }
-            let last = try await rig.take(1, forMs: 50)
-            #expect(last.map(\.deliveries) == [4] && !last[0].isExhausted)
-            #expect(rig.queue.negativeAcknowledge(last[0].lease) == .exhausted)
-            #expect(rig.queue.depth.leased == 1)
-            // Nobody made a dead letter of it: it comes again, marked.
-            rig.clock.advance(ms: 50)
-            let exhausted = try await rig.take()
-            #expect(exhausted.map(\.isExhausted) == [true] && exhausted.texts == ["a"])
-            #expect(rig.queue.acknowledge(exhausted.leases) == 1)
-        }
-    }
-
-    @Test(arguments: QueueBackend.allCases) func `at once or after the time that is asked for`(
-        backend: QueueBackend
-    ) async throws {
-        try await with(backend) { rig in
-            try await rig.publish(["a"])
-            let taken = try await rig.take()
-            #expect(rig.queue.negativeAcknowledge(taken[0].lease, afterMs: 0) == .again(afterMs: 0))
-            let again = try await rig.take()
-            #expect(rig.queue.negativeAcknowledge(again[0].lease, afterMs: 77) == .again(afterMs: 77))
-            rig.clock.advance(ms: 77)
-            #expect(try await rig.take().map(\.deliveries) == [3])
-            let nobody = QueueLease(slot: 99, generation: 0, deliveries: 1)
-            #expect(rig.queue.negativeAcknowledge(nobody) == .stale && !rig.queue.acknowledge(nobody))
+            #expect(try await rig.take().isEmpty)
+            #expect(!rig.queue.acknowledge(QueueLease(slot: 99, generation: 0, deliveries: 1)))
         }
     }
 
@@ -323,8 +235,7 @@ struct MessageQueueTests {
                     for number in 0..<100 {
                         let id = UInt64(publisher * 1_000 + number)
                         let message = QueueMessage(
-                            id: UUIDv7(high: 1, low: id), body: Array("\(id)".utf8),
-                            lane: QueueLane.allCases[number % 3])
+                            id: UUIDv7(high: 1, low: id), body: Array("\(id)".utf8))
                         try await queue.publish(message)
                     }
                 }

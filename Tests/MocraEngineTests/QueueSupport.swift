@@ -9,7 +9,6 @@ import TestSupport
 final class ManualQueueClock: QueueClock {
     private struct State: Sendable {
         var ns: UInt64 = 1_000_000_000
-        var wallMs: UInt64 = 1_700_000_000_000
         var alarms: [Alarm] = []
     }
 
@@ -21,18 +20,14 @@ final class ManualQueueClock: QueueClock {
     private let state = Locked(State())
 
     func now() -> LoopInstant { LoopInstant(nanoseconds: state.value.ns) }
-    func wallMs() -> UInt64 { state.value.wallMs }
 
     func call(at instant: LoopInstant, _ body: @escaping @Sendable () -> Void) {
         state.update { $0.alarms.append(Alarm(at: instant, body: body)) }
     }
 
-    /// Both clocks go on, and the alarms of that time ring.
+    /// The clock goes on, and the alarms of that time ring.
     func advance(ms: Int) {
-        state.update { state in
-            state.ns += UInt64(ms) * 1_000_000
-            state.wallMs += UInt64(ms)
-        }
+        state.update { $0.ns += UInt64(ms) * 1_000_000 }
         var due: [Alarm] = []
         state.update { state in
             let now = LoopInstant(nanoseconds: state.ns)
@@ -40,11 +35,6 @@ final class ManualQueueClock: QueueClock {
             state.alarms.removeAll { $0.at <= now }
         }
         for alarm in due { alarm.body() }
-    }
-
-    /// A clock on the wall that is set, as an operator or NTP does.
-    func setWall(byMs ms: Int) {
-        state.update { $0.wallMs = UInt64(Int($0.wallMs) + ms) }
     }
 }
 
@@ -104,16 +94,9 @@ final class QueueRig {
         }
     }
 
-    var stored: StoredMessageQueue {
-        guard let queue = queue as? StoredMessageQueue else { preconditionFailure("no stored queue") }
-        return queue
-    }
-
-    func message(_ text: String = "", lane: QueueLane = .normal, afterMs: UInt64 = 0) -> QueueMessage {
+    func message(_ text: String = "") -> QueueMessage {
         number += 1
-        return QueueMessage(
-            id: UUIDv7(high: 0x7000, low: number), body: Array(text.utf8), lane: lane,
-            notBeforeMs: afterMs == 0 ? 0 : clock.wallMs() + afterMs)
+        return QueueMessage(id: UUIDv7(high: 0x7000, low: number), body: Array(text.utf8))
     }
 
     func publish(_ texts: [String]) async throws {

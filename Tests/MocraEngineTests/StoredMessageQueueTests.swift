@@ -25,20 +25,19 @@ struct StoredMessageQueueTests {
     {
         try await with { rig in
             try await rig.publish((0..<10).map { "\($0)" })
-            try await rig.queue.publish([rig.message("h", lane: .high), rig.message("l", lane: .low)])
-            let taken = try await rig.take(6)
-            #expect(taken.texts == ["h", "0", "1", "2", "3", "4"])
+            let taken = try await rig.take(5)
+            #expect(taken.texts == ["0", "1", "2", "3", "4"])
             // A gap: 1 and 3 are done, 0 and 2 are not.
-            rig.queue.acknowledge([taken[0].lease, taken[2].lease, taken[4].lease])
+            rig.queue.acknowledge([taken[1].lease, taken[3].lease])
             try await rig.queue.flush()
             try await rig.crash()
-            #expect(rig.queue.depth.ready == 9 && rig.queue.depth.leased == 0)
+            #expect(rig.queue.depth.ready == 8 && rig.queue.depth.leased == 0)
             let again = try await rig.take()
-            #expect(again.texts == ["0", "2", "4", "5", "6", "7", "8", "l", "9"])
-            #expect(again.map(\.deliveries) == [2, 2, 2, 1, 1, 1, 1, 1, 1])
+            #expect(again.texts == ["0", "2", "4", "5", "6", "7", "8", "9"])
+            #expect(again.map(\.deliveries) == [2, 2, 2, 1, 1, 1, 1, 1])
             try await rig.queue.flush()
             try await rig.crash()
-            #expect(try await rig.take().map(\.deliveries) == [3, 3, 3, 2, 2, 2, 2, 2, 2])
+            #expect(try await rig.take().map(\.deliveries) == [3, 3, 3, 2, 2, 2, 2, 2])
         }
     }
 
@@ -51,29 +50,6 @@ struct StoredMessageQueueTests {
             try await rig.crash()
             let again = try await rig.take()
             #expect(again.texts == ["a", "b"] && again.map(\.deliveries) == [1, 1])
-        }
-    }
-
-    @Test func `delays and backoffs go on over a restart, by the clock on the wall`() async throws {
-        try await with { rig in
-            try await rig.queue.publish([rig.message("later", afterMs: 10_000), rig.message("fails")])
-            let taken = try await rig.take()
-            #expect(rig.queue.negativeAcknowledge(taken[0].lease) == .again(afterMs: 500))
-            try await rig.queue.flush()
-            rig.clock.advance(ms: 400)
-            try await rig.crash()
-            #expect(rig.queue.depth.delayed == 2)
-            #expect(try await rig.take().isEmpty)
-            rig.clock.advance(ms: 100)
-            let fails = try await rig.take()
-            #expect(fails.texts == ["fails"] && fails[0].deliveries == 2)
-            rig.clock.advance(ms: 9_500)
-            let later = try await rig.take(1, forMs: 1)
-            #expect(later.texts == ["later"] && later[0].deliveries == 1)
-            try await rig.queue.flush()
-            try await rig.crash()
-            // The delayed one was handed out once, though others of its stream might not have been.
-            #expect(try await rig.take().map(\.deliveries).sorted() == [2, 3])
         }
     }
 
@@ -149,39 +125,6 @@ struct StoredMessageQueueTests {
         }
     }
 
-    @Test func `a message is done together with its work, once`() async throws {
-        try await with { rig in
-            try await rig.publish(["a"])
-            let (queue, inner) = (rig.stored, rig.inner)
-            let taken = try await rig.take(1, forMs: 10)
-            rig.clock.advance(ms: 10)
-            let again = try await rig.take()
-            let refused = StoreError.io(path: "x", reason: "no")
-            await #expect(throws: QueueError.store(refused)) {
-                _ = try await queue.complete(again[0].lease) { batch throws(StoreError) in
-                    batch.put(.frontier, [9], [9])
-                    throw refused
-                }
-            }
-            #expect(try inner.value(.frontier, [9]) == nil && queue.depth.leased == 1)
-            let both = try await withThrowingTaskGroup(of: Bool.self) { group in
-                for lease in [taken[0].lease, again[0].lease, again[0].lease] {
-                    group.addTask {
-                        try await queue.complete(lease) { batch in
-                            batch.put(.frontier, [UInt8(lease.deliveries)], [1])
-                        }
-                    }
-                }
-                return try await group.reduce(into: []) { $0.append($1) }
-            }
-            #expect(both.count { $0 } == 1)
-            let rows = try [1, 2].count { try inner.value(.frontier, [$0]) != nil }
-            #expect(rows == 1 && queue.depth == QueueDepth())
-            try await rig.crash()
-            #expect(rig.queue.depth == QueueDepth())
-        }
-    }
-
     @Test func `a disk that fails fails everybody, and loses nothing that was confirmed`() async throws {
         let limits: LimitsChange = { $0.messagesMax = 3 }
         try await with(limits) { rig in
@@ -226,9 +169,10 @@ struct StoredMessageQueueTests {
 
     @Test func `a damaged row is refused at the start, by the queue's name`() async throws {
         try await with { rig in
-            try await rig.queue.publish([rig.message("a", afterMs: 5), rig.message("b")])
-            let taken = try await rig.take()
-            _ = rig.queue.negativeAcknowledge(taken[0].lease)
+            try await rig.publish(["a", "b"])
+            _ = try await rig.take(1, forMs: 1)
+            rig.clock.advance(ms: 1)
+            _ = try await rig.take(1)
             try await rig.queue.flush()
             var rows: [([UInt8], [UInt8])] = []
             try rig.inner.scan(.queue, from: [], below: nil, reversed: false) { key, value in

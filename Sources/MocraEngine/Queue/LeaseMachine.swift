@@ -3,22 +3,11 @@
 
 import MocraFastPath
 
-/// Where a message stands on the disk; queues in memory have no use for it.
-struct QueuePlace: Sendable, Hashable {
-    /// One a lane, and one for messages that are delayed from the start.
-    static let streams = 4
-    static let delayed: UInt8 = 3
-
-    var stream: UInt8
-    var sequence: UInt64
-}
-
 /// The messages of a queue, from the moment they are published to their acknowledgement.
 ///
-/// Within a lane the messages that come again go first, then the others in their order. Lanes are served from
-/// above; every eighth message is taken from below, so that none starves.
+/// Redeliveries go first, then the other messages in order.
 ///
-/// Complexity: O(1) a message, O(log n) for one that is delayed. No message is looked for.
+/// Complexity: O(1) per message.
 struct LeaseMachine: Sendable {
     /// A message and what is known of it.
     struct Entry: Sendable {
@@ -26,36 +15,22 @@ struct LeaseMachine: Sendable {
         /// Nil: it is not in memory.
         var body: [UInt8]?
         var bodyBytes: Int
-        var lane: QueueLane
-        /// As it was published. Units: milliseconds since 1970.
-        var notBeforeMs: UInt64 = 0
-        var place = QueuePlace(stream: 0, sequence: 0)
+        /// Its position on disk; unused in memory.
+        var sequence: UInt64 = 0
         /// Times it was handed out.
         var deliveries: UInt32 = 0
-        /// Whether its deliveries have a row of their own: they are not what the stream's cursor says.
-        var hasDeliveryRow = false
 
-        /// The cursor tells of first deliveries in order, which those of delayed messages are not.
-        fileprivate mutating func wasHandedOut() {
-            deliveries &+= 1
-            if deliveries > 1 || place.stream == QueuePlace.delayed { hasDeliveryRow = true }
-        }
+        /// The cursor records first deliveries, so only later ones need a row.
+        var hasDeliveryRow: Bool { deliveries > 1 }
     }
 
     /// A message that was handed out, and its entry as it is now.
     struct Handed: Sendable {
         var lease: QueueLease
         var entry: Entry
-        var isExhausted: Bool
     }
 
-    enum Retry: Sendable {
-        case again(Entry)
-        case exhausted
-        case stale
-    }
-
-    private enum Phase: Sendable { case free, ready, leased, delayed }
+    private enum Phase: Sendable { case free, ready, leased }
 
     private struct Slot: Sendable {
         var phase = Phase.free
@@ -76,24 +51,11 @@ struct LeaseMachine: Sendable {
         var deliveries: UInt32
     }
 
-    private struct Due: Comparable, Sendable {
-        var at: LoopInstant
-        var order: UInt64
-        var reference: Reference
-
-        static func < (left: Due, right: Due) -> Bool {
-            (left.at, left.order) < (right.at, right.order)
-        }
-        static func == (left: Due, right: Due) -> Bool { left.order == right.order }
-    }
-
     /// The leases of one duration, the first to run out first.
     private struct Leases: Sendable {
         var head: Int32 = -1
         var tail: Int32 = -1
     }
-
-    private static let stride = 8
 
     let limits: MessageQueueLimits
     private(set) var depth = QueueDepth()
@@ -103,12 +65,9 @@ struct LeaseMachine: Sendable {
     private var reservedBytes = 0
     private var slots: [Slot] = []
     private var free: [Int32] = []
-    private var fresh = [FirstInFirstOut<Reference>](repeating: .init(), count: QueueLane.allCases.count)
-    private var again = [FirstInFirstOut<Reference>](repeating: .init(), count: QueueLane.allCases.count)
-    private var delayed = MinHeap<Due>()
+    private var fresh = FirstInFirstOut<Reference>()
+    private var again = FirstInFirstOut<Reference>()
     private var leases: [Int: Leases] = [:]
-    private var order: UInt64 = 0
-    private var picks = 0
     private var now = LoopInstant(nanoseconds: 0)
 
     init(_ limits: MessageQueueLimits) {
@@ -140,17 +99,13 @@ struct LeaseMachine: Sendable {
 
     // MARK: Events
 
-    /// A message is there; with an instant it waits until then.
-    mutating func insert(_ entry: Entry, notBefore: LoopInstant?) {
+    /// A message was published.
+    mutating func insert(_ entry: Entry) {
         let index = take()
         slots[index].entry = entry
         depth.bytes += entry.bodyBytes
         memoryBytes += entry.body == nil ? 0 : entry.bodyBytes
-        if let notBefore, notBefore > now {
-            delay(index, until: notBefore)
-        } else {
-            makeReady(index)
-        }
+        makeReady(index)
     }
 
     /// Hands out what is ready, up to `max`.
@@ -159,7 +114,7 @@ struct LeaseMachine: Sendable {
         var handed: [Handed] = []
         while handed.count < max, let index = next() {
             slots[index].phase = .leased
-            slots[index].entry!.wasHandedOut()
+            slots[index].entry!.deliveries &+= 1
             depth.ready -= 1
             depth.leased += 1
             link(index, durationMs: forMs)
@@ -169,7 +124,7 @@ struct LeaseMachine: Sendable {
                     lease: QueueLease(
                         slot: Int32(index), generation: slots[index].generation,
                         deliveries: entry.deliveries),
-                    entry: entry, isExhausted: entry.deliveries > UInt32(limits.retriesMax) + 1))
+                    entry: entry))
         }
         return handed
     }
@@ -180,7 +135,6 @@ struct LeaseMachine: Sendable {
         switch slots[index].phase {
         case .free: return nil
         case .ready: depth.ready -= 1
-        case .delayed: depth.delayed -= 1
         case .leased:
             unlink(index)
             depth.leased -= 1
@@ -194,29 +148,9 @@ struct LeaseMachine: Sendable {
         return entry
     }
 
-    /// The message of this lease is to be handed out again in `waitMs`.
-    mutating func negativeAcknowledge(
-        _ lease: QueueLease, waitMs: Int, at instant: LoopInstant
-    ) -> Retry {
-        advance(to: instant)
-        guard holds(lease), let index = index(lease) else { return .stale }
-        guard lease.deliveries <= UInt32(limits.retriesMax) else { return .exhausted }
-        unlink(index)
-        depth.leased -= 1
-        slots[index].entry!.hasDeliveryRow = true
-        if waitMs > 0 { delay(index, until: now.advanced(byMs: waitMs)) } else { makeReady(index) }
-        return .again(slots[index].entry!)
-    }
-
-    /// Leases run out and delays end.
+    /// Leases run out.
     mutating func advance(to instant: LoopInstant) {
         now = max(now, instant)
-        while let due = delayed.first, due.at <= now {
-            _ = delayed.removeFirst()
-            guard let index = index(due.reference, .delayed) else { continue }
-            depth.delayed -= 1
-            makeReady(index)
-        }
         for durationMs in leases.keys {
             while let head = leases[durationMs]?.head, head >= 0, slots[Int(head)].deadline <= now {
                 unlink(Int(head))
@@ -228,18 +162,9 @@ struct LeaseMachine: Sendable {
 
     // MARK: Queries
 
-    /// Whether the message is out under this very lease.
-    func holds(_ lease: QueueLease) -> Bool {
-        guard let index = index(lease) else { return false }
-        return slots[index].phase == .leased && slots[index].entry?.deliveries == lease.deliveries
-    }
-
-    /// Whether the message of this lease is not done yet.
-    func isOutstanding(_ lease: QueueLease) -> Bool { index(lease) != nil }
-
     /// When `advance` has something to do next; nil: nothing runs.
     var nextDeadline: LoopInstant? {
-        var earliest = delayed.first?.at
+        var earliest: LoopInstant?
         for list in leases.values {
             let deadline = slots[Int(list.head)].deadline
             earliest = min(earliest ?? deadline, deadline)
@@ -283,31 +208,19 @@ struct LeaseMachine: Sendable {
         let entry = slots[index].entry!
         let reference = reference(index)
         if entry.deliveries > 0 {
-            again[Int(entry.lane.rawValue)].append(reference)
+            again.append(reference)
         } else {
-            fresh[Int(entry.lane.rawValue)].append(reference)
+            fresh.append(reference)
         }
-    }
-
-    private mutating func delay(_ index: Int, until instant: LoopInstant) {
-        slots[index].phase = .delayed
-        depth.delayed += 1
-        order += 1
-        delayed.insert(Due(at: instant, order: order, reference: reference(index)))
     }
 
     /// The next message to hand out.
     private mutating func next() -> Int? {
         guard depth.ready > 0 else { return nil }
-        picks += 1
-        let fromBelow = picks % Self.stride == 0
-        for step in QueueLane.allCases.indices {
-            let lane = fromBelow ? QueueLane.allCases.count - 1 - step : step
-            while let reference = again[lane].popFirst() ?? fresh[lane].popFirst() {
-                if let index = index(reference, .ready) { return index }
-            }
+        while let reference = again.popFirst() ?? fresh.popFirst() {
+            if let index = index(reference, .ready) { return index }
         }
-        preconditionFailure("a message that is ready stands in a lane")
+        preconditionFailure("a message that is ready is in a list")
     }
 
     private mutating func link(_ index: Int, durationMs: Int) {

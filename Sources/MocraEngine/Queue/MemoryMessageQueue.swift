@@ -1,4 +1,4 @@
-// The queue that lives and ends with its process: `channel_config.backend = "memory"`.
+// The queue that lives and ends with its process.
 // Must not know a disk.
 
 import MocraFastPath
@@ -20,16 +20,13 @@ package final class MemoryMessageQueue: MessageQueue {
         guard !messages.isEmpty else { return }
         let bytes = messages.reduce(0) { $0 + $1.body.count }
         try await waits.room(messages: messages.count, bytes: bytes)
-        let wallMs = waits.clock.wallMs()
         let ended = waits.update { core, now, wakes -> QueueError? in
             core.machine.release(messages: messages.count, bytes: bytes)
             if let ended = core.ended { return ended }
             core.machine.advance(to: now)
             for message in messages {
-                let entry = LeaseMachine.Entry(
-                    id: message.id, body: message.body, bodyBytes: message.body.count, lane: message.lane,
-                    notBeforeMs: message.notBeforeMs)
-                core.machine.insert(entry, notBefore: message.notBefore(now: now, wallMs: wallMs))
+                core.machine.insert(
+                    LeaseMachine.Entry(id: message.id, body: message.body, bodyBytes: message.body.count))
             }
             core.serve(at: now, &wakes)
             return nil
@@ -44,10 +41,6 @@ package final class MemoryMessageQueue: MessageQueue {
     @discardableResult
     package func acknowledge(_ leases: [QueueLease]) -> Int { waits.acknowledge(leases) }
 
-    package func negativeAcknowledge(_ lease: QueueLease, afterMs: Int?) -> QueueRetry {
-        waits.negativeAcknowledge(lease, afterMs: afterMs)
-    }
-
     package var depth: QueueDepth { waits.depth }
 
     package func flush() async throws(QueueError) {}
@@ -55,21 +48,9 @@ package final class MemoryMessageQueue: MessageQueue {
     package func close() async throws(QueueError) { waits.end(.closed(queue: name)) }
 }
 
-extension QueueMessage {
-    /// When it may be handed out, on the clock that goes on evenly; nil: at once.
-    func notBefore(now: LoopInstant, wallMs: UInt64) -> LoopInstant? {
-        notBeforeMs > wallMs ? now.advanced(byMs: Int(clamping: notBeforeMs - wallMs)) : nil
-    }
-}
-
 extension LeaseMachine.Handed {
     /// The message as its consumer gets it, its body from the entry or else `body`.
     func message(body: [UInt8]?) -> LeasedMessage {
-        LeasedMessage(
-            lease: lease,
-            message: QueueMessage(
-                id: entry.id, body: entry.body ?? body ?? [], lane: entry.lane,
-                notBeforeMs: entry.notBeforeMs),
-            isExhausted: isExhausted)
+        LeasedMessage(lease: lease, message: QueueMessage(id: entry.id, body: entry.body ?? body ?? []))
     }
 }

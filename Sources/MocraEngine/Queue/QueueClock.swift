@@ -5,11 +5,8 @@ package import MocraFastPath
 
 /// A clock that calls back.
 package protocol QueueClock: Sendable {
-    /// For leases and delays while the process runs.
+    /// For leases while the process runs.
     func now() -> LoopInstant
-
-    /// For what has to outlive the process. Units: milliseconds since 1970.
-    func wallMs() -> UInt64
 
     /// Calls `body` at `instant` or soon after, once, on any thread, which `body` must not hold up.
     func call(at instant: LoopInstant, _ body: @escaping @Sendable () -> Void)
@@ -20,10 +17,6 @@ package struct SystemQueueClock: QueueClock {
     package init() {}
 
     package func now() -> LoopInstant { .now() }
-
-    package func wallMs() -> UInt64 {
-        UInt64(max(0, WallClockInstant.now().milliseconds))
-    }
 
     /// A task of its own: a queue has few alarms at a time, and none per message.
     package func call(at instant: LoopInstant, _ body: @escaping @Sendable () -> Void) {

@@ -5,58 +5,47 @@ import MocraFastPath
 
 /// Gathers the changes of acknowledgements and deliveries between two commits.
 struct QueueJournalMachine: Sendable {
-    /// The deliveries of one message, and when it may come again.
+    /// The deliveries of one message.
     struct Delivery: Sendable, Equatable {
-        var place: QueuePlace
+        var sequence: UInt64
         var deliveries: UInt32
-        /// Units: milliseconds since 1970; 0: at once.
-        var notBeforeMs: UInt64 = 0
     }
 
     /// What one commit writes.
     struct Changes: Sendable, Equatable {
-        /// By stream; nil: nothing changed there.
-        var streams: [AcknowledgementMachine.Changes?]
+        /// Nil if it has not changed.
+        var cursor: AcknowledgementMachine.Changes?
         /// To be written first, in order.
         var deliveries: [Delivery]
         /// To be deleted then.
-        var deliveriesDone: [QueuePlace]
+        var deliveriesDone: [UInt64]
     }
 
     /// Of the acknowledgements gathered; more are not let wait.
     static let waitingMax = 4_096
 
-    private var streams: [AcknowledgementMachine]
+    private var cursor: AcknowledgementMachine
     private var deliveries: [Delivery] = []
-    private var deliveriesDone: [QueuePlace] = []
+    private var deliveriesDone: [UInt64] = []
     private var waiting = 0
     /// When what is gathered has to be written, if nothing takes it along before.
     private(set) var dueAt: LoopInstant?
 
-    init(_ streams: [AcknowledgementMachine]) {
-        precondition(streams.count == QueuePlace.streams)
-        self.streams = streams
-    }
+    init(_ cursor: AcknowledgementMachine) { self.cursor = cursor }
 
     mutating func handedOut(_ entry: LeaseMachine.Entry) {
         waiting += 1
         if entry.hasDeliveryRow {
-            deliveries.append(Delivery(place: entry.place, deliveries: entry.deliveries))
+            deliveries.append(Delivery(sequence: entry.sequence, deliveries: entry.deliveries))
         } else {
-            streams[Int(entry.place.stream)].delivered(entry.place.sequence)
+            cursor.delivered(entry.sequence)
         }
-    }
-
-    mutating func comesAgain(_ entry: LeaseMachine.Entry, notBeforeMs: UInt64) {
-        waiting += 1
-        deliveries.append(
-            Delivery(place: entry.place, deliveries: entry.deliveries, notBeforeMs: notBeforeMs))
     }
 
     mutating func acknowledged(_ entry: LeaseMachine.Entry) {
         waiting += 1
-        streams[Int(entry.place.stream)].acknowledge(entry.place.sequence)
-        if entry.hasDeliveryRow { deliveriesDone.append(entry.place) }
+        cursor.acknowledge(entry.sequence)
+        if entry.hasDeliveryRow { deliveriesDone.append(entry.sequence) }
     }
 
     /// Says when to write what is gathered, if that is not set already.
@@ -78,8 +67,6 @@ struct QueueJournalMachine: Sendable {
             deliveries.removeAll(keepingCapacity: true)
             deliveriesDone.removeAll(keepingCapacity: true)
         }
-        return Changes(
-            streams: streams.indices.map { streams[$0].take() }, deliveries: deliveries,
-            deliveriesDone: deliveriesDone)
+        return Changes(cursor: cursor.take(), deliveries: deliveries, deliveriesDone: deliveriesDone)
     }
 }

@@ -3,34 +3,15 @@
 
 package import MocraFastPath
 
-/// Which of a queue's messages goes first. Three, since a broker has a topic for each.
-package enum QueueLane: UInt8, Sendable, CaseIterable, Comparable {
-    case high
-    case normal
-    case low
-
-    /// The lane of an envelope's priority, where 0 is normal and what is higher goes first.
-    package init(priority: Int16) {
-        self = priority > 0 ? .high : priority < 0 ? .low : .normal
-    }
-
-    package static func < (left: QueueLane, right: QueueLane) -> Bool { left.rawValue < right.rawValue }
-}
-
 /// A message: bytes with an identity.
 package struct QueueMessage: Sendable, Hashable {
-    /// Its publisher's name for it; a broker drops what it was given twice by it. The queue does not.
+    /// Chosen by the publisher. The queue does not deduplicate.
     package var id: UUIDv7
     package var body: [UInt8]
-    package var lane: QueueLane
-    /// Not handed out earlier; 0: at once. Units: milliseconds since 1970.
-    package var notBeforeMs: UInt64
 
-    package init(id: UUIDv7, body: [UInt8], lane: QueueLane = .normal, notBeforeMs: UInt64 = 0) {
+    package init(id: UUIDv7, body: [UInt8]) {
         self.id = id
         self.body = body
-        self.lane = lane
-        self.notBeforeMs = notBeforeMs
     }
 }
 
@@ -46,23 +27,9 @@ package struct QueueLease: Sendable, Hashable {
 package struct LeasedMessage: Sendable, Hashable {
     package var lease: QueueLease
     package var message: QueueMessage
-    /// It was handed out as often as it may be: whoever has it now makes a dead letter of it, and
-    /// acknowledges it.
-    package var isExhausted: Bool
 
     /// Times it was handed out, this one included.
     package var deliveries: Int { Int(lease.deliveries) }
-}
-
-/// What became of a negative acknowledgement.
-package enum QueueRetry: Sendable, Hashable {
-    /// It is handed out again after so long.
-    case again(afterMs: Int)
-    /// It was handed out as often as it may be. It stays leased until it is acknowledged, which the caller
-    /// does once there is a dead letter; otherwise it comes again, marked as exhausted.
-    case exhausted
-    /// Somebody else has it, or it is done.
-    case stale
 }
 
 /// What is in a queue now.
@@ -71,12 +38,10 @@ package struct QueueDepth: Sendable, Hashable {
     package var ready = 0
     /// Handed out, neither acknowledged nor run out.
     package var leased = 0
-    /// To be handed out later.
-    package var delayed = 0
     /// Of all their bodies.
     package var bytes = 0
 
-    package var messages: Int { ready + leased + delayed }
+    package var messages: Int { ready + leased }
 
     package init() {}
 }
@@ -97,11 +62,9 @@ package enum QueueError: Error, Sendable, Equatable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .full(let queue):
-            "the queue \(queue) is full: publish less, consume faster, or raise channel_config.capacity or"
-                + " capacity_bytes"
+            "the queue \(queue) is full: publish less, or consume faster"
         case .tooLarge(let queue, let bytes, let bytesMax):
-            "\(bytes) bytes exceed the \(bytesMax)-byte capacity of the queue \(queue): raise"
-                + " channel_config.capacity_bytes"
+            "\(bytes) bytes exceed the \(bytesMax)-byte capacity of the queue \(queue)"
         case .closed(let queue): "the queue \(queue) is closed"
         case .cancelled: "cancelled while waiting for queue capacity: nothing was published"
         case .store(let error): error.description

@@ -10,21 +10,18 @@ import MocraFastPath
 ///                    | n | name | kind |        n: bytes of the name, 1 to 255
 ///                    +---+------+------+
 ///
-/// kind 1: cursor, one a stream
-///   key   …| stream 1 |
+/// kind 1: cursor
 ///   value  | form 1 | acknowledged below 8 | handed out below 8 |
 ///
-/// kind 2: deliveries, of a message that was handed out again or was delayed
-///   key   …| stream 1 | sequence 8 |
-///   value  | form 1 | deliveries 4 | not before 8 |
+/// kind 2: deliveries, of a message that was handed out again
+///   key   …| sequence 8 |
+///   value  | form 1 | deliveries 4 |
 ///
 /// kind 3: message
-///   key   …| stream 1 | sequence 8 |
-///   value  | form 1 | lane 1 | not before 8 | published 8 | id 16 | body … |
+///   key   …| sequence 8 |
+///   value  | form 1 | id 16 | body … |
 /// ```
-/// Streams 0 to 2 are the lanes, stream 3 has the messages that are delayed from the start: they end out of
-/// order, and in a lane would hold up its cursor. Within a stream messages are numbered from 0 on. Those
-/// below the cursor are done; their rows may still be there. Times are milliseconds since 1970.
+/// Messages are numbered from 0. Those below the cursor are done; their rows may still be there.
 struct QueueRows: Sendable {
     enum Kind: UInt8, CaseIterable {
         case cursor = 1
@@ -34,7 +31,7 @@ struct QueueRows: Sendable {
 
     static let form: UInt8 = 1
     /// Of a message's value before its body.
-    static let headerBytes = 34
+    static let headerBytes = 17
 
     private let name: [UInt8]
 
@@ -49,27 +46,24 @@ struct QueueRows: Sendable {
     /// The first key of a kind; that of the next kind ends it.
     func lowest(_ kind: UInt8) -> [UInt8] { name + [kind] }
 
-    func key(cursor stream: Int) -> [UInt8] { name + [Kind.cursor.rawValue, UInt8(stream)] }
+    var cursorKey: [UInt8] { lowest(Kind.cursor.rawValue) }
 
-    func key(_ kind: Kind, _ place: QueuePlace) -> [UInt8] {
+    func key(_ kind: Kind, _ sequence: UInt64) -> [UInt8] {
         var key: [UInt8] = []
-        key.reserveCapacity(name.count + 10)
+        key.reserveCapacity(name.count + 9)
         key += name
         key.append(kind.rawValue)
-        key.append(place.stream)
-        key.append(bigEndian: place.sequence)
+        key.append(bigEndian: sequence)
         return key
     }
 
     /// Nil for a key that is none of this kind.
-    func place(_ kind: Kind, key: borrowing RawSpan) -> QueuePlace? {
-        let start = name.count + 2
+    func sequence(_ kind: Kind, key: borrowing RawSpan) -> UInt64? {
+        let start = name.count + 1
         guard key.byteCount == start + 8 else { return nil }
         let bytes = unsafe key.withUnsafeBytes { unsafe Array($0) }
-        guard bytes[..<name.count] == name[...], bytes[name.count] == kind.rawValue,
-            bytes[name.count + 1] < QueuePlace.streams
-        else { return nil }
-        return QueuePlace(stream: bytes[name.count + 1], sequence: bytes.number(at: start))
+        guard bytes[..<name.count] == name[...], bytes[name.count] == kind.rawValue else { return nil }
+        return bytes.number(at: start) as UInt64
     }
 
     // MARK: Values
@@ -91,22 +85,18 @@ struct QueueRows: Sendable {
     static func delivery(_ delivery: QueueJournalMachine.Delivery) -> [UInt8] {
         var value = [form]
         value.append(bigEndian: delivery.deliveries)
-        value.append(bigEndian: delivery.notBeforeMs)
         return value
     }
 
-    static func readDelivery(_ value: [UInt8], _ place: QueuePlace) -> QueueJournalMachine.Delivery? {
-        guard value.count == 13, value[0] == form else { return nil }
-        return .init(place: place, deliveries: value.number(at: 1), notBeforeMs: value.number(at: 5))
+    static func readDelivery(_ value: [UInt8], _ sequence: UInt64) -> QueueJournalMachine.Delivery? {
+        guard value.count == 5, value[0] == form else { return nil }
+        return .init(sequence: sequence, deliveries: value.number(at: 1))
     }
 
     /// Writes the message's value into `value`, whose memory is used again.
-    static func write(_ message: QueueMessage, publishedMs: UInt64, to value: inout [UInt8]) {
+    static func write(_ message: QueueMessage, to value: inout [UInt8]) {
         value.removeAll(keepingCapacity: true)
         value.append(form)
-        value.append(message.lane.rawValue)
-        value.append(bigEndian: message.notBeforeMs)
-        value.append(bigEndian: publishedMs)
         value.append(bigEndian: message.id.high)
         value.append(bigEndian: message.id.low)
         value += message.body
@@ -116,10 +106,10 @@ struct QueueRows: Sendable {
     static func readMessage(_ value: borrowing RawSpan) -> QueueMessage? {
         guard value.byteCount >= headerBytes else { return nil }
         let bytes = unsafe value.withUnsafeBytes { unsafe Array($0) }
-        guard bytes[0] == form, let lane = QueueLane(rawValue: bytes[1]) else { return nil }
+        guard bytes[0] == form else { return nil }
         return QueueMessage(
-            id: UUIDv7(high: bytes.number(at: 18), low: bytes.number(at: 26)),
-            body: Array(bytes[headerBytes...]), lane: lane, notBeforeMs: bytes.number(at: 2))
+            id: UUIDv7(high: bytes.number(at: 1), low: bytes.number(at: 9)),
+            body: Array(bytes[headerBytes...]))
     }
 }
 

@@ -98,21 +98,6 @@ final class QueueWaits: Sendable {
         update { core, _, wakes in core.acknowledge(leases, &wakes) }
     }
 
-    func negativeAcknowledge(_ lease: QueueLease, afterMs: Int?) -> QueueRetry {
-        let waitMs = max(afterMs ?? limits.backoffMs(deliveries: lease.deliveries), 0)
-        let wallMs = clock.wallMs()
-        return update { core, now, wakes in
-            defer { core.serve(at: now, &wakes) }
-            switch core.machine.negativeAcknowledge(lease, waitMs: waitMs, at: now) {
-            case .again(let entry):
-                core.journal?.comesAgain(entry, notBeforeMs: wallMs &+ UInt64(waitMs))
-                return .again(afterMs: waitMs)
-            case .exhausted: return .exhausted
-            case .stale: return .stale
-            }
-        }
-    }
-
     var depth: QueueDepth {
         update { core, now, _ in
             core.machine.advance(to: now)

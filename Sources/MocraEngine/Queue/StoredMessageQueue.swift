@@ -1,4 +1,4 @@
-// The queue on the disk: `channel_config.backend = "rocksdb"`, over whatever store.
+// The queue on the disk, over whatever store.
 // Must not know RocksDB, nor what is in a message.
 
 import MocraFastPath
@@ -14,14 +14,9 @@ import Synchronization
 /// - Ownership: one object a queue and store; store and writer are the caller's and outlive it.
 /// - Isolation: any thread. `lease` reads the disk where a body is not in memory.
 package final class StoredMessageQueue: MessageQueue {
-    /// Rows of the caller's that go with a message's completion.
-    package typealias Addition = @Sendable (inout StoreBatch) throws(StoreError) -> Void
-
     /// Changes that somebody waits for.
     enum Work {
         case publish([QueueMessage], bytes: Int, Awaiter<QueueError?>)
-        /// Done together with rows of the caller's.
-        case complete(QueueLease, Addition, Awaiter<Result<Bool, QueueError>>)
         case flush(Awaiter<QueueError?>)
     }
 
@@ -49,7 +44,7 @@ package final class StoredMessageQueue: MessageQueue {
         self.writer = writer
         rows = QueueRows(name: name)
         pending = Mutex(Pending())
-        var opening = QueueOpening(name: name, limits: limits, clock: clock)
+        var opening = QueueOpening(name: name, limits: limits)
         do throws(StoreError) {
             try opening.read(store)
         } catch {
@@ -80,33 +75,13 @@ package final class StoredMessageQueue: MessageQueue {
         var messages: [LeasedMessage] = []
         messages.reserveCapacity(handed.count)
         for one in handed {
-            messages.append(one.message(body: one.entry.body == nil ? try body(one.entry.place) : nil))
+            messages.append(one.message(body: one.entry.body == nil ? try body(one.entry.sequence) : nil))
         }
         return messages
     }
 
     @discardableResult
     package func acknowledge(_ leases: [QueueLease]) -> Int { waits.acknowledge(leases) }
-
-    package func negativeAcknowledge(_ lease: QueueLease, afterMs: Int?) -> QueueRetry {
-        waits.negativeAcknowledge(lease, afterMs: afterMs)
-    }
-
-    /// The message is done, and `adding` happened, in one batch; returns when that is on the disk.
-    ///
-    /// So a dead letter is written, or a page's results are, exactly once for a message. A broker cannot do
-    /// this, which is why it is no part of `MessageQueue`.
-    ///
-    /// - Returns: False when the message was done already: nothing was added.
-    /// - Errors: `store`, with what `adding` threw: the message stays leased.
-    package func complete(
-        _ lease: QueueLease, adding: @escaping Addition
-    ) async throws(QueueError) -> Bool {
-        let result = await Awaiter.wait { continuation in
-            hand(.complete(lease, adding, continuation))
-        }
-        return try result.get()
-    }
 
     package var depth: QueueDepth { waits.depth }
 
@@ -148,8 +123,8 @@ package final class StoredMessageQueue: MessageQueue {
         }
     }
 
-    private func body(_ place: QueuePlace) throws(QueueError) -> [UInt8] {
-        let key = rows.key(.message, place)
+    private func body(_ sequence: UInt64) throws(QueueError) -> [UInt8] {
+        let key = rows.key(.message, sequence)
         do throws(StoreError) {
             let message = try unsafe store.read(.queue, key.span.bytes) { value -> QueueMessage? in
                 guard let value else { return nil }
@@ -158,7 +133,7 @@ package final class StoredMessageQueue: MessageQueue {
             guard let message else {
                 throw StoreError.corrupt(
                     path: store.path,
-                    reason: "queue \(name), message \(place.stream):\(place.sequence) cannot be read")
+                    reason: "queue \(name), message \(sequence) cannot be read")
             }
             return message.body
         } catch {
