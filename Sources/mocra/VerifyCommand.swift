@@ -89,6 +89,10 @@ struct VerifyCommand: AsyncParsableCommand {
         // Messages about damage name the store itself, which lies in the crawl's directory.
         let isStore = !CrawlState.exists(directory) && directory.hasSuffix("/store")
         let isOne = isStore || FileManager.default.fileExists(atPath: directory + "/store")
+        // A node that has used its cache but has no run yet.
+        if !isOne, SharedCache.exists(dataDirectory: directory) {
+            return print(json ? "[\(filesJSON(faults))]" : faults.isEmpty ? "intact (no runs)" : "damaged")
+        }
         let directory = isOne ? directory : try StatePath.find(directory)
         let report = try Self.report(isStore ? String(directory.dropLast("/store".count)) : directory)
         if json { print(Self.json(report, beside: faults)) } else { Self.show(report) }

@@ -106,7 +106,6 @@ struct SharedCacheTests {
     {
         let folder = try TemporaryDirectory()
         let data = folder.file("data")
-        try FileManager.default.createDirectory(atPath: data + "/runs", withIntermediateDirectories: true)
         await cache(data + "/cache").close()
         #expect(!FileManager.default.fileExists(atPath: data + "/cache"))
 

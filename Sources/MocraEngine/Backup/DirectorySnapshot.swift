@@ -32,7 +32,10 @@ package struct DirectorySnapshot {
         self.path = path
         self.raft = raft
         let names = try StoreDirectory(path).names()
-        guard names.contains("runs") || names.contains("store") || raft != nil else {
+        guard
+            names.contains("runs") || names.contains("store") || SharedCache.exists(dataDirectory: path)
+                || raft != nil
+        else {
             throw .foreign(path: path, reason: "no crawl state found")
         }
     }

@@ -51,6 +51,8 @@ final class CacheStore: Sendable {
             let isValid = isCounter ? grants(in: value) != nil : (try? entry(in: value))?.value.content != nil
             return isValid ? nil : "invalid cache row"
         }
+        // A process that died while it created the store has acknowledged nothing.
+        if (try? StoreDirectory(path(in: directory)).content()) == .fresh { return [] }
         do throws(StoreError) {
             let report = try StoreVerification(checks: [.meta: check]).verify(path(in: directory))
             return report.faults.map { "\(report.path): \($0)" }

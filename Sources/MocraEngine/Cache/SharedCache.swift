@@ -51,11 +51,14 @@ public final class SharedCache: Sendable {
         SharedCache(LocalCache(directory: try directory.map { try StoreDirectory($0).path }), configuration)
     }
 
+    /// Whether a data directory has a local cache.
+    package static func exists(dataDirectory: String) -> Bool {
+        FileManager.default.fileExists(atPath: CacheStore.path(in: dataDirectory + "/" + directoryName))
+    }
+
     /// Checks the local cache of a data directory, if it has one, and returns one line per error.
     package static func verify(dataDirectory: String) -> [String] {
-        let directory = dataDirectory + "/" + directoryName
-        let exists = FileManager.default.fileExists(atPath: CacheStore.path(in: directory))
-        return exists ? CacheStore.verify(directory) : []
+        exists(dataDirectory: dataDirectory) ? CacheStore.verify(dataDirectory + "/" + directoryName) : []
     }
 
     /// Closes a local backend, after which its operations fail. Any other backend belongs to its creator.
