@@ -122,11 +122,11 @@ struct APIBody: Sendable {
     /// Code points of a text that nobody but its sender understands.
     static let textMax = 512
 
-    func text(_ name: String) throws(APIFault) -> String? {
+    func text(_ name: String, max: Int = textMax) throws(APIFault) -> String? {
         switch members[name] {
         case nil: return nil
-        case .string(let text)? where text.unicodeScalars.count <= Self.textMax: return text
-        case .some(let value): throw fault(name, value, "a string of at most \(Self.textMax) characters")
+        case .string(let text)? where text.unicodeScalars.count <= max: return text
+        case .some(let value): throw fault(name, value, "a string of at most \(max) characters")
         }
     }
 

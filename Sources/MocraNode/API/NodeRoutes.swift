@@ -28,7 +28,7 @@ struct NodeRoutes: Sendable {
     /// The routes as they respond for this node alone.
     var local: [APIRoute] {
         publicRoutes + runRoutes + letterRoutes + controlRoutes + frontierRoutes + settingsRoutes
-            + clusterRoutes + observationRoutes + DashboardPage.routes
+            + clusterRoutes + cacheRoutes + observationRoutes + DashboardPage.routes
     }
 
     func all() -> [APIRoute] {

@@ -1,0 +1,116 @@
+// The modules' shared cache over HTTP. Values are JSON strings.
+
+import HTTPTypes
+import MocraEngine
+
+extension NodeRoutes {
+    private static let ttlRange = 0...(SharedCache.lifetimeMsMax / 1_000)
+    /// The integers that every JSON parser reads exactly.
+    private static let amountRange = (1 - (1 << 53))...((1 << 53) - 1)
+    private static let ttl = APISchema.Member("ttl_secs", .integer(ttlRange), isRequired: false)
+    private static let ttlText = " ttl_secs defaults to cache.ttl, and 0 means no expiry."
+
+    private static let full = (507, "The cache is full.")
+    private static let unavailable = (
+        503, "The cluster has no quorum, or the node cannot use its disk. A write may still take effect."
+    )
+
+    var cacheRoutes: [APIRoute] {
+        [
+            APIRoute(
+                method: .get, pattern: "/cache/{key}", access: .read,
+                text: "Read a value from the shared cache. The read is linearizable.",
+                others: [(404, "The key is absent."), (409, "The value is not UTF-8."), Self.unavailable],
+                answers: (200, .object([.init("value", .string)])),
+                handle: cacheHandler { cache, key, _ in
+                    guard let value = try await cache.string(key) else {
+                        throw APIFault(404, "no_key", "the cache has no such key")
+                    }
+                    return try .json(["value": value])
+                }),
+            APIRoute(
+                method: .put, pattern: "/cache/{key}", access: .write,
+                text: "Write a value to the shared cache." + Self.ttlText,
+                body: .object([.init("value", .string), Self.ttl]),
+                others: [Self.full, Self.unavailable], answers: (200, Self.done),
+                handle: cacheHandler { cache, key, body in
+                    try await cache.set(key, Self.cacheValue(body), ttl: Self.lifetime(body))
+                    return Self.doneAnswer
+                }),
+            APIRoute(
+                method: .delete, pattern: "/cache/{key}", access: .write,
+                text: "Delete a key from the shared cache. deleted is false if it was absent.",
+                others: [Self.unavailable],
+                answers: (200, .object([.init("deleted", .boolean)])),
+                handle: cacheHandler { cache, key, _ in try .json(["deleted": await cache.delete(key)]) }),
+        ] + atomicCacheRoutes
+    }
+
+    private var atomicCacheRoutes: [APIRoute] {
+        [
+            APIRoute(
+                method: .post, pattern: "/cache/{key}/compare-and-set", access: .write,
+                text: "Write a value if the key holds expected or, without expected, if the key is absent."
+                    + Self.ttlText,
+                body: .object([
+                    .init("expected", .string, isRequired: false), .init("value", .string), Self.ttl,
+                ]),
+                others: [Self.full, Self.unavailable],
+                answers: (200, .object([.init("swapped", .boolean)])),
+                handle: cacheHandler { cache, key, body in
+                    let isSwapped = try await cache.compareAndSet(
+                        key, expected: body?.text("expected", max: SharedCache.valueBytesMax),
+                        to: Self.cacheValue(body), ttl: Self.lifetime(body))
+                    return try .json(["swapped": isSwapped])
+                }),
+            APIRoute(
+                method: .post, pattern: "/cache/{key}/increment", access: .write,
+                text: "Add to a counter, 1 by default. A new counter starts at 0 and expires after ttl_secs."
+                    + Self.ttlText,
+                body: .object([.init("by", .integer(Self.amountRange), isRequired: false), Self.ttl]),
+                others: [
+                    (409, "The value is not an integer, or the sum overflows."), Self.full,
+                    Self.unavailable,
+                ], answers: (200, .object([.init("value", .integer(nil))])),
+                handle: cacheHandler { cache, key, body in
+                    let amount = try body?.number("by", Self.amountRange) ?? 1
+                    let sum = try await cache.increment(key, by: amount, ttl: Self.lifetime(body))
+                    return try .json(["value": sum])
+                }),
+        ]
+    }
+
+    /// Passes the key to `handle`, and turns the cache's errors into responses.
+    private func cacheHandler(
+        _ handle: @escaping @Sendable (SharedCache, String, APIBody?) async throws -> APIAnswer
+    ) -> @Sendable (APICall) async throws -> APIAnswer {
+        { call in
+            do {
+                return try await handle(office.sharedCache, call.place["key"] ?? "", call.body)
+            } catch let error as SharedCacheError {
+                let (status, code) =
+                    switch error {
+                    case .invalidKey: (400, "key")
+                    case .valueTooLarge: (413, "body_size")
+                    case .invalidLifetime: (400, "field")
+                    case .full: (507, "cache_full")
+                    case .notAnInteger, .overflow, .coding: (409, "cache_value")
+                    case .unavailable: (503, "unavailable")
+                    }
+                throw APIFault(status, code, error.description, retryAfterS: status == 503 ? 1 : nil)
+            }
+        }
+    }
+
+    private static func cacheValue(_ body: APIBody?) throws(APIFault) -> String {
+        guard let value = try body?.text("value", max: SharedCache.valueBytesMax) else {
+            throw APIFault(400, "field", "value: missing, accepted: a string")
+        }
+        return value
+    }
+
+    private static func lifetime(_ body: APIBody?) throws(APIFault) -> SharedCache.Lifetime {
+        guard let seconds = try body?.number("ttl_secs", ttlRange) else { return .standard }
+        return seconds == 0 ? .never : .after(.seconds(seconds))
+    }
+}
