@@ -10,7 +10,7 @@ struct MocraBench: AsyncParsableCommand {
         discussion: "Example: mocra-bench fetch --url http://127.0.0.1:8080/ --connections 64 --seconds 5",
         subcommands: [
             FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,
-            FrontierCommand.self, HostsCommand.self,
+            FrontierCommand.self, HostsCommand.self, RaftCommand.self, RaftMemberCommand.self,
         ])
 }
 

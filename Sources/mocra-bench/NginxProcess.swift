@@ -75,7 +75,7 @@ final class NginxProcess {
         """
     }
 
-    private static func freePort() throws -> UInt16 {
+    static func freePort() throws -> UInt16 {
         let socket = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         defer { close(socket) }
         var address = address(port: 0)
@@ -90,7 +90,7 @@ final class NginxProcess {
     }
 
     /// 127.0.1.1, of which no other server of this machine is likely to have all ports.
-    private static func address(port: UInt16) -> sockaddr_in {
+    static func address(port: UInt16) -> sockaddr_in {
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_port = port.bigEndian

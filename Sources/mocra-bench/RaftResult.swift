@@ -1,0 +1,75 @@
+/// The figures of `mocra-bench raft`, as text and as JSON.
+struct RaftResult {
+    struct Load {
+        var perSecond: Double
+        var p50Ms: Double
+        var p99Ms: Double
+    }
+
+    struct Round {
+        /// One for each of `workloads`.
+        var loads: [Load]
+        var failoverMs: Double
+    }
+
+    static let workloads: [(operation: String, inFlight: Int)] = [("write", 1), ("write", 64), ("read", 64)]
+
+    let electionTimeoutMs: Int
+    let load: Double
+    var rounds: [RaftGroup.System: [Round]] = [:]
+
+    private var systems: [RaftGroup.System] { [.mocra, .etcd].filter { rounds[$0] != nil } }
+
+    var text: String {
+        var lines: [String] = []
+        for (at, workload) in Self.workloads.enumerated() {
+            lines.append("\(workload.operation)s, \(workload.inFlight) in flight")
+            for system in systems {
+                lines.append(
+                    label(system.rawValue)
+                        + "\(figures(system) { $0.loads[at].perSecond }.text(0)) per second,"
+                        + " p50 \(figures(system) { $0.loads[at].p50Ms }.median(2)) ms,"
+                        + " p99 \(figures(system) { $0.loads[at].p99Ms }.median(2)) ms")
+            }
+            if let ratio = ratio(at) { lines.append(label("ratio") + ratio.text(2)) }
+        }
+        lines.append("leader killed, election timeout \(electionTimeoutMs) ms")
+        for system in systems {
+            lines.append(label(system.rawValue) + "\(figures(system, \.failoverMs).text(0)) ms until a write")
+        }
+        lines.append("median and range of \(rounds[.mocra, default: []].count) interleaved rounds")
+        return lines.joined(separator: "\n")
+    }
+
+    var json: String {
+        let rows = Self.workloads.enumerated().map { at, workload in
+            var fields = ["\"operation\":\"\(workload.operation)\"", "\"in_flight\":\(workload.inFlight)"]
+            for system in systems {
+                fields.append(
+                    "\"\(system)\":{\(figures(system) { $0.loads[at].perSecond }.json("per_second", 1))"
+                        + ",\"p50_ms\":\(figures(system) { $0.loads[at].p50Ms }.median(3))"
+                        + ",\"p99_ms\":\(figures(system) { $0.loads[at].p99Ms }.median(3))}")
+            }
+            if let ratio = ratio(at) { fields.append(ratio.json("ratio", 3)) }
+            return "{\(fields.joined(separator: ","))}"
+        }
+        let failover = systems.map { figures($0, \.failoverMs).json("\($0)_ms", 1) }
+        return "{\"rounds\":\(rounds[.mocra, default: []].count),\"election_timeout_ms\":\(electionTimeoutMs)"
+            + ",\"rows\":[\(rows.joined(separator: ","))],\"failover\":{\(failover.joined(separator: ","))}"
+            + ",\"load_before\":\(FetchResult.round(load, 2))}"
+    }
+
+    private func figures(_ system: RaftGroup.System, _ value: (Round) -> Double) -> RoundFigures {
+        RoundFigures(rounds[system, default: []].map(value))
+    }
+
+    /// mocra's rate divided by etcd's in the same round.
+    private func ratio(_ at: Int) -> RoundFigures? {
+        guard let own = rounds[.mocra], let peer = rounds[.etcd] else { return nil }
+        return RoundFigures(zip(own, peer).map { $0.loads[at].perSecond / $1.loads[at].perSecond })
+    }
+
+    private func label(_ name: String) -> String {
+        "  " + name + String(repeating: " ", count: 7 - name.count)
+    }
+}
