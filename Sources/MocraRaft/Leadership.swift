@@ -147,7 +147,7 @@ struct Leadership {
         let progress = peers[at]
         let hasLog = progress.matchIndex >= max(recentCommits.older, log.membershipIndex)
         return RaftCore.PeerStatus(
-            matchIndex: progress.matchIndex, lastContactMs: progress.lastContactMs,
+            matchIndex: progress.matchIndex,
             isCaughtUp: hasLog && progress.mode == .replicate && isReachable(peer, nowMs: nowMs))
     }
 

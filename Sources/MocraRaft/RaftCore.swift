@@ -13,23 +13,21 @@ package struct RaftCore: Sendable {
     /// The leader's view of a peer.
     package struct PeerStatus: Sendable, Equatable {
         package var matchIndex: UInt64
-        /// The time of its last response.
-        package var lastContactMs: Int64?
         /// Whether it is close enough to the leader to be promoted.
-        package var isCaughtUp: Bool
+        var isCaughtUp: Bool
     }
 
     package let id: MemberID
     package private(set) var role = Role.follower
     package private(set) var term: UInt64
     package private(set) var leader: MemberID?
-    /// The time of the last message from a leader.
-    package private(set) var leaderContactMs: Int64?
     package private(set) var electionsWon = 0
     package private(set) var electionsLost = 0
 
     private let settings: RaftSettings
     private var nowMs: Int64
+    /// The time of the last message from a leader.
+    private var leaderContactMs: Int64?
     private var vote: MemberID?
     private var votesGranted: [MemberID] = []
     private var log: RaftLog
@@ -68,7 +66,6 @@ package struct RaftCore: Sendable {
     // MARK: Queries
 
     package var commitIndex: UInt64 { log.commitIndex }
-    package var appliedIndex: UInt64 { log.applied.index }
     package var lastIndex: UInt64 { log.lastIndex }
     /// The latest membership in the log, committed or not. A leader keeps sending to a removed member for an
     /// election timeout after the removal commits, so that the member normally learns of it.

@@ -94,6 +94,10 @@ final class Group {
     }
 }
 
+extension RaftCore {
+    var appliedIndex: UInt64 { snapshotMetadata().index }
+}
+
 extension Message {
     var entries: [Entry] { if case .append(_, _, let entries, _) = body { entries } else { [] } }
     var isAppend: Bool { if case .append = body { true } else { false } }
