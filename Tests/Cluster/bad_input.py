@@ -191,35 +191,51 @@ def test_full_disk(lab: Lab) -> None:
     assert acknowledged and all(node.get(key)["value"] == value for key, value in acknowledged.items())
 
 
-def test_clock_jumps_on_the_leader(lab: Lab) -> None:
+def fake_clock(offset: Path) -> dict[str, str]:
+    """An environment in which the wall clock, and no other, is shifted by the contents of `offset`."""
     library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
     if not library:
         raise Skip("libfaketime is not installed: run scripts/bootstrap --full")
-    origin, offset = lab.origin(), lab.directory / "offset"
-    tick = site_module("tick", origin.url(2, "tick"), cron="*/2 * * * * *")
-    cluster = Cluster(lab, {"modules": [site_module("pages", origin.url(1)), tick]})
-    node, other, _ = [cluster.add() for _ in range(3)]
+    # libfaketime would also shift monotonic timerfd deadlines, which a real clock jump does not.
+    bypass = offset.with_name("timerfd.so")
+    source = """#include <sys/syscall.h>
+        #include <unistd.h>
+        int timerfd_settime(int fd, int flags, void *value, void *old) {
+            return syscall(SYS_timerfd_settime, fd, flags, value, old);
+        }"""
+    run("gcc", "-shared", "-fPIC", "-x", "c", "-o", str(bypass), "-", input=source)
     offset.write_text("+0\n")
-    node.environment = {
-        "LD_PRELOAD": str(library),
+    return {
+        "LD_PRELOAD": f"{bypass} {library}",
         "FAKETIME_TIMESTAMP_FILE": str(offset),
         "FAKETIME_CACHE_DURATION": "1",
         "FAKETIME_DONT_FAKE_MONOTONIC": "1",
         "FAKETIME_FORCE_MONOTONIC_FIX": "0",
     }
+
+
+def test_clock_jumps_on_the_leader(lab: Lab) -> None:
+    origin, offset = lab.origin(), lab.directory / "offset"
+    tick = site_module("tick", origin.url(2, "tick"), cron="*/2 * * * * *")
+    cluster = Cluster(lab, {"modules": [site_module("pages", origin.url(1)), tick]})
+    # libfaketime sets a variable in the first process, after which Swift could not find its arguments.
+    node, other, _ = cluster.add(prefix=["env"]), cluster.add(), cluster.add()
+    node.environment = fake_clock(offset)
     started = time.time()
-    cluster.start().leader().call("PUT", "/cache/kept", {"value": "1", "ttl_secs": 3600})
-    for jump in ("+1d", "-1d", "+0"):
+    cluster.start()
+    for leftover in Path("/dev/shm").glob(f"*faketime_*_{node.process.pid}"):
+        lab.callback(leftover.unlink, missing_ok=True)
+    cluster.leader().call("PUT", "/cache/kept", {"value": "1", "ttl_secs": 3600})
+    for jump, warning in [("+1d", "clock.* ahead"), ("-1d", "clock.* behind"), ("+0", r"^\[]$")]:
         if cluster.leader() is not node:
             other.cli("cluster", "transfer", node.name)
         offset.with_suffix(".new").write_text(jump + "\n")
         offset.with_suffix(".new").replace(offset)
-        is_wrong = jump != "+0"
-        wait_until("the clock warning", lambda w=is_wrong: w == ("clock" in str(node.status()["warnings"])))
+        wait_until(f"warnings for {jump}", lambda w=warning: re.search(w, str(other.status()["warnings"])))
         check_intact(cluster)
-    # A time fired from the future would silence the schedule for a day.
-    ticks = len(origin.requests("tick"))
-    wait_until("the schedule to continue", lambda: len(origin.requests("tick")) >= ticks + 2)
+        # A time fired from the future would silence the schedule for a day.
+        wanted = len(origin.requests("tick")) + 2
+        wait_until("the schedule to continue", lambda wanted=wanted: len(origin.requests("tick")) >= wanted)
     runs = other.runs("module=tick")
     assert len({run["idempotency_key"] for run in runs}) == len(runs) <= (time.time() - started) / 2 + 1
 

@@ -109,7 +109,10 @@ def test_grow_shrink_restart_and_recover_under_load(lab: Lab) -> None:
 def test_stopping_leader_hands_over(lab: Lab) -> None:
     # No election could start within the wait below.
     timeouts = {"election_timeout_ms": 120_000, "lease_ms": 240_000}
-    cluster = lab.cluster(3, {"modules": [site_module("pages", lab.origin().url(1))], "raft": timeouts})
+    cluster = lab.cluster(1, {"modules": [site_module("pages", lab.origin().url(1))], "raft": timeouts})
+    for _ in range(2):
+        cluster.add().start()
+        cluster.wait_healthy()
     cluster.leader().stop()
     cluster.leader(timeout=60).call("PUT", "/cache/key", {"value": "1"})
 
