@@ -27,9 +27,9 @@ def test_single_node_becomes_the_first_member(lab: Lab) -> None:
     single.kill()
 
     cluster = Cluster(lab, config, tls=True)
-    cluster.enroll(single).start()
-    joined = [cluster.add().start() for _ in range(2)][-1]
-    cluster.wait_healthy()
+    cluster.enroll(single)
+    joined = [cluster.add() for _ in range(2)][-1]
+    cluster.start()
     origin.release("active")
     assert joined.run(done["id"])["figures"] == done["figures"]
     assert joined.dispatch("done", idempotency_key="before") == done["id"]
@@ -117,6 +117,23 @@ def test_stopping_leader_hands_over(lab: Lab) -> None:
     cluster.leader(timeout=60).call("PUT", "/cache/key", {"value": "1"})
 
 
+def test_runs_go_to_nodes_with_their_module_version(lab: Lab) -> None:
+    module = site_module("pages", lab.origin().url(1))
+    cluster = lab.cluster(3, {"modules": [module]})
+    cluster.nodes[0].post("/control/pause", {"scope": "namespace"})
+    old = cluster.nodes[0].dispatch("pages")
+    upgraded = cluster.nodes[2]
+    upgraded.stop()
+    upgraded.configure({"modules": [module | {"version": 2}]})
+    upgraded.start()
+    cluster.wait_healthy()
+    wait_until("version 2", lambda: cluster.leader().status()["nodes"][2]["modules"] == {"pages": 2})
+    new = upgraded.dispatch("pages")
+    cluster.leader().post("/control/resume", {"scope": "namespace"})
+    assert upgraded.wait_for_run(old)["node"] != upgraded.name
+    assert upgraded.wait_for_run(new)["node"] == upgraded.name
+
+
 def test_join_and_add_commands(lab: Lab) -> None:
     cluster = lab.cluster(1, {"modules": [site_module("pages", lab.origin().url(1))]}, tls=True)
     [founder], (joining, invited, absent) = cluster.nodes[:], [cluster.add() for _ in range(3)]
@@ -167,6 +184,7 @@ if __name__ == "__main__":
             test_single_node_becomes_the_first_member,
             test_grow_shrink_restart_and_recover_under_load,
             test_stopping_leader_hands_over,
+            test_runs_go_to_nodes_with_their_module_version,
             test_join_and_add_commands,
             test_backup_and_restore,
         ]

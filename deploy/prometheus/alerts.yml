@@ -152,7 +152,15 @@ groups:
           summary: "{{ $value }} runs wait for a node in the cluster of {{ $labels.instance }}"
           runbook: docs/guides/operations.md#mocrarunsunplaced
 
-      # Two nodes can report one partition while it moves between them.
+      - alert: MocraBrokerDown
+        expr: mocra_broker_up == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its {{ $labels.broker }} broker"
+          runbook: docs/guides/operations.md#mocrabrokerdown
+
+      # Every node reports the lag of all partitions.
       - alert: MocraQueueLag
         expr: |
           sum by (topic) (max by (topic, partition) (mocra_queue_lag)) > 1000

@@ -267,7 +267,18 @@ tests:
         values: 900000-100x60
       - series: mocra_queue_lag{instance="a", topic="small", partition="0"}
         values: 0+1x60
+      - series: mocra_broker_up{instance="a", broker="kafka"}
+        values: 1x58 0x1
+      - series: mocra_broker_up{instance="b", broker="kafka"}
+        values: 1x49 0x10
     alert_rule_test:
+      - eval_time: 1h
+        alertname: MocraBrokerDown
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b, broker: kafka }
+            exp_annotations:
+              summary: b cannot use its kafka broker
+              runbook: docs/guides/operations.md#mocrabrokerdown
       - eval_time: 1h
         alertname: MocraQueueLag
         exp_alerts:
