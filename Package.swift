@@ -172,7 +172,7 @@ let package = Package(
         .executableTarget(
             name: "mocra",
             dependencies: [
-                "MocraEngine", "MocraFastPath", "MocraDemoSite", "MocraNode", "MocraCluster",
+                "MocraEngine", "MocraFastPath", "MocraDemoSite", "MocraNode", "MocraCluster", "MocraRaft",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),

@@ -2,6 +2,7 @@
 import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import MocraCluster
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -12,6 +13,8 @@ struct BackupCommand: ParsableCommand {
         discussion: """
             A backup is crash-consistent: a restored crawl resumes from the time of the backup and fetches \
             later pages again. Files that a sink's `path` places outside the directory are not included.
+
+            The backup of a cluster member includes its Raft log, and records and prints its log position.
             """,
         subcommands: [Snapshot.self, Stream.self])
 
@@ -20,8 +23,27 @@ struct BackupCommand: ParsableCommand {
             help: ArgumentHelp(
                 "Node data directory or crawl state directory to back up.", valueName: "directory"))
         var dataDir = "data"
+        @Option(
+            help: ArgumentHelp(
+                "The node's raft.data_dir, if it is not `raft` in the data directory.", valueName: "directory"
+            ))
+        var raftDir: String?
 
-        func open() throws(Ending) -> DirectorySnapshot {
+        /// Call this before copying, so that the copy covers the reported position. A member stores its commit
+        /// index lazily, so this waits briefly for it to reach `position`, or else the current end of the log.
+        func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
+            let named = try raftDir.map(RaftReport.required)
+            guard var report = try named == nil ? RaftReport(dataDir + "/raft") : named else { return nil }
+            let wanted = position ?? report.summary.lastIndex
+            let deadline = LoopInstant.now().advanced(byMs: 2_000)
+            while report.position < wanted, LoopInstant.now() < deadline {
+                usleep(100_000)
+                report = try RaftReport.required(report.path)
+            }
+            return report
+        }
+
+        func open(_ raft: RaftReport?) throws(Ending) -> DirectorySnapshot {
             // All files of a store are open at once, so that they stay while they are copied.
             var limit = rlimit()
             let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
@@ -30,7 +52,8 @@ struct BackupCommand: ParsableCommand {
                 unsafe setrlimit(resource, &limit)
             }
             do throws(StoreError) {
-                return try DirectorySnapshot(dataDir)
+                return try DirectorySnapshot(
+                    dataDir, raft: raft.map { .init(path: $0.path, record: $0.json) })
             } catch {
                 throw Ending(error.exitCode, "--data-dir: \(error)")
             }
@@ -46,6 +69,11 @@ struct BackupCommand: ParsableCommand {
         @Option(
             name: .shortAndLong, help: ArgumentHelp("Archive to create (NAME.tar.zst).", valueName: "file"))
         var output: String
+        @Option(
+            help: ArgumentHelp(
+                "Fail unless the backup covers this Raft log index, such as a commit index from `mocra cluster"
+                    + " status`.", valueName: "index"))
+        var position: UInt64?
 
         func validate() throws {
             guard output.hasSuffix(".tar.zst") else {
@@ -54,7 +82,20 @@ struct BackupCommand: ParsableCommand {
         }
 
         func run() throws {
-            let snapshot = try source.open()
+            let raft = try source.raft(covering: position)
+            if let position {
+                guard let raft else {
+                    throw Ending(
+                        Ending.wrongUse, "--position: \(source.dataDir) has no Raft state: use --raft-dir")
+                }
+                guard raft.position >= position else {
+                    throw Ending(
+                        Ending.failed,
+                        "--position \(position): this member has committed its log only up to"
+                            + " \(raft.position): retry when it has caught up, or back up the leader")
+                }
+            }
+            let snapshot = try source.open(raft)
             let partial = BackupArchive.partialPath(of: output)
             let signals = Signals { _ in
                 unsafe unlink(partial)
@@ -68,6 +109,7 @@ struct BackupCommand: ParsableCommand {
             Terminal.printError(
                 "mocra: \(output): \(BackupProgress.text(summary)), \(HumanText.bytes(size ?? 0))"
                     + " compressed")
+            if let raft { Terminal.printError("mocra: \(output): \(raft.text)") }
         }
     }
 
@@ -133,7 +175,8 @@ struct BackupCommand: ParsableCommand {
         }
 
         private func add() throws {
-            let snapshot = try source.open()
+            let raft = try source.raft()
+            let snapshot = try source.open(raft)
             var name = ""
             let summary = try BackupProgress.show { progress throws(StoreError) in
                 let made = try BackupFolder.write(
@@ -142,6 +185,7 @@ struct BackupCommand: ParsableCommand {
                 return made.summary
             }
             Terminal.printError("mocra: \(destination)/\(name): \(BackupProgress.text(summary))")
+            if let raft { Terminal.printError("mocra: \(destination)/\(name): \(raft.text)") }
         }
     }
 }
@@ -163,8 +207,17 @@ struct RestoreCommand: ParsableCommand {
     var backup: String
     @Option(help: ArgumentHelp("New or empty directory to restore into.", valueName: "directory"))
     var dataDir: String
+    @Option(
+        help: ArgumentHelp(
+            "New or empty directory for the Raft state, if raft.data_dir is set.", valueName: "directory"))
+    var raftDir: String?
 
     func run() throws {
+        if let raftDir, let names = try? FileManager.default.contentsOfDirectory(atPath: raftDir),
+            names.contains(where: { $0 != "lost+found" })
+        {
+            throw Ending(Ending.wrongUse, "--raft-dir: \(raftDir) is not empty")
+        }
         let attributes = try? FileManager.default.attributesOfItem(atPath: backup)
         guard let kind = attributes?[.type] as? FileAttributeType else {
             throw Ending(Ending.wrongUse, "\(backup): no such backup")
@@ -174,6 +227,39 @@ struct RestoreCommand: ParsableCommand {
                 ? BackupFolder.restore(backup, to: dataDir) : BackupArchive.restore(backup, to: dataDir)
         }
         Terminal.printError("mocra: \(dataDir): \(BackupProgress.text(summary))")
+        guard let raft = try RaftReport(dataDir + "/raft") else {
+            if raftDir != nil { Terminal.printError("mocra: --raft-dir: the backup has no Raft state") }
+            return
+        }
+        if let raftDir { try move(raft.path, to: raftDir) }
+        let path = raftDir ?? raft.path
+        Terminal.printError("mocra: \(path): \(raft.text)")
+        Terminal.printError(
+            "mocra: a restored node cannot rejoin as its old member. If the cluster is lost, run `mocra cluster"
+                + " recover --force`. If the cluster is running, remove \(path) to join as a new member")
+    }
+
+    /// Moves the contents, because the target may be a mount point.
+    private func move(_ source: String, to target: String) throws(Ending) {
+        let files = FileManager.default
+        do {
+            try files.createDirectory(atPath: target, withIntermediateDirectories: true)
+            let paths = [source, target].map { URL(fileURLWithPath: $0).resolvingSymlinksInPath().path }
+            guard paths[0] != paths[1] else { return }
+            for name in try files.contentsOfDirectory(atPath: source) {
+                try files.copyItem(atPath: "\(source)/\(name)", toPath: "\(target)/\(name)")
+            }
+            for name in try files.subpathsOfDirectory(atPath: target) + ["."] where name != "lost+found" {
+                let descriptor = unsafe open("\(target)/\(name)", O_RDONLY | O_CLOEXEC)
+                defer { close(descriptor) }
+                guard fsync(descriptor) == 0 else { throw POSIXError(.EIO) }
+            }
+            try files.removeItem(atPath: source)
+        } catch {
+            throw Ending(
+                Ending.disk,
+                "--raft-dir: \(source) cannot be moved to \(target): \(error.localizedDescription)")
+        }
     }
 }
 

@@ -24,12 +24,18 @@ struct DiagnosticsCommand: AsyncParsableCommand {
         @OptionGroup var node: NodeAddress
         @Option(help: ArgumentHelp("Configuration file whose settings to include.", valueName: "file"))
         var config: String?
+        @Option(
+            help: ArgumentHelp(
+                "Raft directory whose log position and members to include, even if the node is down.",
+                valueName: "directory"))
+        var raftDir: String?
 
         private static let routes = [
             ("health.json", "/health"), ("ready.json", "/ready"), ("status.json", "/status"),
             ("metrics.txt", "/metrics"), ("engine.json", "/observability/engine"),
             ("log.json", "/observability/logs?limit=1000"), ("runs.json", "/runs?limit=200"),
             ("modules.json", "/modules"), ("schedules.json", "/schedules"), ("dlq.json", "/dlq/stats"),
+            ("cluster.json", "/cluster/nodes"),
         ]
 
         func validate() throws {
@@ -50,9 +56,17 @@ struct DiagnosticsCommand: AsyncParsableCommand {
                 fault = ending
                 files.append(("configuration.txt.error", Array("invalid: run mocra config check\n".utf8)))
             }
+            do throws(Ending) {
+                if let raftDir { files.append(("raft.json", try RaftReport.required(raftDir).json)) }
+            } catch {
+                fault = error
+                files.append(("raft.json.error", Array((error.message ?? "").utf8)))
+            }
             for (name, path) in Self.routes {
                 do {
                     let (status, bytes) = try await node.answer(path)
+                    // A standalone node has no cluster to describe.
+                    if name == "cluster.json", status != 200 { continue }
                     let isRefused = status == 401 || status == 403
                     if isRefused {
                         fault = Ending(Ending.failed, "most diagnostics need an API key: use --key-file")

@@ -13,8 +13,8 @@ struct VerifyCommand: AsyncParsableCommand {
             Reports each error with its location and changes nothing. Exits with code 0 if the data is \
             intact and 5 if it is damaged.
 
-            For a scheduled crawl, checks the latest run. For a node, checks all runs and the node's own \
-            files. Item files have no checksums and are not checked.
+            For a scheduled crawl, checks the latest run. For a node, checks all runs, the Raft log and \
+            the node's own files. Item files have no checksums and are not checked.
 
             Example: mocra verify .mocra/docs.example.org
             Example: mocra verify data
@@ -25,17 +25,37 @@ struct VerifyCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Crawl state directory, node data directory or WARC file.", valueName: "directory"))
     var directory: String
+    @Option(
+        help: ArgumentHelp(
+            "The node's raft.data_dir, if it is not `raft` in the data directory.", valueName: "directory"))
+    var raftDir: String?
     @Flag(help: "Print the report as JSON.")
     var json = false
+
+    func validate() throws {
+        guard raftDir == nil || FileManager.default.fileExists(atPath: directory + "/runs") else {
+            throw ValidationError("--raft-dir: \(directory) is not a node's data directory")
+        }
+    }
 
     func run() async throws {
         let faults = fileFaults()
         if Self.isArchive(directory) {
             print(json ? filesJSON(faults) : faults.first.map { "error: \($0)" } ?? "intact")
+        } else if let raft = raftDir ?? defaultRaftDirectory {
+            try verify(Self.runs(ofNode: directory), raft: raft, beside: faults)
         } else {
             try verifyStores(beside: faults)
         }
         if !faults.isEmpty { throw Ending(Ending.disk) }
+    }
+
+    /// `raft` in the directory, or the directory itself if it is a live or restored Raft directory.
+    private var defaultRaftDirectory: String? {
+        let files = FileManager.default
+        if files.fileExists(atPath: directory + "/raft/store") { return directory + "/raft" }
+        let marks = [DirectorySnapshot.Raft.liveMarkerName, DirectorySnapshot.Raft.recordName]
+        return marks.contains { files.fileExists(atPath: directory + "/" + $0) } ? directory : nil
     }
 
     private static func isArchive(_ path: String) -> Bool {
@@ -70,22 +90,26 @@ struct VerifyCommand: AsyncParsableCommand {
         return faults
     }
 
-    private func filesJSON(_ faults: [String]) -> String {
+    private func filesJSON(_ faults: [String], path: String? = nil, raft: RaftReport? = nil) -> String {
         var writer = JSONWriter()
         writer.beginObject()
-        writer.field("path", directory)
+        writer.field("path", path ?? directory)
         writer.field("whole", faults.isEmpty)
         writer.field("fault_count", faults.count)
         writer.field("faults", faults)
+        if let raft {
+            writer.key("raft")
+            raft.write(to: &writer)
+        }
         writer.endObject()
         return String(decoding: writer.bytes, as: UTF8.self)
     }
 
     /// The faults of other files come last, so that nobody takes "intact" for the verdict.
     private func verifyStores(beside faults: [String]) throws {
-        defer { for fault in faults where !json { print("error: \(fault)") } }
         let runs = Self.runs(ofNode: directory)
-        guard runs.isEmpty else { return try verify(runs, beside: faults) }
+        guard runs.isEmpty else { return try verify(runs, raft: nil, beside: faults) }
+        defer { for fault in faults where !json { print("error: \(fault)") } }
         // Messages about damage name the store itself, which lies in the crawl's directory.
         let isStore = !CrawlState.exists(directory) && directory.hasSuffix("/store")
         let isOne = isStore || FileManager.default.fileExists(atPath: directory + "/store")
@@ -100,7 +124,8 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     /// Of a node, one after the other, whatever the ones before came to.
-    private func verify(_ runs: [String], beside faults: [String]) throws {
+    private func verify(_ runs: [String], raft: String?, beside faults: [String]) throws {
+        defer { for fault in faults where !json { print("error: \(fault)") } }
         var (shown, isWhole) = ([String](), true)
         for run in runs {
             if !json { print("run \(run)") }
@@ -113,9 +138,29 @@ struct VerifyCommand: AsyncParsableCommand {
                 isWhole = false
             }
         }
+        if let raft {
+            let (isIntact, report) = try verifyRaft(raft)
+            if json { shown.append(report) } else { print(report) }
+            isWhole = isWhole && isIntact
+        }
         if !faults.isEmpty { shown.append(filesJSON(faults)) }
         if json { print("[" + shown.joined(separator: ",\n") + "]") }
         if !isWhole { throw Ending(Ending.disk) }
+    }
+
+    private func verifyRaft(_ path: String) throws(Ending) -> (isIntact: Bool, report: String) {
+        var (report, faults) = (RaftReport?.none, [String]())
+        do throws(Ending) {
+            report = raftDir == nil ? try RaftReport(path) : try RaftReport.required(path)
+        } catch {
+            guard error.code == Ending.disk else { throw error }
+            faults = [error.message ?? "it cannot be read"]
+        }
+        guard json else {
+            let intact = "intact (\(report?.text ?? "the node has not joined a cluster"))"
+            return (faults.isEmpty, "raft \(path)\n" + (faults.first.map { "error: \($0)" } ?? intact))
+        }
+        return (faults.isEmpty, filesJSON(faults, path: path, raft: report))
     }
 
     /// Those that have begun; empty where the directory is no node's.

@@ -53,7 +53,9 @@ struct RaftMembershipTests {
         try await retrying { try await joining.node.addMember(address: invited.options.address) }
         try await fixture.settle([founder, joining, invited])
         #expect(joining.status.error == nil)
-        try await founder.wait { $0.warnings.contains { $0.contains("no raft.peers") } }
+        for member in [founder, invited] {
+            try await member.wait { $0.warnings.contains { $0.contains("\"a\" has no raft.peers") } }
+        }
         await expectFailure("already belongs") { try await joining.node.found() }
         withExtendedLifetime(nobody) {}
     }

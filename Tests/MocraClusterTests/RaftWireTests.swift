@@ -8,7 +8,7 @@ struct RaftWireTests {
     static let identity = MemberIdentity(clusterID: "id", generation: 2, id: 3, joinedIndex: 4)
     static let hello = PeerHello(
         lane: .raft, clusterName: "test", nodeName: "peer", address: "127.0.0.1:1", incarnation: 9,
-        electionTimeoutMs: 400, member: identity)
+        electionTimeoutMs: 400, hasPeers: true, member: identity)
     private static let membership = Membership(members: [
         .init(id: 3, name: "peer", address: "h:1", isVoter: true)
     ])

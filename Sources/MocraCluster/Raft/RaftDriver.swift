@@ -182,7 +182,8 @@ final class RaftDriver: PeerTransportDelegate, @unchecked Sendable {
         let own = PeerHello(
             lane: .raft, clusterName: options.clusterName, nodeName: options.nodeName,
             address: options.advertised, incarnation: incarnation,
-            electionTimeoutMs: options.electionTimeoutMs, member: identity?.member)
+            electionTimeoutMs: options.electionTimeoutMs, hasPeers: !options.peers.isEmpty,
+            member: identity?.member)
         return HandshakeMachine(
             own: own, retirement: identity?.retirement,
             membership: replica?.applied.membership ?? Membership(), appliedIndex: replica?.applied.index ?? 0

@@ -29,10 +29,15 @@ struct RaftReporter {
 
     mutating func updateWarnings(_ replica: RaftReplica?, _ transport: PeerTransport) {
         status.warnings = transport.warnings
-        if setup.options.peers.isEmpty, replica?.core.membership.members.count ?? 0 > 1 {
+        let members = replica?.core.membership.members ?? []
+        for member in members where members.count > 1 {
+            let isOwn = member.id == replica?.identity.id
+            let hasPeers =
+                isOwn ? !setup.options.peers.isEmpty : transport.link(to: member.id, .raft)?.peer?.hasPeers
+            guard hasPeers == false else { continue }
             status.warnings.append(
-                "node \"\(setup.options.nodeName)\" has no raft.peers, so it would found a second cluster if"
-                    + " it lost its raft directory: set raft.peers")
+                "node \"\(member.name)\" has no raft.peers, so it would found a second cluster if it lost its"
+                    + " raft directory: set raft.peers")
         }
         if let warning = setup.tls?.expiryWarning { status.warnings.append(warning) }
     }

@@ -42,9 +42,18 @@ package enum RaftDirectory {
     /// Like `inspect`, but returns nil if the directory is missing or its node has not joined a cluster.
     package static func inspectIfJoined(_ path: String) throws(ClusterError) -> Summary? {
         guard exists(path) else { return nil }
-        let log = try RaftStore(directory: path, readOnly: true)
-        defer { log.close() }
-        return try log.load().map(Summary.init)
+        var attempt = 1
+        while true {
+            do throws(ClusterError) {
+                let log = try RaftStore(directory: path, readOnly: true)
+                defer { log.close() }
+                return try log.load().map(Summary.init)
+            } catch {
+                // A running node may delete a file between two reads, which looks like damage once.
+                guard attempt < 3 else { throw error }
+                attempt += 1
+            }
+        }
     }
 
     /// Makes a stopped node the only voter of a new generation, and commits its entire log.
@@ -116,7 +125,7 @@ package enum RaftDirectory {
     }
 
     /// Whether a member's directory came from a backup and has not been recovered since.
-    package static func isRestored(_ path: String) -> Bool {
+    private static func isRestored(_ path: String) -> Bool {
         !FileManager.default.fileExists(atPath: path + "/" + DirectorySnapshot.Raft.liveMarkerName)
     }
 

@@ -44,6 +44,8 @@ struct PeerHello: Sendable, Equatable {
     /// Random for each start, so that a node notices a connection to itself.
     var incarnation: UInt64
     var electionTimeoutMs: Int
+    /// Whether `raft.peers` is set.
+    var hasPeers: Bool
     /// Nil until the node has joined.
     var member: MemberIdentity?
 
@@ -57,6 +59,7 @@ struct PeerHello: Sendable, Equatable {
         encoder.text(address)
         encoder.number(incarnation)
         encoder.count(electionTimeoutMs)
+        encoder.flag(hasPeers)
         encoder.flag(member != nil)
         member?.encode(to: &encoder)
     }
@@ -73,7 +76,7 @@ extension PeerHello {
         try self.init(
             versions: oldest...newest, lane: lane, clusterName: decoder.text(), nodeName: decoder.text(),
             address: decoder.text(), incarnation: decoder.number(),
-            electionTimeoutMs: decoder.count(max: Int(Int32.max)),
+            electionTimeoutMs: decoder.count(max: Int(Int32.max)), hasPeers: decoder.flag(),
             member: decoder.flag() ? MemberIdentity(from: &decoder) : nil)
         _ = decoder.rest()
     }
