@@ -29,8 +29,8 @@ struct BackupCommand: ParsableCommand {
             ))
         var raftDir: String?
 
-        /// Call this before copying, so that the copy covers the reported position. A member stores its commit
-        /// index lazily, so this waits briefly for it to reach `position`, or else the current end of the log.
+        /// Call this before copying, so that the copy covers the reported position. A member stores its
+        /// commit index lazily, so this waits briefly for it to reach `position`, or else the end of the log.
         func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
             let named = try raftDir.map(RaftReport.required)
             guard var report = try named == nil ? RaftReport(dataDir + "/raft") : named else { return nil }
@@ -71,8 +71,8 @@ struct BackupCommand: ParsableCommand {
         var output: String
         @Option(
             help: ArgumentHelp(
-                "Fail unless the backup covers this Raft log index, such as a commit index from `mocra cluster"
-                    + " status`.", valueName: "index"))
+                "Fail unless the backup covers this Raft log index, such as a commit index from `mocra"
+                    + " cluster status`.", valueName: "index"))
         var position: UInt64?
 
         func validate() throws {
@@ -235,8 +235,9 @@ struct RestoreCommand: ParsableCommand {
         let path = raftDir ?? raft.path
         Terminal.printError("mocra: \(path): \(raft.text)")
         Terminal.printError(
-            "mocra: a restored node cannot rejoin as its old member. If the cluster is lost, run `mocra cluster"
-                + " recover --force`. If the cluster is running, remove \(path) to join as a new member")
+            "mocra: a restored node cannot rejoin as its old member. If the cluster is lost, run `mocra"
+                + " cluster recover --force`. If the cluster is running, remove \(path) to join as a new"
+                + " member")
     }
 
     /// Moves the contents, because the target may be a mount point.

@@ -6,6 +6,8 @@ import Testing
 struct RaftBackupTests {
     private let folder: TemporaryDirectory
     private let key: String
+    /// A node needs a module. This one never runs.
+    private let module = "\n" + NodeProcess.module("http://127.0.0.1:1/")
 
     init() throws {
         folder = try TemporaryDirectory(prefix: "mocra-raft-backup")
@@ -19,7 +21,7 @@ struct RaftBackupTests {
             addr = "127.0.0.1:\(try FreePort.next())"
             data_dir = "\(folder.file(name + "-raft"))"
             """
-        return try folder.write(name + ".toml", NodeProcess.file(data: folder.file(name), raft))
+        return try folder.write(name + ".toml", NodeProcess.file(data: folder.file(name), raft + module))
     }
 
     private func directories(_ name: String) -> [String] {
@@ -29,7 +31,7 @@ struct RaftBackupTests {
     @Test("record their position, and need recovery after a restore")
     func restoreAndRecover() async throws {
         let node = try await NodeProcess(configuration("old"), key: key)
-        expectEnded(try await node.mocra("pause", "--scope", "namespace"), ExitCode.done)
+        expectEnded(try await node.mocra("pause", "namespace"), ExitCode.done)
         let archive = folder.file("node.tar.zst")
         let snapshot = ["backup", "snapshot", "-o", archive] + directories("old")
         let early = try await Mocra.run(snapshot + ["--position", "1000000"])
@@ -68,7 +70,8 @@ struct RaftBackupTests {
     func streamAndVerify() async throws {
         let (data, restored) = (folder.file("data"), folder.file("restored"))
         let raft = "[raft]\naddr = \"127.0.0.1:\(try FreePort.next())\""
-        let node = try await NodeProcess(folder.write("a.toml", NodeProcess.file(data: data, raft)), key: key)
+        let node = try await NodeProcess(
+            folder.write("a.toml", NodeProcess.file(data: data, raft + module)), key: key)
         let streamed = try await Mocra.run([
             "backup", "stream", "--data-dir", data, "--destination", folder.file("b"),
         ])

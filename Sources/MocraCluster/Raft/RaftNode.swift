@@ -107,7 +107,10 @@ package final class RaftNode: Sendable {
     private func shutDown(_ running: Running) async {
         for joiner in running.joiners { joiner.cancel() }
         // Neither call can fail while the group is running, and only this method shuts it down.
-        try? await running.driver.transport.loop.submit { running.driver.stop() }.get()
+        try? await running.driver.transport.loop.flatSubmit {
+            running.driver.stop()
+            return running.driver.transport.lookupsFinished()
+        }.get()
         try? await running.group.shutdownGracefully()
     }
 

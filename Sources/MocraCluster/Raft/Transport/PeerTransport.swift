@@ -17,6 +17,7 @@ protocol PeerTransportDelegate: AnyObject {
 /// Confined to the Raft event loop.
 final class PeerTransport: @unchecked Sendable {
     private static let connectionsMax = 1_024
+    private static let connectTimeout = TimeAmount.seconds(4)
     private static let problemsMax = 32
     private static let problemLifetimeMs: Int64 = 30_000
 
@@ -32,6 +33,8 @@ final class PeerTransport: @unchecked Sendable {
     /// Established connections to members, the newest last.
     private var links: [PeerConnection] = []
     private var outbound: [PeerConnection.Target: PeerConnection] = [:]
+    /// Connection attempts that involve a DNS lookup.
+    private var lookups: [ObjectIdentifier: EventLoopFuture<any Channel>] = [:]
     private var redialAtMs: [PeerConnection.Target: Int64] = [:]
     private var contactMs: [MemberID: Int64] = [:]
     /// Recent refusals, each logged once.
@@ -62,6 +65,11 @@ final class PeerTransport: @unchecked Sendable {
         listener?.close(promise: nil)
         listener = nil
         for connection in connections.values { connection.close(.unavailable("the node is stopping")) }
+    }
+
+    /// The loop must run until this completes, because the resolver's thread reports back to it.
+    func lookupsFinished() -> EventLoopFuture<Void> {
+        EventLoopFuture.andAllComplete(Array(lookups.values), on: loop)
     }
 
     // MARK: Sending
@@ -114,19 +122,25 @@ final class PeerTransport: @unchecked Sendable {
         } catch {
             return connection.close(.refused(error.description))
         }
-        ClientBootstrap(group: loop)
+        let bootstrap = ClientBootstrap(group: loop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelOption(.writeBufferWaterMark, value: Self.waterMark)
-            .connectTimeout(.milliseconds(Int64(max(3_000, 2 * options.electionTimeoutMs))))
-            .connect(host: address.host, port: address.port)
-            .whenComplete { result in
-                switch result {
-                case .success(let channel): connection.attach(to: channel)
-                case .failure(let error):
-                    connection.close(
-                        .unavailable("cannot connect to \(target.address): \(Self.cause(error))"))
-                }
+            .connectTimeout(Self.connectTimeout)
+        let attempt: EventLoopFuture<any Channel>
+        if let literal = try? SocketAddress(ipAddress: address.host, port: address.port) {
+            attempt = bootstrap.connect(to: literal)
+        } else {
+            attempt = bootstrap.connect(host: address.host, port: address.port)
+            lookups[ObjectIdentifier(connection)] = attempt
+        }
+        attempt.whenComplete { [self] result in
+            lookups[ObjectIdentifier(connection)] = nil
+            switch result {
+            case .success(let channel): connection.attach(to: channel)
+            case .failure(let error):
+                connection.close(.unavailable("cannot connect to \(target.address): \(Self.cause(error))"))
             }
+        }
     }
 
     private static func cause(_ error: any Error) -> String {
