@@ -117,6 +117,27 @@ def test_stopping_leader_hands_over(lab: Lab) -> None:
     cluster.leader(timeout=60).call("PUT", "/cache/key", {"value": "1"})
 
 
+def test_replacement_at_another_address(lab: Lab) -> None:
+    origin = lab.origin()
+    cluster = lab.cluster(3, {"modules": [site_module("pages", origin.url(1, pages=3))]})
+    origin.hold("site")
+    run = cluster.leader().dispatch("pages")
+    lost = cluster.named(cluster.leader().wait_for_run(run, "running")["node"])
+    lost.kill()
+    cluster.nodes.remove(lost)
+    origin.release("site")
+    assert cluster.leader().get("/dlq/messages")["unavailable"] == [lost.name]
+    replacement = cluster.add(lost.name).start()
+    cluster.wait_healthy()
+    assert replacement.wait_for_run(run)["figures"]["items"] == 3
+    assert lost.raft_address not in [member["address"] for member in replacement.status()["nodes"]]
+
+    lost.start()
+    wait_until("the old node to be refused", lambda: "removed" in lost.log)
+    assert lost.request("POST", "/tasks/dispatch", {"module": "pages"}).status == 503
+    cluster.wait_healthy()
+
+
 def test_runs_go_to_nodes_with_their_module_version(lab: Lab) -> None:
     module = site_module("pages", lab.origin().url(1))
     cluster = lab.cluster(3, {"modules": [module]})
@@ -184,6 +205,7 @@ if __name__ == "__main__":
             test_single_node_becomes_the_first_member,
             test_grow_shrink_restart_and_recover_under_load,
             test_stopping_leader_hands_over,
+            test_replacement_at_another_address,
             test_runs_go_to_nodes_with_their_module_version,
             test_join_and_add_commands,
             test_backup_and_restore,
