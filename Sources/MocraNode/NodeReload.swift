@@ -40,7 +40,7 @@ public struct NodeReload: Sendable, Equatable {
                 preconditionFailure("a value is not one of its own key: \(error)")
             }
         }
-        if old.sinks != new.sinks { applied.append("sinks") }
+        if old.sinks != new.sinks || old.brokerSinks != new.brokerSinks { applied.append("sinks") }
         if old.configuration.logger.outputs != new.configuration.logger.outputs {
             applied.append("logger.outputs")
         }

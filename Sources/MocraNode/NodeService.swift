@@ -3,6 +3,7 @@
 import Foundation
 import HummingbirdCore
 import Logging
+import MocraCluster
 public import MocraEngine
 import MocraFastPath
 import NIOCore
@@ -94,6 +95,7 @@ public final class NodeService: Service {
         }
         var setup = RunOffice.Setup(configuration: configuration, sinks: layers.sinks, modules: modules)
         setup.proxy = layers.proxy
+        setup.brokerSinks = layers.brokerSinks
         for key in EngineConfiguration.keys where layers.source(of: key.name) != .builtIn {
             setup.sources[key.name] = layers.source(of: key.name).description
         }
@@ -182,6 +184,7 @@ public final class NodeService: Service {
         await cluster?.stop()
         // Not before the runs have drained: a sink's look-up may not heed its cancellation.
         await opening.value
+        await office.sinkClients.close()
         await times.value
         beat.cancel()
         await beat.value

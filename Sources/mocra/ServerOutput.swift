@@ -1,4 +1,4 @@
-// `-o` with a server in the place of a file: a webhook's URL, or a table of Postgres.
+// `-o` with a server in the place of a file: a webhook's URL, a table of Postgres, or a topic.
 // Must not know the crawl.
 internal import MocraEngine
 internal import MocraFastPath
@@ -7,6 +7,7 @@ internal import MocraFastPath
 enum ServerOutput: Equatable {
     case http(WebURL)
     case postgres(table: String)
+    case broker(BrokerOutput)
 
     /// Nil for the path of a file.
     ///
@@ -33,6 +34,8 @@ enum ServerOutput: Equatable {
                 Ending.wrongUse,
                 "-o does not accept a postgresql: URL; put it in a file that only you can read, and use -o"
                     + " postgres:TABLE --output-secret FILE")
+        } else if let broker = try BrokerOutput(output) {
+            self = .broker(broker)
         } else {
             return nil
         }
@@ -70,6 +73,7 @@ enum ServerOutput: Equatable {
             options.dsnFile = plan.outputSecret
             options.refusedFile = refusedFile
             return try PostgresSink(options: options, onTrouble: onTrouble)
+        case .broker(let broker): return try broker.sink(plan, refusedFile: refusedFile, onTrouble: onTrouble)
         }
     }
 }

@@ -5,11 +5,15 @@ package struct BrokerRecord: Sendable, Equatable {
     /// Names and values without line breaks.
     package var headers: [String: String]
     package var value: [UInt8]
+    /// Appends to this Kafka partition, whatever the key. It is nil in a record that was read.
+    package var partition: Int32?
 
-    package init(key: String? = nil, headers: [String: String] = [:], value: [UInt8]) {
+    package init(key: String? = nil, headers: [String: String] = [:], value: [UInt8], partition: Int32? = nil)
+    {
         self.key = key
         self.headers = headers
         self.value = value
+        self.partition = partition
     }
 }
 

@@ -106,8 +106,12 @@ final class GroupMember: GroupConsumer {
     }
 
     func acknowledge(_ position: BrokerPosition) {
-        state.withLock { if !$0.isClosed { $0.acknowledged.append(position) } }
-        wakeup.signal()
+        let isAwaited = state.withLock { state in
+            if !state.isClosed { state.acknowledged.append(position) }
+            return state.waiter != nil
+        }
+        // It may free the capacity that a receiver waits for. Otherwise the next tick is soon enough.
+        if isAwaited { wakeup.signal() }
     }
 
     func setPaused(_ isPaused: Bool) {

@@ -26,7 +26,7 @@ import Synchronization
             return
         }
         defer { unsafe rd_kafka_topic_destroy(handle) }
-        var fields = unsafe [rd_kafka_vu_t](repeating: rd_kafka_vu_t(), count: 6)
+        var fields = unsafe [rd_kafka_vu_t](repeating: rd_kafka_vu_t(), count: 7)
         unsafe fields[0].vtype = RD_KAFKA_VTYPE_RKT
         unsafe fields[0].u.rkt = unsafe handle
         unsafe fields[1].vtype = RD_KAFKA_VTYPE_MSGFLAGS
@@ -34,7 +34,8 @@ import Synchronization
         unsafe fields[2].vtype = RD_KAFKA_VTYPE_OPAQUE
         unsafe fields[3].vtype = RD_KAFKA_VTYPE_VALUE
         unsafe fields[4].vtype = RD_KAFKA_VTYPE_KEY
-        unsafe fields[5].vtype = RD_KAFKA_VTYPE_HEADERS
+        unsafe fields[5].vtype = RD_KAFKA_VTYPE_PARTITION
+        unsafe fields[6].vtype = RD_KAFKA_VTYPE_HEADERS
         for index in records.indices {
             unsafe fields[2].u.ptr = unsafe UnsafeMutableRawPointer(slots + index)
             let code = unsafe Self.produce(records[index], fields: &fields, client: client)
@@ -60,7 +61,8 @@ import Synchronization
         for (name, value) in record.headers {
             unsafe rd_kafka_header_add(headers, name, -1, value, value.utf8.count)
         }
-        unsafe fields[5].u.headers = unsafe headers
+        unsafe fields[5].u.i32 = record.partition ?? -1
+        unsafe fields[6].u.headers = unsafe headers
         var key = record.key ?? ""
         let error = key.withUTF8 { key in
             unsafe record.value.withUnsafeBytes { value in
@@ -69,7 +71,7 @@ import Synchronization
                 unsafe fields[4].u.mem.ptr =
                     unsafe record.key == nil ? nil : UnsafeMutableRawPointer(mutating: key.baseAddress)
                 unsafe fields[4].u.mem.size = key.count
-                return unsafe rd_kafka_produceva(client.handle, fields, headers == nil ? 5 : 6)
+                return unsafe rd_kafka_produceva(client.handle, fields, headers == nil ? 6 : 7)
             }
         }
         guard let error = unsafe error else { return RD_KAFKA_RESP_ERR_NO_ERROR }

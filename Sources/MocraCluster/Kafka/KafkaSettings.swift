@@ -64,6 +64,8 @@ struct KafkaSettings: Sendable {
                 ("heartbeat.interval.ms", "\(min(1_000, options.sessionTimeoutMs / 6))"),
                 // The prefetch limits apply to each partition.
                 ("queued.min.messages", "10000"), ("queued.max.messages.kbytes", "4096"),
+                // The usual default, which librdkafka would lower to the size of one partition's queue.
+                ("fetch.max.bytes", "52428800"),
                 ("fetch.wait.max.ms", "100"), ("topic.metadata.refresh.interval.ms", "30000"),
             ],
             required: Self.manualOffsets + [

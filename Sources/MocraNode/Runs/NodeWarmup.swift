@@ -2,6 +2,7 @@
 // address or password shows at the start, not with the first item. Must not know routes.
 
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 import Synchronization
@@ -52,7 +53,8 @@ final class NodeWarmup: Sendable {
             let setup = office.setup
             let fault = await setup.usedSinks.first { $0.name == name }?.sink.probe(
                 timeoutMs: settings.timeoutMs,
-                allowsPrivate: setup.configuration.download.fetch.addressPolicy == .any)
+                allowsPrivate: setup.configuration.download.fetch.addressPolicy == .any,
+                clients: office.sinkClients, log: log)
             if Task.isCancelled { return }
             failures.withLock { $0[name] = fault == nil ? nil : failed + 1 }
             guard let fault else {

@@ -1,18 +1,19 @@
 // What the engine of a run gets beside its modules: middleware and sinks.
 
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
 extension RunOffice.Setup {
     /// Each is named by its type and its place in `[[sinks]]`: `postgres-1`.
-    var usedSinks: [(name: String, sink: SinkDeclaration)] {
-        let used = sinks.enumerated().filter(\.element.isEnabled).map { ("\($1.kind.rawValue)-\($0)", $1) }
-        return used.isEmpty ? [("jsonl", .standard)] : used
+    var usedSinks: [(name: String, sink: NodeSink)] {
+        let used = NodeSink.merge(sinks, brokerSinks).enumerated().filter(\.element.isEnabled)
+        return used.isEmpty ? [("jsonl", .engine(.standard))] : used.map { ("\($1.type)-\($0)", $1) }
     }
 
     /// As `RunProgress.sinks` has them: an archive takes pages, and no items.
-    var itemSinkNames: [String] { usedSinks.filter { $0.sink.kind != .warc }.map(\.name) }
+    var itemSinkNames: [String] { usedSinks.filter { $0.sink.type != "warc" }.map(\.name) }
 }
 
 extension RunOffice {
@@ -38,15 +39,25 @@ extension RunOffice {
         let isBegun = KeptRun.hasBegunOutput(directory)
         for (number, (name, sink)) in setup.usedSinks.enumerated() {
             let (log, pulse) = (log, pulse)
-            try engine.add(
-                sink.open(
-                    for: place, number: number, appending: isBegun, columns: CSVColumns(declared: fields),
-                    capacity: configuration.channel.capacity,
-                    allowsPrivate: configuration.download.fetch.addressPolicy == .any
-                ) { reason in
-                    pulse.sink(name, of: record.id, isFailing: reason != nil)
-                    log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
-                })
+            let onTrouble = { @Sendable (reason: String?) in
+                pulse.sink(name, of: record.id, isFailing: reason != nil)
+                log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
+            }
+            switch sink {
+            case .engine(let sink):
+                try engine.add(
+                    sink.open(
+                        for: place, number: number, appending: isBegun, columns: CSVColumns(declared: fields),
+                        capacity: configuration.channel.capacity,
+                        allowsPrivate: configuration.download.fetch.addressPolicy == .any,
+                        onTrouble: onTrouble))
+            case .broker(let sink):
+                try engine.add(
+                    BrokerSink(
+                        sink, clients: sinkClients, refusedFile: "\(directory)/refused-\(number).jsonl",
+                        reports: BrokerSink.Reports(onTrouble: onTrouble, onWarning: { log.warning("\($0)") })
+                    ))
+            }
         }
     }
 }

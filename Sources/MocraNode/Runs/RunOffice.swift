@@ -3,6 +3,7 @@
 
 import Foundation
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 import Synchronization
@@ -19,6 +20,7 @@ actor RunOffice: RunDispatcher {
         /// Where values are from that are not built in, by key.
         var sources: [String: String] = [:]
         var proxy: ProxyDeclaration?
+        var brokerSinks: [BrokerSinkDeclaration] = []
 
         /// What the node calls itself.
         var nodeID: String { configuration.crawler.nodeID ?? ProcessInfo.processInfo.hostName }
@@ -42,6 +44,7 @@ actor RunOffice: RunDispatcher {
     let orders: HostOrders
     let settings: NodeSettings
     let gates: NodeGates
+    let sinkClients = BrokerClients()
     /// By name.
     let middleware: [String: any Middleware]
     /// Nil where nobody wants traces.
