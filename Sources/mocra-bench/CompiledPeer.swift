@@ -26,6 +26,12 @@ final class CompiledPeer {
         static let libxml2 = Source(
             file: "libxml_links.c", library: "xml2", name: "libxml2", header: "libxml/HTMLparser.h",
             package: "libxml2-dev", folder: "/usr/include/libxml2")
+        static let kafka = Source(
+            file: "kafka_queue.c", library: "rdkafka", name: "librdkafka", header: "librdkafka/rdkafka.h",
+            package: "librdkafka-dev")
+        static let nats = Source(
+            file: "nats_queue.c", library: "nats", name: "libnats", header: "nats/nats.h",
+            package: "libnats-dev")
     }
 
     let program: String

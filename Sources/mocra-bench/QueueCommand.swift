@@ -1,11 +1,12 @@
 // `mocra-bench queue`: what it costs to hand a message on, inside a loop, between two, and over the disk.
 import ArgumentParser
+internal import MocraEngine
 internal import MocraFastPath
 
 struct QueueCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue",
-        abstract: "Benchmark the bounded queues and the message queue.",
+        abstract: "Benchmark the bounded queues, the message queue and the broker adapters.",
         discussion: """
             Prints nanoseconds and heap allocations per 500-byte inline message. "local" is LocalQueue on \
             one loop, "bounded" is BoundedQueue on one loop, and "across" is BoundedQueue between two loop \
@@ -17,19 +18,27 @@ struct QueueCommand: AsyncParsableCommand {
             by --batch. --backend memory-queue is the same queue in memory. Data goes to a temporary \
             directory under --directory, which is removed afterwards.
 
+            With --backend kafka or nats, envelopes are published to --broker in acknowledged batches, and \
+            then consumed and acknowledged. Each round also runs a C program that does the same with the \
+            bare client library, and the result is the ratio of their messages/s. The topic, which the \
+            output names, stays on the broker.
+
             Examples:
               mocra-bench queue
               mocra-bench queue --batch 1,16,64 --rounds 21 --json
               mocra-bench queue --backend rocksdb --seconds 60 --in-flight 1,64 --batch 1,16 --json
+              mocra-bench queue --backend kafka --broker 127.0.0.1:9092
             """)
 
     enum Backend: String, CaseIterable, ExpressibleByArgument {
         case memory
         case memoryQueue = "memory-queue"
         case rocksdb
+        case kafka
+        case nats
     }
 
-    @Option(help: "memory (the bounded queues), memory-queue or rocksdb (the message queue).")
+    @Option(help: "memory (the bounded queues), memory-queue or rocksdb (the message queue), kafka or nats.")
     var backend = Backend.memory
     @Option(help: "Message queues: seconds per row.")
     var seconds = 5.0
@@ -40,10 +49,21 @@ struct QueueCommand: AsyncParsableCommand {
     @Option(help: "Message queues: parent of the temporary directory.")
     var directory = "/tmp"
 
-    @Option(help: "Messages per round.")
-    var messages = 2_000_000
-    @Option(help: "Batch sizes, comma-separated; 1 uses the single-message call.")
-    var batch = "1,64"
+    @Option(help: "Brokers: HOST:PORT of Kafka, or the URL of NATS.")
+    var broker: String?
+    @Option(help: "Brokers: the directory with the sources of the bare clients.")
+    var peerFolder: String?
+
+    @Option(
+        name: .customLong("messages"),
+        help: ArgumentHelp(
+            "Messages per round (default: 2000000, or 100000 with a broker).", valueName: "messages"))
+    var givenMessages: Int?
+    @Option(
+        help:
+            "Batch sizes, comma-separated; 1 uses the single-message call (default: 1,64; brokers: 1000)."
+    )
+    var batch: String?
     @Option(help: "Queue capacity in messages.")
     var capacity = 1_024
     @Option(help: "Rounds per row.")
@@ -51,7 +71,13 @@ struct QueueCommand: AsyncParsableCommand {
     @Flag(help: "Print one JSON object.")
     var json = false
 
+    private var brokerKind: BrokerKind? { BrokerKind(rawValue: backend.rawValue) }
+    private var messages: Int { givenMessages ?? (brokerKind == nil ? 2_000_000 : 100_000) }
+
     func validate() throws {
+        guard (brokerKind == nil) == (broker == nil) else {
+            throw ValidationError("--backend kafka or nats and --broker ADDRESS require each other.")
+        }
         let ranges: [(String, Int, ClosedRange<Int>)] = [
             ("messages", messages, 1_000...1_000_000_000), ("capacity", capacity, 1...1_000_000),
             ("rounds", rounds, 1...1_000),
@@ -70,7 +96,9 @@ struct QueueCommand: AsyncParsableCommand {
         _ = try batches()
     }
 
-    private func batches() throws -> [Int] { try numbers("batch", batch) }
+    private func batches() throws -> [Int] {
+        try numbers("batch", batch ?? (brokerKind == nil ? "1,64" : "1000"))
+    }
 
     private func numbers(_ name: String, _ texts: String) throws -> [Int] {
         try texts.split(separator: ",", omittingEmptySubsequences: false).map { text in
@@ -82,6 +110,11 @@ struct QueueCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
+        if let brokerKind, let broker {
+            let result = try await BrokerBench(kind: brokerKind, address: broker, messages: messages)
+                .run(batches: try batches(), rounds: rounds, peerFolder: peerFolder)
+            return print(json ? result.json : result.text)
+        }
         guard backend == .memory else { return try await runMessageQueue() }
         var rows: [QueueResult.Row] = []
         let bench = try QueueBench(messages: messages, capacity: capacity)
