@@ -157,12 +157,14 @@ public final class NodeService: Service {
         let schedules =
             cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
-        let health = NodeHealth(office, warmup, cluster)
+        let tasks = try TaskQueue(name: name, office, cluster?.control ?? office, logger)
+        let health = NodeHealth(office, warmup, cluster, tasks)
         var listeners: [APIListener] = []
         do {
             try await openAPI(office, cluster, schedules, health, &listeners)
             try await cluster?.start { await health.acceptsRuns() }
         } catch {
+            await tasks?.close()
             await link?.close()
             for listener in listeners { await listener.close() }
             await traces.finish()
@@ -180,7 +182,9 @@ public final class NodeService: Service {
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
+        tasks?.setOpen(false)
         await office.stop()
+        await tasks?.close()
         await cluster?.stop()
         // Not before the runs have drained: a sink's look-up may not heed its cancellation.
         await opening.value
@@ -201,7 +205,9 @@ public final class NodeService: Service {
     private func open(
         _ office: RunOffice, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
     ) async {
+        async let connecting: Void? = health.tasks?.warmUp()
         await warmup.warmUp()
+        await connecting
         if Task.isCancelled { return }
         await office.open()
         do throws(NodeError) {
@@ -211,10 +217,11 @@ public final class NodeService: Service {
         }
         if Task.isCancelled { return }
         health.enter(.open)
+        health.tasks?.setOpen(true)
         opened(true)
         log.logger.info("the node \(name) is ready")
         async let trying: Void = warmup.keepTrying()
-        if await office.idlesTooLong() { end.yield(.asked) }
+        if await office.idlesTooLong(unless: { await health.tasks?.isIdle() == false }) { end.yield(.asked) }
         await trying
     }
 
@@ -276,7 +283,7 @@ public final class NodeService: Service {
 
     /// Where nobody can ask for a run, modules without times run once.
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
-        guard configuration.api.port == nil else { return }
+        guard configuration.api.port == nil, configuration.channel.broker == nil else { return }
         for module in setup.modules where module.cron == nil {
             var order = RunOffice.Order(modules: [module.name], origin: .start)
             order.idempotencyKey = "start \(module.name) \(module.digest)"

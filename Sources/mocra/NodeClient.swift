@@ -25,7 +25,7 @@ struct NodeAddress: ParsableArguments {
     var isGiven: Bool { api != nil || ProcessInfo.processInfo.environment["MOCRA_API"] != nil }
 
     /// Asks one thing. An answer that is an error comes out as the command's.
-    func ask(_ path: String, method: String = "GET", body: [String: any Sendable]? = nil) async throws
+    func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil) async throws
         -> NodeAnswer
     {
         let (status, bytes) = try await answer(path, method: method, body: body)
@@ -49,7 +49,7 @@ struct NodeAddress: ParsableArguments {
 
     /// As above, whatever the answer is.
     func answer(
-        _ path: String, method: String = "GET", body: [String: any Sendable]? = nil
+        _ path: String, method: String = "GET", body: [String: Any]? = nil
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
         guard let base = api ?? environment["MOCRA_API"] else {
@@ -124,7 +124,7 @@ struct NodeOptions: ParsableArguments {
     @Flag(help: "Print the API's JSON response.")
     var json = false
 
-    func ask(_ path: String, method: String = "GET", body: [String: any Sendable]? = nil) async throws
+    func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil) async throws
         -> NodeAnswer
     {
         try await address.ask(path, method: method, body: body)

@@ -127,6 +127,8 @@ struct DispatchCommand: AsyncParsableCommand {
         discussion: """
             Example: mocra dispatch books
             Example: mocra dispatch books --idempotency-key "books $(date +%F)"
+            Example: mocra dispatch books --seed https://books.example/poetry
+            Example: mocra dispatch shop --step product --input '{"id": 7}'
             """)
 
     @OptionGroup var node: NodeOptions
@@ -141,9 +143,27 @@ struct DispatchCommand: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp("Deduplicate submissions: the same key returns the same run.", valueName: "key"))
     var idempotencyKey: String?
+    @Option(
+        name: .customLong("seed"),
+        help: ArgumentHelp("Crawl this URL instead of the module's seed URLs. Repeatable.", valueName: "url"))
+    var seeds: [String] = []
+    @Option(
+        help: ArgumentHelp("Step that gets the seeds or the input (default: the first).", valueName: "key"))
+    var step: String?
+    @Option(parsing: .unconditional, help: ArgumentHelp("Input for the step.", valueName: "json"))
+    var input: String?
 
     func run() async throws {
-        var body: [String: any Sendable] = ["module": modules, "priority": priority]
+        var body: [String: Any] = ["module": modules, "priority": priority]
+        if !seeds.isEmpty { body["seeds"] = seeds }
+        body["step"] = step
+        if let input {
+            guard
+                let value = try? JSONSerialization.jsonObject(
+                    with: Data(input.utf8), options: .fragmentsAllowed)
+            else { throw Ending(Ending.wrongUse, "--input is not valid JSON; for example '{\"id\": 7}'") }
+            body["input"] = value
+        }
         body["account"] = account
         body["platform"] = platform
         body["idempotency_key"] = idempotencyKey

@@ -12,7 +12,8 @@ struct NodeLetterClient {
             if json {
                 letter.printRaw()
             } else {
-                let subject = letter["url"].text ?? "input to step \(letter["node"].text ?? "")"
+                let work = letter["topic"].text == nil ? "input to step \(letter["node"].text ?? "")" : "task"
+                let subject = letter["url"].text ?? work
                 let words = [
                     letter["id"].text ?? "", letter["kind"].text ?? "", "\(letter["attempts"].count)×",
                     subject,

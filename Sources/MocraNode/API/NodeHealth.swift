@@ -61,14 +61,18 @@ final class NodeHealth: Sendable {
     /// makes none of its own.
     private static let lookupsMax = 3
     private static let lookupsMs = 300_000
+    private static let brokerError = "the broker is unavailable: see the log"
 
+    /// Nil without a broker.
+    let tasks: TaskQueue?
     private let office: RunOffice
     private let warmup: NodeWarmup
     private let cluster: ClusterMember?
     private let startedAt = LoopInstant.now()
     private let state = Mutex(State())
 
-    init(_ office: RunOffice, _ warmup: NodeWarmup, _ cluster: ClusterMember?) {
+    init(_ office: RunOffice, _ warmup: NodeWarmup, _ cluster: ClusterMember?, _ tasks: TaskQueue?) {
+        self.tasks = tasks
         self.cluster = cluster
         self.office = office
         self.warmup = warmup
@@ -107,6 +111,7 @@ final class NodeHealth: Sendable {
         let look = office.pulse.last
         let paused = look.runs.values.count { $0.pause != nil }
         part("queue", isDegraded: paused > 0, "runs waiting for disk space: \(paused)")
+        if tasks?.isConnected == false { part("queue", isDegraded: true, Self.brokerError) }
         let sinks = Set(warmup.unreached.keys).union(look.runs.values.flatMap(\.failingSinks)).sorted()
         part(
             "sinks", isDegraded: !sinks.isEmpty,
@@ -140,13 +145,17 @@ final class NodeHealth: Sendable {
                 durationMs: Double(LoopInstant.now().nanoseconds - began.nanoseconds) / 1_000_000,
                 error: error)
         }
-        check("warmup") { phase == .warmingUp ? "the node is checking its sinks: see the log" : nil }
-        if phase == .warmingUp { checks["warmup"]?.attempts = warmup.unreached.values.max() ?? 0 }
+        let subjects = tasks == nil ? "sinks" : "sinks and its broker"
+        check("warmup") { phase == .warmingUp ? "the node is checking its \(subjects): see the log" : nil }
+        if phase == .warmingUp {
+            checks["warmup"]?.attempts = max(warmup.unreached.values.max() ?? 0, tasks?.failedAttempts ?? 0)
+        }
         check("disk") { Self.writeFault(office.files.path) }
         if let word = office.gates.all(at: .now())["disk"] {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
             checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
         }
+        if let tasks { check("queue") { tasks.isConnected ? nil : Self.brokerError } }
         if let cluster { check("raft") { cluster.report.notReadyReason } }
         let isPaused = await office.table.paused.contains(.node)
         check("pause") { isPaused ? "the node is paused: POST /control/resume" : nil }
@@ -200,7 +209,8 @@ final class NodeHealth: Sendable {
         var all: [String: ComponentView] = [:]
         for (name, check) in await readiness().checks {
             all[name] = ComponentView(
-                status: check.status, error: check.error, gates: name == "pause" ? [] : modules,
+                status: check.status, error: check.error,
+                gates: ["pause", "queue"].contains(name) ? [] : modules,
                 override: word(name))
         }
         let breakers = await office.table.breakers

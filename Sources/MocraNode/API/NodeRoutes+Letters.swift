@@ -2,6 +2,7 @@
 
 import HTTPTypes
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -19,14 +20,20 @@ extension NodeRoutes {
         var attempts: Int
         var firstFailed: String
         var lastFailed: String
+        /// Set for a task's dead letter.
+        var topic: String?
+        var moduleVersion: UInt32?
+        var profileVersion: UInt32?
+        var configurationVersion: UInt32?
 
-        init(_ found: NodeLetters.Found) {
-            let (letter, message) = (found.letter, found.letter.message)
+        init(_ letter: DeadLetter, run: String, topic: String? = nil) {
+            let (carrier, message) = (letter.carrier, letter.message)
             func time(_ ms: UInt64) -> String {
                 WallClockInstant(milliseconds: Int64(clamping: ms)).description
             }
             id = letter.id.description
-            run = found.run
+            self.run = run
+            self.topic = topic
             module = letter.carrier.module
             node = letter.carrier.node
             kind = letter.kind
@@ -36,6 +43,10 @@ extension NodeRoutes {
             attempts = Int(message.attempts)
             firstFailed = time(message.firstFailed)
             lastFailed = time(message.lastFailed)
+            func known(_ version: UInt32) -> UInt32? { version == 0 ? nil : version }
+            moduleVersion = known(carrier.moduleVersion)
+            profileVersion = known(carrier.profileVersion)
+            configurationVersion = known(carrier.configurationVersion)
         }
     }
 
@@ -55,7 +66,10 @@ extension NodeRoutes {
         .init("id", .string), .init("run", .string), .init("module", .string), .init("node", .string),
         .init("kind", .string), .init("reason", .string), .init("url", .string, isRequired: false),
         .init("text", .string), .init("attempts", .integer(nil)), .init("first_failed", .string),
-        .init("last_failed", .string),
+        .init("last_failed", .string), .init("topic", .string, isRequired: false),
+        .init("module_version", .integer(nil), isRequired: false),
+        .init("profile_version", .integer(nil), isRequired: false),
+        .init("configuration_version", .integer(nil), isRequired: false),
     ])
     private static let change: APISchema = .object([
         .init("done", .integer(nil)), .init("gone", .integer(nil)),
@@ -83,26 +97,24 @@ extension NodeRoutes {
                 handle: messages),
             APIRoute(
                 method: .get, pattern: "/dlq/messages/{id}", access: .read,
-                text: "Get a dead letter, including its envelope.", others: [(404, "Not found.")],
-                handle: { call in
-                    guard let id = UUIDv7(call.place["id"] ?? ""), let found = try await letters.find(id)
-                    else {
-                        throw Self.noLetter
-                    }
-                    return APIAnswer(content: .bytes(found.letter.record(.json)))
-                }),
+                text: "Get a dead letter, including its envelope.",
+                others: [(404, "Not found."), Self.noBroker], handle: message),
             APIRoute(
                 method: .post, pattern: "/dlq/messages/{id}/requeue", access: .write,
                 text: "Requeue a dead letter exactly once.",
-                others: [(409, "The dead letter is unknown, or was already requeued or deleted.")],
+                others: [
+                    (409, "The dead letter is unknown, or was already requeued or deleted."), Self.noBroker,
+                ],
                 answers: (200, Self.done),
-                handle: { call in try await one(call) { try await letters.requeue([$1], of: $0) } }),
+                handle: { try await one($0, requeues: true) }),
             APIRoute(
                 method: .delete, pattern: "/dlq/messages/{id}", access: .write,
                 text: "Delete a dead letter without retrying it.",
-                others: [(409, "The dead letter is unknown, or was already requeued or deleted.")],
+                others: [
+                    (409, "The dead letter is unknown, or was already requeued or deleted."), Self.noBroker,
+                ],
                 answers: (200, Self.done),
-                handle: { call in try await one(call) { try await letters.remove([$1], of: $0) } }),
+                handle: { try await one($0, requeues: false) }),
             APIRoute(
                 method: .post, pattern: "/dlq/requeue", access: .write,
                 text:
@@ -116,13 +128,15 @@ extension NodeRoutes {
                     .init("per_second", .integer(1...100_000), isRequired: false),
                     .init("since", .integer(0...Self.timeMax), isRequired: false),
                     .init("until", .integer(0...Self.timeMax), isRequired: false),
-                ]), answers: (200, Self.change), handle: requeueAll),
+                ]), others: [Self.noBroker], answers: (200, Self.change), handle: requeueAll),
             APIRoute(
                 method: .get, pattern: "/dlq/stats", access: .read, text: "Count dead letters by error kind.",
                 answers: (200, .object([.init("kinds", .map(.integer(nil)))])),
-                handle: { _ in try .json(["kinds": await letters.counts()]) }),
+                handle: counts),
         ]
     }
+
+    private static let noBroker = (503, "A task's dead letter is affected, and the broker is unavailable.")
 
     private static let noLetter = APIFault(
         404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
@@ -156,25 +170,78 @@ extension NodeRoutes {
         filter.untilMs = try time("until")
         filter.limit = limit + 1
         filter.before = try cursor(call)
-        let found = try await letters.list(filter, run: call.query["run"])
+        let run = call.query["run"]
+        var found = try await letters.list(filter, run: run).map { ShownLetter($0.letter, run: $0.run) }
+        if let shared = await taskLetters(call) {
+            found += await shared.list(filter, run: run).map { letter in
+                ShownLetter(letter, run: letter.carrier.run?.description ?? "", topic: shared.topic)
+            }
+            found.sort { $0.id > $1.id }
+        }
         let page = found.prefix(limit)
         return try .json(
-            LetterPage(
-                messages: page.map(ShownLetter.init),
-                next: found.count > limit ? page.last?.letter.id.description : nil))
+            LetterPage(messages: Array(page), next: found.count > limit ? page.last?.id : nil))
     }
 
-    private func one(
-        _ call: APICall, _ body: (String, UUIDv7) async throws -> DeadLetterChange
-    ) async throws -> APIAnswer {
+    /// All nodes share the tasks' dead letters, so only the node that the client called includes them.
+    private func taskLetters(_ call: APICall) async -> TaskLetters? {
+        guard !call.isFromPeer, let tasks else { return nil }
+        // Without the broker, the last state that was read is the best answer.
+        if tasks.isConnected { try? await tasks.letters.refresh() }
+        return tasks.letters
+    }
+
+    private func withBroker<Value>(_ body: () async throws -> Value) async throws -> Value {
+        do {
+            return try await body()
+        } catch let error as BrokerError {
+            throw APIFault(503, "broker", "\(error)", hint: "see GET /health", retryAfterS: 10)
+        }
+    }
+
+    private func message(_ call: APICall) async throws -> APIAnswer {
+        guard let id = UUIDv7(call.place["id"] ?? "") else { throw Self.noLetter }
+        var letter = try await letters.find(id)?.letter
+        if letter == nil { letter = try await withBroker { try await taskLetters(call)?.letter(id) } }
+        guard let letter else { throw Self.noLetter }
+        return APIAnswer(content: .bytes(letter.record(.json)))
+    }
+
+    private func counts(_ call: APICall) async throws -> APIAnswer {
+        var counts = try await letters.counts()
+        for letter in await taskLetters(call)?.list(.init(), run: nil) ?? [] {
+            counts[letter.kind, default: 0] += 1
+        }
+        return try .json(["kinds": counts])
+    }
+
+    private func one(_ call: APICall, requeues: Bool) async throws -> APIAnswer {
         let gone = APIFault(
             409, "gone", "the dead letter is unknown, or was already requeued or deleted",
             hint: "list dead letters with GET /dlq/messages")
-        guard let id = UUIDv7(call.place["id"] ?? ""), let run = try await letters.find(id)?.run else {
-            throw gone
+        guard let id = UUIDv7(call.place["id"] ?? "") else { throw gone }
+        var isDone = false
+        if let run = try await letters.find(id)?.run {
+            let change = try await requeues ? letters.requeue([id], of: run) : letters.remove([id], of: run)
+            isDone = change.done.contains(id)
+        } else if let shared = await taskLetters(call), await shared.index.entries[id] != nil {
+            isDone = try await withBroker {
+                try await requeues ? shared.requeue([id]) == 1 : shared.remove(id)
+            }
         }
-        guard try await body(run, id).done.contains(id) else { throw gone }
+        guard isDone else { throw gone }
         return Self.doneAnswer
+    }
+
+    private func requeue(_ ids: [UUIDv7], in shared: TaskLetters, perSecond rate: Int) async {
+        for start in stride(from: 0, to: ids.count, by: rate) where !health.isStopping {
+            do {
+                _ = try await shared.requeue(Array(ids[start...].prefix(rate)))
+                try await Task.sleep(for: .seconds(1))
+            } catch {
+                return log.logger.warning("cannot requeue dead letters of \(shared.topic): \(error)")
+            }
+        }
     }
 
     /// What the node's end comes before stays where it is.
@@ -211,10 +278,21 @@ extension NodeRoutes {
         filter.sinceMs = try body.number("since", 0...Self.timeMax).map { UInt64($0) }
         filter.untilMs = try body.number("until", 0...Self.timeMax).map { UInt64($0) }
         var change = Change(done: 0, gone: 0)
-        let found = try await letters.identifiers(filter, run: try body.text("run"))
+        let (run, shared) = (try body.text("run"), await taskLetters(call))
+        let taskIDs = await shared?.list(filter, run: run).map(\.id) ?? []
+        filter.limit = filter.limit.map { $0 - taskIDs.count }
+        let found = try await letters.identifiers(filter, run: run)
         if let rate = try body.number("per_second", 1...100_000) {
-            Task { await requeue(found, perSecond: rate) }
-            return try .json(Change(done: 0, gone: 0, scheduled: found.reduce(0) { $0 + $1.ids.count }))
+            Task {
+                if let shared { await requeue(taskIDs, in: shared, perSecond: rate) }
+                await requeue(found, perSecond: rate)
+            }
+            change.scheduled = found.reduce(taskIDs.count) { $0 + $1.ids.count }
+            return try .json(change)
+        }
+        if let shared, !taskIDs.isEmpty {
+            change.done = try await withBroker { try await shared.requeue(taskIDs) }
+            change.gone = taskIDs.count - change.done
         }
         for (run, ids) in found {
             let own = try await letters.requeue(ids, of: run)

@@ -62,6 +62,7 @@ extension NodeRoutes {
         var waiting: Int
         var pagesPerSecond: Double
         var raft: ClusterReport.Summary?
+        var queue: TaskQueueFigures.Status?
     }
 
     private static let counts: APISchema = .map(.integer(nil))
@@ -113,6 +114,7 @@ extension NodeRoutes {
                         .init("paused", .array(.string)), .init("running", .integer(nil)),
                         .init("waiting", .integer(nil)), .init("pages_per_second", .number),
                         .init("raft", Self.clusterSummary, isRequired: false),
+                        .init("queue", TaskQueueFigures.statusSchema, isRequired: false),
                     ])
                 ), handle: { _ in try .json(await status()) }),
             APIRoute(
@@ -176,7 +178,7 @@ extension NodeRoutes {
             uptimeSeconds: Int(Date.now.timeIntervalSince1970 - startedAt),
             paused: await pausedScopes(), running: table.runningCount,
             waiting: table.waitingCount, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
-            raft: raft)
+            raft: raft, queue: await tasks?.figures().status)
     }
 
     private func view() async -> View {

@@ -23,6 +23,7 @@ struct NodeRoutes: Sendable {
 
     var letters: NodeLetters { NodeLetters(office: office) }
     var pulse: NodePulse { office.pulse }
+    var tasks: TaskQueue? { health.tasks }
     var dispatcher: any RunDispatcher { cluster?.control ?? office }
 
     /// The routes as they respond for this node alone.
@@ -120,7 +121,7 @@ struct NodeRoutes: Sendable {
             breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:],
             api: meter.reading,
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
-            cluster: cluster?.report)
+            cluster: cluster?.report, tasks: await tasks?.figures())
     }
 
     /// Those of all runs, also of those that go on, by the modules of the run.

@@ -248,11 +248,12 @@ actor RunOffice: RunDispatcher {
     }
 
     /// Returns true once nothing has run or waited for `crawler.idle_stop_secs`; false when it is cancelled.
-    func idlesTooLong() async -> Bool {
+    func idlesTooLong(unless expectsWork: @Sendable () async -> Bool) async -> Bool {
         var since = LoopInstant.now()
         while !Task.isCancelled {
             let limitMs = setup.configuration.crawler.idleStopMs
             if !tasks.isEmpty || table.waitingCount > 0 { since = .now() }
+            if limitMs > 0, await expectsWork() { since = .now() }
             // One may have come and gone between two looks.
             since = max(since, endedAt)
             if limitMs > 0, since.milliseconds(to: .now()) >= limitMs {

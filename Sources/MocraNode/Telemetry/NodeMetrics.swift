@@ -25,6 +25,7 @@ struct NodeMetrics {
     /// The process's start. Units: seconds since 1970.
     var startedAt: Double
     var cluster: ClusterReport?
+    var tasks: TaskQueueFigures?
 
     var text: String {
         var writer = MetricsWriter()
@@ -38,6 +39,7 @@ struct NodeMetrics {
         writeStore(&writer)
         writeAPI(&writer)
         cluster?.writeMetrics(&writer)
+        tasks?.writeFamilies(&writer)
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {
             writer.single(
@@ -77,6 +79,9 @@ struct NodeMetrics {
                 "blame": kind?.blame?.rawValue ?? "none",
             ]
         }
+        writer.samples(tasks?.retries ?? [:]) { retry in
+            ["module": retry.module, "stage": "task", "kind": retry.kind.rawValue, "blame": "us"]
+        }
         writer.family(
             "mocra_dns_cache_total", .counter, "DNS cache hits and misses.")
         writer.sample(totals.dnsCacheHits, ["result": "hit"])
@@ -115,23 +120,28 @@ struct NodeMetrics {
     private func writeQueues(_ writer: inout MetricsWriter) {
         let totals = look.totals
         let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) { $0 + $1 }
-        writer.family("mocra_queue_depth", .gauge, "Queued runs and URLs.")
+        writer.family("mocra_queue_depth", .gauge, "Queued runs, URLs and broker tasks.")
+        if let tasks { writer.sample(tasks.inFlight, ["queue": "task"]) }
         writer.sample(waitingRuns, ["queue": "runs"])
         writer.sample(look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }, ["queue": "frontier"])
-        writer.family("mocra_queue_bytes", .gauge, "Bytes of items buffered in memory for the slowest sink.")
+        writer.family("mocra_queue_bytes", .gauge, "Bytes of buffered items and broker tasks.")
+        if let tasks { writer.sample(tasks.bytes, ["queue": "task"]) }
         writer.sample(outbox.values.max() ?? 0, ["queue": "outbox"])
         writer.family(
             "mocra_queue_messages_total", .counter,
-            "URLs discovered (publish), finished (ack), failed (nack) and retried (redeliver).")
+            "URLs or tasks added (publish), finished (ack), failed (nack) and retried (redeliver).")
         let operations = [
             "publish": totals.ledger.discovered, "ack": totals.ledger.done + totals.ledger.filtered,
             "nack": totals.ledger.dead, "redeliver": totals.retries,
         ]
         writer.samples(operations) { ["queue": "frontier", "op": $0] }
+        writer.samples(tasks?.operations ?? [:]) { ["queue": "task", "op": $0] }
         writer.family("mocra_backpressure_total", .counter, "Writes to a full queue, by action taken.")
         writer.samples(enforced) { ["queue": "runs", "action": $0 == "queue" ? "wait" : $0] }
         writer.sample(totals.sinkWaits.values.reduce(0, +), ["queue": "outbox", "action": "wait"])
-        writer.family("mocra_queue_paused", .gauge, "Runs paused because disk space is low.")
+        if let tasks { writer.sample(tasks.pauses, ["queue": "task", "action": "wait"]) }
+        writer.family("mocra_queue_paused", .gauge, "Runs paused for disk space; 1 if tasks are paused.")
+        if let tasks { writer.sample(tasks.isPaused ? 1 : 0, ["queue": "task"]) }
         writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
         writer.family("mocra_items_total", .counter, "Items delivered to sinks.")
         for (module, counts) in totals.items.sorted(by: { $0.key < $1.key }) {
@@ -143,7 +153,9 @@ struct NodeMetrics {
         writer.samples(totals.sinkWaits) { ["sink": $0] }
         writer.family("mocra_dlq_messages", .gauge, "Dead letters in all retained runs, by module.")
         writer.samples(deadLetters) { ["queue": $0] }
-        writer.family("mocra_dlq_total", .counter, "URLs and step inputs that were dead-lettered.")
+        if let tasks { writer.sample(tasks.deadLetters, ["queue": tasks.letterTopic]) }
+        writer.family("mocra_dlq_total", .counter, "URLs, step inputs and tasks that were dead-lettered.")
+        if let tasks { writer.samples(tasks.deadLettered) { ["queue": tasks.letterTopic, "kind": $0] } }
         writer.samples(totals.tallies) { tally in
             guard case .deadLetter(let module, let kind) = tally else { return nil }
             return ["queue": module, "kind": kind.rawValue]

@@ -1,0 +1,206 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+/// Runs the actions of `TaskConsumerMachine` for one member of the task topic's consumer group.
+actor TaskConsumer {
+    private typealias Ticket = TaskConsumerMachine.Ticket
+
+    /// How often backoffs and pauses are checked.
+    private static let tickMs = 100
+    /// A persistent overload is logged this often.
+    private static let overloadLogMs = 30_000
+
+    private let name: String
+    private let group: any GroupConsumer
+    private let runs: TaskRuns
+    private let letters: TaskLetters
+    private let log: Logger
+    /// Whether the node has warmed up and is not stopping.
+    private let isOpen: @Sendable () -> Bool
+    private let identifiers = UUIDv7Generator()
+    private var machine: TaskConsumerMachine
+    private var deliveries: [Ticket: TaskDelivery] = [:]
+    private var jobs: [Ticket: Task<Void, Never>] = [:]
+    private var lastTicket = 0
+    private var blocked: Set<Ticket> = []
+    private var overloadLoggedAt: LoopInstant?
+    private var counts = TaskQueueFigures()
+
+    init(
+        name: String, _ group: any GroupConsumer, _ runs: TaskRuns, _ letters: TaskLetters, _ log: Logger,
+        isOpen: @escaping @Sendable () -> Bool
+    ) {
+        self.name = name
+        self.group = group
+        self.runs = runs
+        self.letters = letters
+        self.log = log
+        self.isOpen = isOpen
+        machine = TaskConsumerMachine(.init(runs.office.setup.configuration))
+        group.setPaused(true)
+    }
+
+    var figures: TaskQueueFigures {
+        var figures = counts
+        (figures.inFlight, figures.bytes) = (machine.count, machine.bytes)
+        figures.isPaused = machine.isPressured || group.saturatedPartitions > 0
+        return figures
+    }
+
+    /// Consumes until the task is cancelled.
+    func run(onFailure: @Sendable (BrokerError) -> Void) async {
+        async let ticking: Void = tick()
+        while !Task.isCancelled {
+            let limit = machine.receiveLimit
+            guard limit > 0 else {
+                try? await Task.sleep(for: .milliseconds(Self.tickMs))
+                continue
+            }
+            switch await group.receive(limit: limit) {
+            case .messages(let messages)?: for message in messages { take(message) }
+            case .assigned(let partitions)?:
+                counts.partitions.formUnion(partitions)
+                if !partitions.isEmpty { log.info("reading \(name).task, partitions \(partitions.sorted())") }
+            case .revoked(let partitions)?:
+                counts.partitions.subtract(partitions)
+                handle(.revoked(partitions))
+            case .failure(let error)?: onFailure(error)
+            case nil: return await ticking
+            }
+        }
+        await ticking
+    }
+
+    /// Acknowledges the runs that ended while the node drained, and returns the other tasks to the group.
+    /// Call it after the runs have stopped.
+    func close() async {
+        let finished = await runs.office.finishedRuns(among: deliveries.values.compactMap(\.run?.id))
+        for (ticket, delivery) in deliveries where delivery.run.map({ finished.contains($0.id) }) == true {
+            handle(.finished(ticket))
+        }
+        for job in jobs.values { job.cancel() }
+        await group.close()
+    }
+
+    private func tick() async {
+        repeat {
+            let office = runs.office
+            let started = deliveries.compactMapValues(\.run?.id)
+            let ids = started.isEmpty ? [] : await office.blockedRuns(among: Array(started.values))
+            let now = Set(started.filter { ids.contains($0.value) }.keys)
+            for ticket in now.union(blocked).sorted() { handle(.blocked(ticket, now.contains(ticket))) }
+            blocked = now
+            let isPaused = await office.isNodePaused
+            machine.reconfigure(.init(office.setup.configuration))
+            handle(.accepting(isOpen() && !isPaused))
+        } while (try? await Task.sleep(for: .milliseconds(Self.tickMs))) != nil
+    }
+
+    private func take(_ message: BrokerMessage) {
+        let delivery = TaskDelivery(message, TaskDecoder(namespace: name))
+        counts.operations["receive", default: 0] += 1
+        if message.isRedelivered { counts.operations["redeliver", default: 0] += 1 }
+        if delivery.task.envelope != nil,
+            EnvelopeCodec(of: message.record.value.span) != runs.office.setup.configuration.channel.codec
+        {
+            counts.codecMismatches += 1
+        }
+        lastTicket += 1
+        deliveries[lastTicket] = delivery
+        handle(.received(lastTicket, message.position, bytes: delivery.message.record.value.count))
+    }
+
+    private func handle(_ event: TaskConsumerMachine.Event) {
+        let wasPressured = machine.isPressured
+        for action in machine.handle(event, at: .now()) {
+            switch action {
+            case .attempt(let ticket): jobs[ticket] = Task { handle(.ended(ticket, await attempt(ticket))) }
+            case .deadLetter(let ticket): jobs[ticket] = Task { await deadLetter(ticket) }
+            case .acknowledge(let position):
+                group.acknowledge(position)
+                counts.operations["ack", default: 0] += 1
+            case .release(let ticket): (deliveries[ticket], jobs[ticket]) = (nil, nil)
+            case .setPaused(let isPaused): group.setPaused(isPaused)
+            }
+        }
+        if machine.isPressured, !wasPressured { counts.pauses += 1 }
+    }
+
+    private func attempt(_ ticket: Ticket) async -> TaskConsumerMachine.Outcome {
+        guard let delivery = deliveries[ticket] else { return .done }
+        guard let order = delivery.task.order else {
+            fail(ticket, .decode, delivery.task.error)
+            return .invalid
+        }
+        if let notBefore = delivery.task.envelope?.notBefore, notBefore > Self.nowMs {
+            // In steps, since the wall clock may be adjusted.
+            return .postponed(ms: Int(min(notBefore &- Self.nowMs, 60_000)))
+        }
+        if let kind = delivery.unretriedError {
+            deliveries[ticket]?.unretriedError = nil
+            counts.retries[.init(module: label(of: order), kind: kind), default: 0] += 1
+        }
+        switch await runs.attempt(order, observe: { deliveries[ticket]?.run = $0 }) {
+        case .done: return .done
+        case .postponed(let ms): return .postponed(ms: ms)
+        case .failed(let kind, let reason):
+            fail(ticket, kind, reason)
+            return .failed
+        case .overloaded(let reason):
+            if isOpen(), overloadLoggedAt?.milliseconds(to: .now()) ?? .max >= Self.overloadLogMs {
+                overloadLoggedAt = .now()
+                log.warning("tasks are waiting: \(reason)")
+            }
+            return .overloaded
+        }
+    }
+
+    private func fail(_ ticket: Ticket, _ kind: ErrorKind, _ reason: String) {
+        counts.operations["nack", default: 0] += 1
+        deliveries[ticket]?.fail(kind, reason, atMs: Self.nowMs)
+    }
+
+    /// The task stays unacknowledged until the broker has stored its dead letter.
+    private func deadLetter(_ ticket: Ticket) async {
+        guard let delivery = deliveries[ticket] else { return }
+        let letter = delivery.deadLetter(
+            id: identifiers.next(), namespace: name, topic: "\(name).task", nodeID: runs.office.setup.nodeID)
+        for attempt in 0... {
+            do throws(BrokerError) {
+                try await letters.publish(letter)
+                break
+            } catch {
+                if attempt == 0 {
+                    log.error("cannot dead-letter the task at \(delivery.place) yet: \(error)")
+                }
+                let pause = Duration.milliseconds(250 << min(attempt, 5))
+                guard (try? await Task.sleep(for: pause)) != nil else { return }
+            }
+        }
+        counts.deadLettered[letter.kind, default: 0] += 1
+        let text = HumanText.printable(letter.message.text)
+        log.warning("the task at \(delivery.place) is now dead letter \(letter.id): \(text)")
+        handle(.finished(ticket))
+    }
+
+    /// Producers choose module names, which must not make a metric's labels unbounded.
+    private func label(of order: RunOffice.Order) -> String {
+        let known = runs.office.setup.modules.map(\.name)
+        return order.modules.first.flatMap { known.contains($0) ? $0 : nil } ?? "unknown"
+    }
+
+    private static var nowMs: UInt64 { UInt64(clamping: WallClockInstant.now().milliseconds) }
+}
+
+extension TaskConsumerMachine.Limits {
+    /// The machine visits every task for each event, so the capacity has an upper bound of its own.
+    fileprivate init(_ configuration: EngineConfiguration) {
+        let channel = configuration.channel
+        self.init(
+            slots: configuration.crawler.taskConcurrency, capacity: min(channel.capacity, 16_384),
+            capacityBytes: channel.capacityBytes, retriesMax: channel.nackMaxRetries,
+            backoffMs: channel.nackBackoffMs)
+    }
+}

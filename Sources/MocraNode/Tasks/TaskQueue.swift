@@ -1,0 +1,211 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// A node's connection to the task topic. It connects in the background, and keeps trying while the broker
+/// is down.
+final class TaskQueue: Sendable {
+    private struct State {
+        var job: Task<Void, Never>?
+        var consumer: TaskConsumer?
+        var isOpen = false
+        var isClosed = false
+        /// Nil while the broker is reachable.
+        var error: String? = "not connected yet"
+        var failedAttempts = 0
+        var lag: [Int32: Int64] = [:]
+        var loggedFailure: (text: String, at: LoopInstant)?
+    }
+
+    private static let monitorMs = 2_000
+    private static let backoffMsMax = 10_000
+    /// A failure that persists is logged this often.
+    private static let repeatLogMs = 60_000
+
+    let letters: TaskLetters
+    private let name: String
+    private let broker: any Broker
+    private let runs: TaskRuns
+    private let configuration: EngineConfiguration
+    private let log: Logger
+    private let state = Mutex(State())
+
+    /// Nil if no broker is configured.
+    init?(name: String, _ office: RunOffice, _ dispatcher: any RunDispatcher, _ log: Logger) throws(NodeError)
+    {
+        configuration = office.setup.configuration
+        do throws(BrokerError) {
+            guard let broker = try Brokers.open(configuration) else { return nil }
+            self.broker = broker
+        } catch {
+            throw .configuration("\(error)")
+        }
+        self.name = name
+        self.log = log
+        runs = TaskRuns(office: office, dispatcher: dispatcher)
+        letters = TaskLetters(name: name, broker, configuration.channel, log)
+    }
+
+    private var topic: String { "\(name).task" }
+
+    var isConnected: Bool { state.withLock { $0.error == nil } }
+
+    /// Failed attempts to connect for the first time.
+    var failedAttempts: Int { state.withLock { $0.failedAttempts } }
+
+    // MARK: Life cycle
+
+    /// Starts to connect. Returns once that has succeeded, or `warmup.attempts` have failed or timed out.
+    func warmUp() async {
+        state.withLock { state in
+            if !state.isClosed { state.job = Task { await self.run() } }
+        }
+        let warmup = configuration.warmup
+        let deadline = LoopInstant.now().advanced(byMs: warmup.attempts * warmup.timeoutMs)
+        while !isConnected, failedAttempts < warmup.attempts, .now() < deadline {
+            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { return }
+        }
+        if !isConnected { log.error("starting without the broker: tasks are read once it is available") }
+    }
+
+    /// Whether the node takes new tasks.
+    func setOpen(_ isOpen: Bool) { state.withLock { $0.isOpen = isOpen } }
+
+    /// Commits the acknowledgements and disconnects. Call it after the runs have stopped.
+    func close() async {
+        let (job, consumer) = state.withLock { state in
+            state.isClosed = true
+            return (state.job, state.consumer)
+        }
+        job?.cancel()
+        await consumer?.close()
+        await broker.close()
+        await job?.value
+    }
+
+    private func run() async {
+        guard let group = await connect() else { return }
+        defer { state.withLock { $0.consumer = nil } }
+        let consumer = TaskConsumer(name: name, group, runs, letters, log) {
+            self.state.withLock { $0.isOpen }
+        }
+        let isWanted = state.withLock { state in
+            guard !state.isClosed else { return false }
+            (state.consumer, state.error) = (consumer, nil)
+            return true
+        }
+        guard isWanted else { return await group.close() }
+        async let consuming: Void = consumer.run { self.report($0) }
+        repeat {
+            await check(group)
+        } while (try? await Task.sleep(for: .milliseconds(Self.monitorMs))) != nil
+        await consuming
+    }
+
+    /// Nil if the task is cancelled first.
+    private func connect() async -> (any GroupConsumer)? {
+        let warmup = configuration.warmup
+        while true {
+            do throws(BrokerError) {
+                try await prepareTopics()
+                return try await broker.join(topic, options: Brokers.groupOptions(configuration, name: name))
+            } catch {
+                if Task.isCancelled { return nil }
+                let failed = state.withLock { state in
+                    (state.error, state.failedAttempts) = ("\(error)", state.failedAttempts + 1)
+                    return state.failedAttempts
+                }
+                if failed <= warmup.attempts {
+                    log.warning("the broker, attempt \(failed) of \(warmup.attempts): \(error)")
+                } else {
+                    report(error)
+                }
+                let pauseMs = min(max(warmup.backoffMs, 10) << min(failed - 1, 16), Self.backoffMsMax)
+                guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return nil }
+            }
+        }
+    }
+
+    private func prepareTopics() async throws(BrokerError) {
+        for topic in [
+            TopicSpecification(topic, purpose: .tasks), .init(letters.topic, purpose: .deadLetters),
+        ] {
+            for warning in try await broker.prepare(topic) { log.warning("\(warning)") }
+        }
+    }
+
+    // MARK: Monitoring
+
+    private func check(_ group: any GroupConsumer) async {
+        do throws(BrokerError) {
+            do throws(BrokerError) {
+                try await measure(group)
+            } catch {
+                guard case .missingTopic = error else { throw error }
+                report(error)
+                try await prepareTopics()
+                try await measure(group)
+            }
+        } catch {
+            if Task.isCancelled { return }
+            state.withLock { ($0.error, $0.lag) = ("\(error)", [:]) }
+            report(error)
+        }
+    }
+
+    private func measure(_ group: any GroupConsumer) async throws(BrokerError) {
+        try await broker.checkHealth()
+        let lag = try await group.lag()
+        let hadFailed = state.withLock { state in
+            defer { (state.error, state.lag) = (nil, lag) }
+            return state.error != nil
+        }
+        if hadFailed { log.info("the broker is available again") }
+        do throws(BrokerError) {
+            try await letters.refresh()
+        } catch {
+            // Tasks still flow while the dead letters cannot be read.
+            if case .missingTopic = error { throw error }
+            if !Task.isCancelled { report(error) }
+        }
+    }
+
+    private func report(_ error: BrokerError) {
+        let (text, now) = ("\(error)", LoopInstant.now())
+        let isNew = state.withLock { state in
+            if let last = state.loggedFailure, last.text == text,
+                last.at.milliseconds(to: now) < Self.repeatLogMs
+            {
+                return false
+            }
+            state.loggedFailure = (text, now)
+            return true
+        }
+        if isNew { log.error("\(text)") }
+    }
+
+    func figures() async -> TaskQueueFigures {
+        let (consumer, error, lag) = state.withLock { ($0.consumer, $0.error, $0.lag) }
+        var figures = await consumer?.figures ?? TaskQueueFigures()
+        (figures.topic, figures.letterTopic) = (topic, letters.topic)
+        (figures.broker, figures.error, figures.lag) = (
+            configuration.channel.broker?.rawValue ?? "", error, lag
+        )
+        let index = await letters.index
+        figures.deadLetters = index.entries.count + index.unlisted
+        figures.operations["publish"] = await letters.requeuedCount
+        return figures
+    }
+
+    /// Whether an idle node may stop. While the broker is down, nobody knows whether there is work.
+    func isIdle() async -> Bool {
+        let figures = await figures()
+        guard figures.error == nil, figures.inFlight == 0, !figures.lag.isEmpty else { return false }
+        // Without partitions, the node may still be joining the group.
+        return figures.lag.allSatisfy { partition, lag in
+            lag == 0 || !(figures.partitions.isEmpty || figures.partitions.contains(partition))
+        }
+    }
+}

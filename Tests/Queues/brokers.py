@@ -1,0 +1,235 @@
+"""Brokers for the queue tests, behind one interface: `config`, `publish`, `read`, `stop` and `start`."""
+
+import ctypes
+import json
+import os
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "Cluster"))
+
+from harness import Config, Lab, Skip, free_port, wait_until  # noqa: E402
+
+
+def program(name: str) -> str:
+    path = shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin")
+    if not path:
+        raise Skip(f"{name} is not installed: run scripts/bootstrap --test")
+    return path
+
+
+class MockCluster:
+    """librdkafka's mock cluster, on a thread of the test process."""
+
+    def __init__(self) -> None:
+        self.library = library = ctypes.CDLL("librdkafka.so.1")
+        library.rd_kafka_conf_new.restype = library.rd_kafka_new.restype = ctypes.c_void_p
+        library.rd_kafka_mock_cluster_new.restype = ctypes.c_void_p
+        library.rd_kafka_mock_cluster_bootstraps.restype = ctypes.c_char_p
+        error = ctypes.create_string_buffer(512)
+        configuration = ctypes.c_void_p(library.rd_kafka_conf_new())
+        library.rd_kafka_conf_set(configuration, b"log_level", b"0", error, ctypes.c_size_t(512))
+        self.client = ctypes.c_void_p(library.rd_kafka_new(0, configuration, error, ctypes.c_size_t(512)))
+        self.cluster = ctypes.c_void_p(library.rd_kafka_mock_cluster_new(self.client, 1))
+        self.address = library.rd_kafka_mock_cluster_bootstraps(self.cluster).decode()
+
+    def create(self, topic: str, partitions: int) -> None:
+        assert self.library.rd_kafka_mock_topic_create(self.cluster, topic.encode(), partitions, 1) == 0
+
+    def set_up(self, is_up: bool) -> None:
+        call = (
+            self.library.rd_kafka_mock_broker_set_up if is_up else self.library.rd_kafka_mock_broker_set_down
+        )
+        assert call(self.cluster, 1) == 0
+
+    def close(self) -> None:
+        self.library.rd_kafka_mock_cluster_destroy(self.cluster)
+        self.library.rd_kafka_destroy(self.client)
+
+
+class Kafka:
+    """The broker at MOCRA_TEST_KAFKA, or else a mock cluster.
+
+    Tests that interrupt a real broker run the commands in MOCRA_TEST_KAFKA_STOP and MOCRA_TEST_KAFKA_START.
+    """
+
+    kind = "kafka"
+
+    def __init__(self, lab: Lab) -> None:
+        self.directory, self.kcat = lab.directory, program("kcat")
+        # A real broker outlives the test.
+        self.name = "test-" + os.urandom(4).hex()
+        self.mock = None if os.environ.get("MOCRA_TEST_KAFKA") else MockCluster()
+        self.address = self.mock.address if self.mock else os.environ["MOCRA_TEST_KAFKA"]
+        self.is_stopped = False
+        if self.mock:
+            lab.callback(self.mock.close)
+            # The mock has no CreateTopics request.
+            for topic, partitions in (("task", 6), ("dlq", 1), ("items", 6)):
+                self.mock.create(f"{self.name}.{topic}", partitions)
+        else:
+            lab.callback(lambda: self.is_stopped and self.start())
+
+    @property
+    def config(self) -> Config:
+        properties = {"session.timeout.ms": "6000", "heartbeat.interval.ms": "500"}
+        if self.mock:
+            properties["fetch.wait.max.ms"] = "10"
+        kafka = {"brokers": [self.address], "partitions": 6, "properties": properties}
+        sink = {"type": "kafka", "topic": f"{self.name}.items"}
+        return {"name": self.name, "channel_config": {"kafka": kafka}, "sinks": [sink]}
+
+    def publish(self, messages: Iterable[bytes]) -> None:
+        separator = os.urandom(8).hex()
+        command = [self.kcat, "-P", "-b", self.address, "-t", f"{self.name}.task", "-D", separator]
+        # Without this, the client sends a burst of keyless messages to a single partition.
+        command += ["-X", "sticky.partitioning.linger.ms=0"]
+        subprocess.run(command, input=separator.encode().join(messages), check=True, timeout=120)
+
+    def read(self, topic: str) -> list[bytes]:
+        separator = os.urandom(8).hex()
+        command = [self.kcat, "-C", "-b", self.address, "-t", f"{self.name}.{topic}", "-D", separator]
+        command += ["-e", "-q", "-X", "fetch.wait.max.ms=10"]
+        done = subprocess.run(command, capture_output=True, timeout=120)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.split(separator.encode())[:-1]
+
+    def _control(self, is_up: bool) -> None:
+        variable = "MOCRA_TEST_KAFKA_START" if is_up else "MOCRA_TEST_KAFKA_STOP"
+        if self.mock:
+            self.mock.set_up(is_up)
+        elif command := os.environ.get(variable):
+            subprocess.run(shlex.split(command), check=True, timeout=300, stdout=subprocess.DEVNULL)
+        else:
+            raise Skip(f"{variable} is not set")
+        self.is_stopped = not is_up
+
+    def stop(self) -> None:
+        self._control(False)
+
+    def start(self) -> None:
+        self._control(True)
+
+
+class NATSClient:
+    """Enough of the NATS protocol for requests."""
+
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.input = self.socket.makefile("rb")
+        self.socket.sendall(
+            b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB reply 1\r\n'
+        )
+
+    def __enter__(self) -> "NATSClient":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.input.close()
+        self.socket.close()
+
+    def send(self, subject: str, body: bytes) -> None:
+        self.socket.sendall(f"PUB {subject} reply {len(body)}\r\n".encode() + body + b"\r\n")
+
+    def receive(self) -> bytes:
+        """The next message, without its headers."""
+        while words := self.input.readline().split():
+            if words[0] == b"PING":
+                self.socket.sendall(b"PONG\r\n")
+            elif words[0] in (b"MSG", b"HMSG"):
+                return self.input.read(int(words[-1]) + 2)[int(words[-2]) if words[0] == b"HMSG" else 0 : -2]
+        raise AssertionError("the NATS server closed the connection")
+
+    def request(self, subject: str, body: bytes | Config) -> Config:
+        self.send(subject, body if isinstance(body, bytes) else json.dumps(body).encode())
+        response = self.receive()
+        assert response and "error" not in json.loads(response), f"{subject}: {response!r}"
+        return json.loads(response)
+
+    def stream(self, subject: str) -> str:
+        names = self.request("$JS.API.STREAM.NAMES", {"subject": subject})["streams"]
+        assert names, f"no stream stores {subject}"
+        return names[0]
+
+
+class NATS:
+    """A nats-server with JetStream."""
+
+    kind = "nats"
+    name = "test"
+
+    def __init__(self, lab: Lab) -> None:
+        self.directory, self.port = lab.directory / "nats", free_port()
+        self.start()
+        lab.callback(self.stop)
+
+    @property
+    def config(self) -> Config:
+        nats = {"url": f"nats://127.0.0.1:{self.port}"}
+        sink = {"type": "nats", "topic": f"{self.name}.items"}
+        return {"name": self.name, "channel_config": {"nats": nats}, "sinks": [sink]}
+
+    def start(self) -> None:
+        command = [program("nats-server"), "-js", "-a", "127.0.0.1", "-p", str(self.port)]
+        command += ["-sd", str(self.directory), "-l", f"{self.directory}.log"]
+        self.process = subprocess.Popen(command)
+
+        def is_ready() -> bool:
+            try:
+                with NATSClient(self.port) as client:
+                    return bool(client.request("$JS.API.INFO", b""))
+            except OSError:
+                return False
+
+        wait_until("nats-server", is_ready)
+
+    def stop(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def publish(self, messages: Iterable[bytes]) -> None:
+        with NATSClient(self.port) as client:
+            for message in messages:
+                client.request(f"{self.name}.task", message)
+
+    def read(self, topic: str) -> list[bytes]:
+        with NATSClient(self.port) as client:
+            stream = client.stream(f"{self.name}.{topic}")
+            settings = {"stream_name": stream, "config": {"ack_policy": "none"}}
+            consumer = client.request(f"$JS.API.CONSUMER.CREATE.{stream}", settings)
+            if count := consumer["num_pending"]:
+                client.send(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer['name']}", str(count).encode())
+            return [client.receive() for _ in range(count)]
+
+    def delete(self, topic: str) -> None:
+        with NATSClient(self.port) as client:
+            client.request(f"$JS.API.STREAM.DELETE.{client.stream(f'{self.name}.{topic}')}", b"")
+
+
+Broker = Kafka | NATS
+
+
+def task(module: str, *seeds: str, **fields: object) -> bytes:
+    return json.dumps({"module": module, **({"seeds": seeds} if seeds else {}), **fields}).encode()
+
+
+def items(broker: Broker) -> list[Config]:
+    return [json.loads(message) for message in broker.read("items")]
+
+
+def wait_for_urls(broker: Broker, urls: Iterable[str], timeout: float = 90, interval: float = 0.2) -> None:
+    """Waits until the items, deduplicated by id, are exactly one for each of `urls`."""
+    wanted = sorted(urls)
+
+    def are_exact() -> bool:
+        found = sorted({item["_mocra_id"]: item["url"] for item in items(broker)}.values())
+        assert found == wanted, f"{len(found)} items for {len(set(found))} of {len(set(wanted))} URLs"
+        return True
+
+    wait_until("the items", are_exact, timeout, interval)
