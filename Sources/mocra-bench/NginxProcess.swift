@@ -8,12 +8,13 @@ final class NginxProcess {
     let port: UInt16
     /// Where its files are; gone with the object.
     let folder: String
-    private var server: pid_t?
+    private(set) var server: pid_t?
 
     /// Starts it on `core`. `files` are what it can serve; `configuration` is what stands in the http block,
-    /// for the port that it gets, which 127.0.1.1 must be among.
+    /// for the port that it gets, which 127.0.1.1 must be among. `main` and `events` are further directives.
     init(
-        core: Int, files: [(name: String, text: String)], _ configuration: (_ port: UInt16) -> String
+        core: Int, files: [(name: String, text: String)], main: String = "", events: String = "",
+        _ configuration: (_ port: UInt16) -> String
     ) throws {
         guard let nginx = ChildProcess.find("nginx"), let taskset = ChildProcess.find("taskset") else {
             throw BenchFailure("nginx or taskset is missing: install Debian's packages nginx and util-linux")
@@ -26,7 +27,8 @@ final class NginxProcess {
             _ = unsafe chmod(folder, 0o755)
         }
         for file in files { try TemporaryFolder.write(file.text, to: folder + "/site/" + file.name) }
-        try TemporaryFolder.write(Self.frame(folder, configuration(port)), to: folder + "/nginx.conf")
+        try TemporaryFolder.write(
+            main + "\n" + Self.frame(folder, events, configuration(port)), to: folder + "/nginx.conf")
         server = try ChildProcess.start(
             [taskset, "-c", "\(core)", nginx, "-p", folder, "-c", folder + "/nginx.conf"],
             output: folder + "/output")
@@ -47,7 +49,7 @@ final class NginxProcess {
         while unsafe waitpid(server, &status, 0) < 0, errno == EINTR {}
     }
 
-    private static func frame(_ folder: String, _ http: String) -> String {
+    private static func frame(_ folder: String, _ events: String, _ http: String) -> String {
         """
         daemon off;
         worker_processes 1;
@@ -55,7 +57,7 @@ final class NginxProcess {
         pid \(folder)/nginx.pid;
         worker_rlimit_nofile 20000;
         pcre_jit on;
-        events { worker_connections 16384; }
+        events { worker_connections 16384; \(events) }
         http {
             types { text/html html; }
             sendfile on;

@@ -45,6 +45,17 @@ enum TemporaryFolder {
         return (lines, bytes)
     }
 
+    /// Visits each complete line of a file that may be too large to read at once.
+    static func forEachLine(of path: String, _ visit: (ArraySlice<UInt8>) -> Void) {
+        var pending: [UInt8] = []
+        forEachPiece(of: path) { piece in
+            pending += piece
+            guard let end = pending.lastIndex(of: UInt8(ascii: "\n")) else { return }
+            pending[..<end].split(separator: UInt8(ascii: "\n")).forEach(visit)
+            pending.removeFirst(end + 1)
+        }
+    }
+
     private static func forEachPiece(of path: String, _ visit: (ArraySlice<UInt8>) -> Void) {
         let file = unsafe open(path, O_RDONLY)
         guard file >= 0 else { return }

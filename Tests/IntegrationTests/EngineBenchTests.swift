@@ -100,7 +100,7 @@ struct EngineBenchTests {
         #expect(lines.first?.contains("32k pages, in memory, 64 hosts") == true)
     }
 
-    @Test("Help has examples and ends with 0", arguments: ["engine", "frontier"])
+    @Test("Help has examples and ends with 0", arguments: ["engine", "frontier", "broad", "all"])
     func helpHasExamples(command: String) async throws {
         let result = try await bench([command, "--help"])
         expectEnded(result, ExitCode.done)
@@ -118,6 +118,10 @@ struct EngineBenchTests {
             (["engine", "--core", "4096"], "--core is 4096"),
             (["frontier", "--urls", "999"], "--urls is 999"),
             (["frontier", "--seconds", "-1"], "--seconds"),
+            (["broad", "--dead", "51"], "--dead is 51"),
+            (["site", "--against", "/no/such/mocra"], "/no/such/mocra"),
+            (["runs", "--callers", "0"], "--callers is 0"),
+            (["all", "--only", "paper"], "paper"),
         ])
     func isRefused(arguments: [String], mention: String) async throws {
         let result = try await bench(arguments)

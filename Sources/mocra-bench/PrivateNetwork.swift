@@ -1,0 +1,69 @@
+internal import Glibc
+
+/// A network namespace with only loopback, so that a crawl benchmark can reach nothing but its own servers.
+enum PrivateNetwork {
+    private static let marker = "BENCH_NETWORK_OWNER"
+
+    /// Runs nginx as one process whose CPU time is easy to read, and as the only user of a user namespace.
+    static let nginxDirectives = "master_process off; user root root;"
+
+    /// Replaces this process with itself in a new namespace, and returns only there.
+    static func enter() throws {
+        // The process id survives exec, so an inherited variable does not match.
+        if variable(marker) == "\(getpid())" {
+            try ChildProcess.check([
+                ChildProcess.require("ip", package: "iproute2"), "link", "set", "lo", "up",
+            ])
+            ProcessFacts.raiseDescriptorLimit()
+            return
+        }
+        let unshare =
+            try [ChildProcess.require("unshare", package: "util-linux"), "--net"]
+            + (geteuid() == 0 ? [] : ["--map-root-user"])
+        let probe = try ChildProcess.run(unshare + ["true"])
+        guard probe.code == 0 else {
+            throw BenchFailure(
+                "cannot create a network namespace; run as root or allow user namespaces: \(probe.output)")
+        }
+        // An empty environment keeps proxies and MOCRA_ settings away from the clients, and an empty OpenSSL
+        // configuration keeps the machine's choice of key exchange out of the figures.
+        let names: [String] = ["PATH", "HOME", "TMPDIR", "LD_LIBRARY_PATH", "MOCRA_RING_DISABLE"]
+        let inherited = names.compactMap { name in variable(name).map { "\(name)=\($0)" } }
+        let command =
+            unshare + ["env", "-i", "\(marker)=\(getpid())", "OPENSSL_CONF=/dev/null"] + inherited
+            + [ProcessFacts.programs + "/mocra-bench"] + CommandLine.arguments.dropFirst()
+        var strings: [UnsafeMutablePointer<CChar>?] = unsafe command.map { unsafe strdup($0) }
+        unsafe strings.append(nil)
+        // exec keeps the signal mask, and a concurrency thread blocks most signals.
+        var signals = sigset_t()
+        unsafe sigemptyset(&signals)
+        unsafe pthread_sigmask(SIG_SETMASK, &signals, nil)
+        unsafe execv(command[0], strings)
+        throw BenchFailure("\(command[0]) could not be started: \(ChildProcess.errorText(errno))")
+    }
+
+    private static func variable(_ name: String) -> String? {
+        unsafe getenv(name).map { unsafe String(cString: $0) }
+    }
+}
+
+extension ChildProcess {
+    /// The path of a program that a benchmark cannot run without.
+    static func require(_ program: String, package: String) throws -> String {
+        // Debian keeps system programs out of an ordinary user's PATH.
+        let system = "/usr/sbin/\(program)"
+        if let path = find(program) { return path }
+        if unsafe access(system, X_OK) == 0 { return system }
+        throw BenchFailure("\(program) is not installed: install Debian's package \(package)")
+    }
+
+    /// Runs a program that must succeed, and returns its output.
+    @discardableResult
+    static func check(_ arguments: [String]) throws -> String {
+        let done = try run(arguments)
+        guard done.code == 0 else {
+            throw BenchFailure("\(arguments[0]) exited with \(done.code): \(done.output)")
+        }
+        return done.output
+    }
+}

@@ -1,0 +1,39 @@
+import ArgumentParser
+
+struct RunsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "runs",
+        abstract: "Benchmark one-page runs on a node.",
+        discussion: """
+            Starts a persistent node on all cores and dispatches one-page runs for distinct hosts through \
+            its API. Fails unless every run fetches its page once and writes one item. A second node holds \
+            many runs open at once, to measure their memory. Needs nginx, and root or user namespaces.
+
+            Examples:
+              mocra-bench runs --against old/mocra
+              mocra-bench runs --runs 200 --concurrent 0 --rounds 1 --json
+            """)
+
+    @Option(help: "Number of runs to complete.")
+    var runs = 1_000
+    @Option(help: "Number of API callers, and of runs that the node executes at once.")
+    var callers = 64
+    @Option(help: "Number of runs to hold open for the memory figure; 0 skips it.")
+    var concurrent = 1_000
+    @OptionGroup var options: CrawlBenchOptions
+
+    func validate() throws {
+        try CrawlBenchOptions.require("runs", runs, in: 1...10_000)
+        try CrawlBenchOptions.require("callers", callers, in: 1...1_000)
+        try CrawlBenchOptions.require("concurrent", concurrent, in: 0...1_000)
+    }
+
+    func run() async throws {
+        var workloads = [RunsBench(options: options, runs: runs, callers: callers).workload()]
+        if concurrent > 0 {
+            workloads.append(
+                RunsBench(options: options, runs: concurrent, callers: callers, holdsRuns: true).workload())
+        }
+        try await options.run(workloads)
+    }
+}
