@@ -69,8 +69,6 @@ public struct NATSConfiguration: Sendable, Equatable {
     public var tokenFile: String?
     public var tls = false
     public var caFile: String?
-    /// Partitions of the task topic.
-    public var partitions = 12
     /// Replicas of a stream that mocra creates; nil means 3, or the number of servers if that is less.
     public var replication: Int?
     public var maxInflightPerPartition = 50

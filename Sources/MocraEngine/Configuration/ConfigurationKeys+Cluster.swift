@@ -120,9 +120,6 @@ extension EngineConfiguration {
             "channel_config.nats.ca_file", .optionalText(\.channel.nats.caFile, lengthMax: 4_096),
             "PEM file of CA certificates to trust instead of the system's. Requires tls."),
         ConfigurationKey(
-            "channel_config.nats.partitions", .number(\.channel.nats.partitions, 1...10_000, .count),
-            "Partitions of the task topic, if mocra creates it."),
-        ConfigurationKey(
             "channel_config.nats.replication", .optionalNumber(\.channel.nats.replication, 1...5, .count),
             "Replicas of the streams that mocra creates. Defaults to 3, or to the number of servers if less."
         ),
