@@ -72,6 +72,57 @@ struct NetworkSinkTests {
         #expect(urls.count == Self.pages + 1, "an item is there twice")
     }
 
+    @Test("a Kafka topic has each item at least once, keyed by its id")
+    func kafka() async throws {
+        let origin = try linkedPages(Self.pages)
+        let mock = try await onThread { try KafkaMock() }
+        let folder = try TemporaryDirectory()
+        try await crawlWithKills(
+            arguments(origin, ["-o", "kafka://\(mock.address)/items"]), state: folder.file("state"), seed: 4)
+        let records = try await TestSupport.run(
+            "/usr/bin/kcat", ["-C", "-b", mock.address, "-t", "items", "-e", "-q", "-f", "%k %s\\n"])
+        var items: [Substring: Substring] = [:]
+        for line in records.standardOutput.split(separator: "\n") {
+            let key = line.prefix { $0 != " " }
+            #expect(line.hasSuffix("\"_mocra_id\":\"\(key)\"}"))
+            items[key] = line.dropFirst(key.count + 1)
+        }
+        let urls = try Mocra.items(items.values.map { $0 + "\n" }.joined()).map(\.url)
+        expectSame(Set(urls), linkedURLs(origin, Self.pages), "URLs")
+        #expect(urls.count == Self.pages + 1, "an item has two ids")
+        withExtendedLifetime(mock) {}
+    }
+
+    @Test("NATS takes a password, and an item above its limit is saved to a file")
+    func nats() async throws {
+        let origin = try ScriptedOrigin { request in
+            .html(
+                request.target == "/big"
+                    ? "<h1>\(String(repeating: "x", count: 9_000))</h1>" : "<a href=/big></a>")
+        }
+        let server = try await onThread {
+            try NATSServer(
+                configuration: "max_payload: 8000\nauthorization { user: ann, password: pw, timeout: 30 }")
+        }
+        let folder = try TemporaryDirectory()
+        let secret = try folder.write("secret", "ann:wrong\n")
+        let command = arguments(
+            origin,
+            [
+                "-o", server.url + "/items", "--output-secret", secret, "--select", "h=css:h1", "--resume",
+                folder.file("state"),
+            ])
+        let refused = try await Mocra.run(command)
+        expectEnded(refused, ExitCode.failed)
+        #expect(refused.standardError.contains("password"))
+        _ = try folder.write("secret", "ann:pw\n")
+        #expect(try await Mocra.run(command).exitCode == 3)
+        #expect(
+            try Mocra.items(readText(folder.file("state/refused-0.jsonl"))).map(\.url) == [origin.url("/big")]
+        )
+        withExtendedLifetime(server) {}
+    }
+
     @Test("a secret that is wrong, and a URL that is none, are told in a line")
     func refuses() async throws {
         let origin = try linkedPages(1)
@@ -82,6 +133,7 @@ struct NetworkSinkTests {
             refused, mentions: [hook.url().dropLast().description, "401", "secret", "--resume"])
         for (output, word) in [
             ("https://", "-o"), ("postgres:", "postgres:items"), ("postgresql://u:p@h/d", "--output-secret"),
+            ("kafka://127.0.0.1", "TOPIC"), ("nats://u:p@127.0.0.1/a", "--output-secret"),
         ] {
             let result = try await Mocra.run(arguments(origin, ["-o", output]))
             expectEnded(result, ExitCode.wrongUse)

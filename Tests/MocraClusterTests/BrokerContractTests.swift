@@ -94,8 +94,10 @@ struct BrokerContractTests {
             #expect(
                 warnings.count == 1 && warnings[0].contains("it needs cleanup.policy=delete, retention.ms=-1")
             )
-            try await fixture.append(0..<1)
-            let partition = try await fixture.filledPartition().number
+            let records = (0..<9).map { BrokerRecord(key: "\($0)", value: [], partition: 2) }
+            #expect(await fixture.broker.append(records, to: fixture.topic) == [:])
+            let (partition, offsets) = try await fixture.filledPartition()
+            #expect(partition == 2 && offsets == 0..<9)
             let error = await BrokerError.of {
                 try await fixture.broker.trim(fixture.topic, partition: partition, before: 1)
             }
