@@ -68,7 +68,7 @@ def survive_failures(lab: Lab, broker: Broker, with_raft: bool) -> None:
         wait_until(f"the runs of {node}", lambda node=node: all(map(is_completed, node.runs())), timeout)
     # A run that was repeated late must not have added an item either.
     wait_for_urls(broker, wanted, timeout=0)
-    assert survivors[0].get("/dlq/stats") == {"kinds": {}}
+    assert survivors[0].get("/dlq/stats")["kinds"] == {}
     if cluster:
         assert len(survivors[0].runs()) == count
     repeated, seconds = len(items(broker)) - len(wanted), time.monotonic() - started

@@ -132,22 +132,46 @@ def test_dead_letters_on_nats(lab: Lab) -> None:
     check_dead_letters(broker, first, second, origin.url(1, "late"))
 
 
+def test_seeds_and_input(lab: Lab) -> None:
+    broker, origin = NATS(lab), lab.origin()
+    module = site_module("pages", origin.url(1))
+    detail = {"key": "detail", "request": {"url": origin.url(1, "{{input.site}}")}}
+    module["nodes"].append(detail | {"fields": module["nodes"][0]["fields"]})
+    module["edges"] = [
+        {"from": "page", "to": "detail", "when": {"field": "title", "op": "equals", "value": "-"}}
+    ]
+    node = worker(lab, broker, "n1", {"modules": [module]}).start()
+    wait_ready(node)
+    node.cli("dispatch", "pages", "--seed", origin.url(2, "a"), "--seed", origin.url(3, "b"))
+    node.cli("dispatch", "pages", "--step", "detail", "--input", '{"site": "c"}')
+    assert "--input is not valid JSON" in node.cli("dispatch", "pages", "--input", "{", check=False).stderr
+    due = time.time() + 1
+    envelope = {0: 1, 1: 1, 3: int(due * 1000), 5: "pages", 6: "detail", 9: uuid.uuid4().bytes, 15: 0}
+    envelope[18] = msgpack.packb({0: b'{"site": "d"}'})
+    broker.publish([msgpack.packb(envelope), task("pages", step="detail", input={"other": 1})])
+    wait_for_urls(broker, [origin.url(2, "a"), origin.url(3, "b"), origin.url(1, "c"), origin.url(1, "d")])
+    assert origin.requests("d")[0].time - time.monotonic() + time.time() > due - 0.01
+    (letter,) = wait_until("a dead letter", lambda: node.get("/dlq/messages")["messages"])
+    assert letter["node"] == "detail" and "cannot take the input" in letter["text"], letter
+
+
 def test_backpressure_pause_and_handover(lab: Lab) -> None:
     broker, origin = NATS(lab), lab.origin()
     first = worker(lab, broker, "n1", {"crawler": {"task_concurrency": 2}}).start()
     wait_ready(first)
     first.post("/control/pause", {"scope": "node"})
-    wait_for_lag(first, 0)
+    # The consumer notices a pause only after a moment, but always before its first task.
+    first.kill()
+    first.start()
     origin.hold("slow")
     # Equal bodies, in both codecs, are separate runs.
     body = {"module": "pages", "seeds": [origin.url(1, "slow", pages=2)]}
-    time.sleep(0.3)  # The consumer checks for a pause every 100 ms.
     broker.publish([json.dumps(body).encode(), msgpack.packb(body)] * 4)
     wait_for_lag(first, 8)
     assert operations(first, "receive") == 0
 
     first.post("/control/resume", {"scope": "node"})
-    wait_until("two runs", lambda: len(origin.requests("slow")) >= 3)
+    wait_until("two runs", lambda: len(origin.requests("slow")) >= 2 and len(first.runs()) == 2)
     wait_until("backpressure", lambda: sample(first, 'mocra_queue_paused{queue="task"}') == 1)
     assert (operations(first, "receive"), operations(first, "ack")) == (3, 0)
     started = {run["id"] for run in first.runs()}
@@ -199,6 +223,7 @@ if __name__ == "__main__":
         [
             test_guide_on_kafka,
             test_dead_letters_on_nats,
+            test_seeds_and_input,
             test_backpressure_pause_and_handover,
             test_outage_and_deleted_topic,
         ]
