@@ -41,10 +41,10 @@ struct MetricsTests {
             text.split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }.map { $0.split(separator: " ")[2] }
         )
         let guide = try readText(TestData.packageRoot + "/docs/guides/monitoring.md")
+        // ClusterNodeTests and Tests/Queues cover the metrics of clusters and brokers.
+        let others = ["raft_", "cluster_", "broker_", "queue_lag", "queue_codec"].map { "mocra_" + $0 }
         let named = guide.matches(of: /`(mocra_[a-z_]+)[\x7B`*]/).map(\.output.1).filter { name in
-            // ClusterNodeTests and Tests/Queues cover the metrics of clusters and brokers.
-            !name.hasSuffix("_")
-                && !["mocra_raft_", "mocra_cluster_", "mocra_queue_lag"].contains(where: name.hasPrefix)
+            !name.hasSuffix("_") && !others.contains(where: name.hasPrefix)
         }
         #expect(named.count > 30)
         for name in named { #expect(families.contains(name), "the guide has \(name), the node has not") }
