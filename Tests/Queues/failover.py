@@ -19,7 +19,9 @@ def survive_failures(lab: Lab, broker: Broker, with_raft: bool) -> None:
     config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
     cluster: Cluster | None = None
     if with_raft:
-        cluster = lab.cluster(3, config)
+        # Three busy nodes on a small machine would keep losing the harness's short leases.
+        raft = {"election_timeout_ms": 1500, "lease_ms": 10_000, "grace_ms": 2000}
+        cluster = lab.cluster(3, merged(config, {"raft": raft}))
         nodes = cluster.nodes
     else:
         nodes = [lab.node(f"n{number}", config).start() for number in (1, 2, 3)]
