@@ -256,6 +256,12 @@ let package = Package(
         .executableTarget(
             name: "EmbedExample", dependencies: ["MocraFastPath"],
             path: "examples/embed-fast-path/Sources/embed-fast-path", packageAccess: false),
+        .executableTarget(
+            name: "EmbedNodeExample",
+            dependencies: [
+                "MocraEngine", "MocraNode", .product(name: "Logging", package: "swift-log"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+            ], path: "examples/embed-node/Sources/embed-node", packageAccess: false),
         .testTarget(
             name: "IntegrationTests", dependencies: ["TestSupport", "mocra", "mocra-bench"],
             exclude: ["support"],

@@ -68,7 +68,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             runs.put(run)
         case .report(let member, let id, let epoch, let report):
             guard let run = runs[id], run.owner == member, run.epoch == epoch else { return .stale }
-            return accept(report, of: run)
+            return record(report, of: run)
         case .cancel(let id, let time):
             guard let run = runs[id] else { return .unknownRun }
             guard run.phase != .ended else { return .stale }
@@ -208,7 +208,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         runs.put(run)
     }
 
-    private mutating func accept(_ report: ControlRun.Report, of known: ControlRun) -> ControlResult {
+    private mutating func record(_ report: ControlRun.Report, of known: ControlRun) -> ControlResult {
         var run = known
         // Only placement activates a run, and nothing reopens a cancelled one.
         guard report.phase != .active || run.phase == .active,

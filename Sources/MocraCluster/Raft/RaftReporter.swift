@@ -15,7 +15,9 @@ struct RaftReporter {
 
     mutating func didFailToJoin(through peer: String, _ error: ClusterError) {
         guard joinErrors.updateValue(error, forKey: peer) != error else { return }
-        setup.logger.info("Cannot join yet", metadata: ["peer": "\(peer)", "reason": "\(error)"])
+        let level: Logger.Level = if case .unavailable = error { .info } else { .error }
+        setup.logger.log(
+            level: level, "Cannot join yet", metadata: ["peer": "\(peer)", "reason": "\(error)"])
     }
 
     /// A refusal needs the operator, so it hides the peers that are merely unavailable.

@@ -228,9 +228,11 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
         guard state == .handshaking, PeerTLS.isTLSError(error) else {
             return close(.unavailable("the connection to \(remoteAddress) failed: \(error)"))
         }
+        // BoringSSL appends its source file and line to each reason.
+        let detail = "\(error)".firstMatch(of: /OPENSSL_internal:(\w+)/).map { String($0.1) } ?? "\(error)"
         let reason =
             "the TLS handshake with \(remoteAddress) failed: check that all nodes use TLS and that"
-            + " raft.tls_ca signed their certificates (\(error))"
+            + " raft.tls_ca signed their certificates (\(detail))"
         // Port scans and TCP health checks hang up without a handshake.
         if target != nil || !"\(error)".contains("EOF") { transport.report(reason, of: self) }
         close(.refused(reason))

@@ -1,3 +1,4 @@
+import Glibc
 import Logging
 import MocraRaft
 import NIOCore
@@ -144,8 +145,9 @@ final class PeerTransport: @unchecked Sendable {
     }
 
     private static func cause(_ error: any Error) -> String {
+        if let failure = error as? IOError { return unsafe String(cString: strerror(failure.errnoCode)) }
         guard let failure = error as? NIOConnectionError else { return "\(error)" }
-        return failure.connectionErrors.first.map { "\($0.error)" } ?? "the host name does not resolve"
+        return failure.connectionErrors.first.map { cause($0.error) } ?? "the host name does not resolve"
     }
 
     private static var waterMark: ChannelOptions.Types.WriteBufferWaterMark {
