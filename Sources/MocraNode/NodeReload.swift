@@ -17,18 +17,15 @@ public struct NodeReload: Sendable, Equatable {
         "telemetry.metrics_enabled",
     ]
 
-    private static let fixedSections = ["raft.", "cache.", "channel_config.kafka.", "channel_config.nats."]
-
     /// Compares, and gives `new` back what it cannot change.
     init(from old: RunOffice.Setup, to new: inout RunOffice.Setup) {
+        keepClusterSections(of: old.configuration, in: &new.configuration)
         let isSwitched = (old.configuration.api.tlsCert == nil) != (new.configuration.api.tlsCert == nil)
         for key in EngineConfiguration.keys {
             let before = old.configuration.text(of: key.name)
             guard before != new.configuration.text(of: key.name) else { continue }
             let isOfTLS = isSwitched && key.name.hasPrefix("api.tls_")
-            let isOfCluster =
-                Self.fixedSections.contains { key.name.hasPrefix($0) }
-                || (key.name == "crawler.node_id" && old.configuration.raft.isEnabled)
+            let isOfCluster = key.name == "crawler.node_id" && old.configuration.raft.isEnabled
             guard Self.fixed.contains(key.name) || isOfTLS || isOfCluster else {
                 applied.append(key.name)
                 continue
@@ -61,6 +58,19 @@ public struct NodeReload: Sendable, Equatable {
         if times(old) != times(new), !old.configuration.raft.isEnabled {
             needsRestart.append("modules: cron")
         }
+    }
+
+    /// The Raft member, the shared cache and the task consumer are set up once.
+    private mutating func keepClusterSections(of old: EngineConfiguration, in new: inout EngineConfiguration)
+    {
+        if old.raft != new.raft { needsRestart.append("raft") }
+        if old.cache != new.cache { needsRestart.append("cache") }
+        (new.raft, new.cache) = (old.raft, old.cache)
+        guard old.channel.broker != nil || new.channel.broker != nil, old.channel != new.channel else {
+            return
+        }
+        needsRestart.append("channel_config")
+        new.channel = old.channel
     }
 }
 

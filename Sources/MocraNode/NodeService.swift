@@ -175,7 +175,9 @@ public final class NodeService: Service {
             // Without its times a node seems well, and does nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
-        if let warning = files.ownerWarning { logger.warning("\(warning)") }
+        for warning in configuration.warnings + [files.ownerWarning].compactMap(\.self) {
+            logger.warning("\(warning)")
+        }
         let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
         let reason = await waitForEnd()
         opening.cancel()

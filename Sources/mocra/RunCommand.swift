@@ -134,7 +134,7 @@ struct RunCommand: AsyncParsableCommand {
         try layers.set(set)
         do throws(FileFaults) {
             let modules = layers.hasModules ? try DeclaredModule.read(path: file).filter(\.isEnabled) : []
-            for warning in layers.configuration.warnings + modules.flatMap(\.seedWarnings) {
+            for warning in modules.flatMap(\.seedWarnings) {
                 Terminal.printError("warning: \(warning)")
             }
             return (layers, modules.map { NodeModule($0) })

@@ -10,6 +10,8 @@ struct RunGrants: Sendable {
     /// Cluster-wide pauses.
     var pauses: Set<PauseScope> = []
     var settingsRevision = 0
+    /// Starts true, because a node that has not had a lease yet has lost none.
+    var isLapseLogged = true
     private var validUntil = LoopInstant(nanoseconds: 0)
     /// One per engine, so that a renewal never revives a run that has moved.
     private var leases: [String: LeaseDeadline] = [:]

@@ -26,6 +26,8 @@ extension RunOffice {
             }
             revoke(id)
         }
+        if grants?.isLapseLogged != false { log.info("this node holds its lease, and can execute runs") }
+        grants?.isLapseLogged = false
         grants?.extend(to: deadline)
         applyClusterSettings(replica)
         beginNext()
@@ -33,6 +35,10 @@ extension RunOffice {
 
     func abortIfLeaseLapsed() {
         guard grants?.hasLease == false else { return }
+        if grants?.isLapseLogged == false {
+            grants?.isLapseLogged = true
+            log.warning("this node cannot reach a majority and has lost its lease: fetching is suspended")
+        }
         for engine in engines.values { engine.cancel() }
     }
 

@@ -22,7 +22,9 @@ extension RunOffice {
                 table.runs[id]?.figures ?? RunFigures(), table.runs[id]?.deadLetters ?? 0
             )
             for warning in figures.warnings ?? [] { log.warning("run \(id): \(warning)") }
-            var line = "run \(id): \(outcome), \(figures.pages) pages, \(figures.items) items"
+            let isInterrupted = outcome == .cancelled && table.runs[id]?.state == .queued
+            var line = "run \(id): \(isInterrupted ? "interrupted" : "\(outcome)"),"
+            line += " \(figures.pages) pages, \(figures.items) items"
             if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
             // Nobody looks for the reason of something that says that it is well.
             guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }
