@@ -221,7 +221,8 @@ public final class NodeService: Service {
         health.enter(.open)
         health.tasks?.setOpen(true)
         opened(true)
-        log.logger.info("the node \(name) is ready")
+        // A member is ready only once it holds its lease, which it logs itself.
+        log.logger.info("the node \(name) \(dispatcher.isReplicated ? "has started" : "is ready")")
         async let trying: Void = warmup.keepTrying()
         if await office.idlesTooLong(unless: { await health.tasks?.isIdle() == false }) { end.yield(.asked) }
         await trying

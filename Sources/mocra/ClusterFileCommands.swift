@@ -54,7 +54,7 @@ extension ClusterCommand {
             let path = raftDir ?? dataDir + "/raft"
             do {
                 let before = try RaftDirectory.inspect(path)
-                print(before)
+                print("member \(before.memberName), term \(before.term), last log index \(before.lastIndex)")
                 Terminal.printError(
                     "warning: recovery loses the runs, cancellations, pauses, settings, cron firings and"
                         + " cache writes after log index \(before.lastIndex); other nodes' runs restart")

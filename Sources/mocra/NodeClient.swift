@@ -105,6 +105,9 @@ struct NodeAddress: ParsableArguments {
         let result: Result<(Int, [UInt8], String?), FetchError>
         do throws(FetchError) {
             let response = try await fetcher.fetch(request)
+            if response.header("mocra-stale") != nil {
+                Terminal.printError("warning: the cluster has no quorum, so this result may be out of date")
+            }
             result = .success((response.status, response.bodyCopy(), response.header("retry-after")))
         } catch {
             result = .failure(error)

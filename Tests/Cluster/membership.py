@@ -155,6 +155,41 @@ def test_runs_go_to_nodes_with_their_module_version(lab: Lab) -> None:
     assert upgraded.wait_for_run(new)["node"] == upgraded.name
 
 
+def test_runs_leave_a_node_that_cannot_start_them(lab: Lab) -> None:
+    cluster = Cluster(lab, {"modules": [site_module("pages", lab.origin().url(1, pages=3))]})
+    faulty, healthy = cluster.add(), cluster.add()
+    (lab.directory / "file").touch()
+    sink = {"type": "jsonl", "path": f"{lab.directory}/file/{{run}}.jsonl"}
+    faulty.configure({"sinks": [sink], "warmup": {"attempts": 1}})
+    cluster.start()
+    healthy.post("/control/pause", {"scope": "node"})
+    runs = [faulty.dispatch("pages") for _ in range(2)]
+    wait_until("the sink to fail", lambda: "will be retried" in faulty.log)
+    healthy.post("/control/resume", {"scope": "node"})
+    assert [healthy.wait_for_run(run)["node"] for run in runs] == [healthy.name] * 2
+
+
+def test_forgotten_run_stays_cancelled(lab: Lab) -> None:
+    origin = lab.origin()
+    config = {"modules": [site_module("pages", origin.url(1, pages=3))], "store": {"retention": {"runs": 1}}}
+    cluster = lab.cluster(3, config)
+    origin.hold("site")
+    run = cluster.leader().dispatch("pages")
+    owner = cluster.named(cluster.leader().wait_for_run(run, "running")["node"])
+    owner.kill()
+    survivor = cluster.leader()
+    wait_until("the cancellation", lambda: survivor.request("POST", f"/runs/{run}/cancel").status != 503)
+    wait_until("retention", lambda: survivor.request("GET", f"/runs/{run}").status == 404)
+
+    sections = {name: owner.config.pop(name) for name in ("raft", "cache")}
+    assert owner.start(wait=False).wait_exit() == 2
+    assert "belongs to a cluster member" in owner.log
+    owner.configure(sections)
+    owner.start()
+    wait_until("the owner to drop the run", lambda: f"run {run} is no longer assigned" in owner.log)
+    assert owner.runs() == []
+
+
 def test_join_and_add_commands(lab: Lab) -> None:
     cluster = lab.cluster(1, {"modules": [site_module("pages", lab.origin().url(1))]}, tls=True)
     [founder], (joining, invited, absent) = cluster.nodes[:], [cluster.add() for _ in range(3)]
@@ -207,6 +242,8 @@ if __name__ == "__main__":
             test_stopping_leader_hands_over,
             test_replacement_at_another_address,
             test_runs_go_to_nodes_with_their_module_version,
+            test_runs_leave_a_node_that_cannot_start_them,
+            test_forgotten_run_stays_cancelled,
             test_join_and_add_commands,
             test_backup_and_restore,
         ]

@@ -10,7 +10,7 @@ private struct Control {
 
     @discardableResult
     mutating func apply(_ command: ControlCommand, afterMs: Int64 = 0) -> ControlResult {
-        machine.advance(toMs: machine.nowMs + afterMs, generation: 1)
+        machine.advance(toMs: machine.nowMs + afterMs, term: 0, generation: 1)
         return machine.apply(command)
     }
 
@@ -42,9 +42,11 @@ private struct Control {
     }
 
     @discardableResult
-    mutating func report(_ id: String, _ phase: ControlRun.Phase, waitsFor: String? = nil) -> ControlResult {
+    mutating func report(
+        _ id: String, _ phase: ControlRun.Phase, waitsFor: String? = nil, hasStarted: Bool = true
+    ) -> ControlResult {
         guard let owner = machine.runs[id]?.owner, let epoch = machine.runs[id]?.epoch else { return .stale }
-        let report = ControlRun.Report(phase: phase, hasStarted: true, waitsFor: waitsFor, record: "{}")
+        let report = ControlRun.Report(phase: phase, hasStarted: hasStarted, waitsFor: waitsFor, record: "{}")
         return apply(.report(member: owner, run: id, epoch: epoch, report: report))
     }
 
@@ -157,6 +159,44 @@ struct ControlMachineTests {
         #expect(control.apply(.report(member: 1, run: "a", epoch: epoch, report: late)) == .stale)
     }
 
+    @Test func returnedRunKeepsItsOwnerOnlyIfItHasStarted() {
+        var control = Control()
+        control.join(1)
+        for id in ["a", "b"] { control.submit(id) }
+        control.join(2)
+        control.apply(.renew(member: 1, profile: nil, acceptsRuns: false, wallClockMs: 0))
+        control.report("a", .queued)
+        control.report("b", .queued, hasStarted: false)
+        #expect(control.owners("a", "b") == [nil, 2])
+
+        // Later runs of its domain must not keep the started run waiting forever.
+        control.submit("c") { $0.seedDomains = ["a.example"] }
+        control.join(1)
+        control.report("b", .ended)
+        control.submit("d") { $0.seedDomains = ["a.example"] }
+        #expect(control.owners("a", "c", "d") == [nil, 2, nil])
+        control.report("c", .ended)
+        #expect(control.owners("a", "d") == [1, 1])
+    }
+
+    @Test func queuedRunSurvivesARollback() {
+        var control = Control()
+        control.join(1, capacity: 0) { $0.version = 2 }
+        control.join(2)
+        control.submit("a")
+        #expect(control.owners("a") == [nil])
+        control.join(1, capacity: 0)
+        #expect(control.owners("a") == [2])
+    }
+
+    @Test func timeFromAnEarlierTermIsIgnored() {
+        var machine = ControlMachine()
+        for (timeMs, term): (Int64, UInt64) in [(0, 1), (100, 1), (0, 2), (65_000, 1), (150, 2)] {
+            machine.advance(toMs: timeMs, term: term, generation: 1)
+        }
+        #expect(machine.nowMs == 150)
+    }
+
     @Test func cancelledRunNeverRestarts() {
         var control = Control()
         control.join(1)
@@ -240,7 +280,8 @@ struct ControlMachineTests {
 
     @Test func damagedEntriesAndSnapshotsAreErrors() throws {
         let payload = ControlCodec.json(ControlCommand.setPaused(scope: "namespace", isPaused: true))
-        let entry = ControlCodec.bytes(of: .init(kind: .control, timeMs: 5, generation: 1, payload: payload))
+        let entry = ControlCodec.bytes(
+            of: .init(kind: .control, timeMs: 5, term: 0, generation: 1, payload: payload))
         let replica = ControlReplica {}
         for count in entry.indices {
             #expect(throws: ClusterError.self) { try replica.apply(Array(entry.prefix(count)), index: 1) }

@@ -19,8 +19,10 @@ package struct ControlClient: Sendable {
     private func propose(
         _ kind: ControlCodec.Entry.Kind, _ payload: [UInt8]
     ) async throws(ClusterError) -> [UInt8] {
+        let status = raft.status
         let entry = ControlCodec.Entry(
-            kind: kind, timeMs: replica.clusterTimeMs, generation: raft.status.generation, payload: payload)
+            kind: kind, timeMs: replica.timestampMs(term: status.term), term: status.term,
+            generation: status.generation, payload: payload)
         return try await raft.propose(ControlCodec.bytes(of: entry))
     }
 }

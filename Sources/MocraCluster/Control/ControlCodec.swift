@@ -4,7 +4,7 @@ import MocraEngine
 /// The format of log entries and snapshots of the control state. Integers are big-endian.
 ///
 /// ```
-/// entry     version (1 byte), kind (1), cluster time in ms (8), generation (8), payload
+/// entry     version (1 byte), kind (1), cluster time in ms (8), term (8), generation (8), payload
 /// snapshot  version (1 byte), length of the JSON (8), ControlMachine as JSON, CacheMachine
 /// ```
 enum ControlCodec {
@@ -20,24 +20,28 @@ enum ControlCodec {
 
         var kind: Kind
         var timeMs: Int64
+        /// The Raft term that the proposer knew.
+        var term: UInt64
         var generation: UInt64
         var payload: [UInt8]
     }
 
     static func bytes(of entry: Entry) -> [UInt8] {
-        [version, entry.kind.rawValue] + bytes(of: UInt64(entry.timeMs)) + bytes(of: entry.generation)
+        [version, entry.kind.rawValue] + bytes(of: UInt64(entry.timeMs)) + bytes(of: entry.term)
+            + bytes(of: entry.generation)
             + entry.payload
     }
 
     static func entry(from bytes: [UInt8]) throws(ClusterError) -> Entry {
         try checkVersion(bytes)
         // The bound keeps sums of times from overflowing.
-        guard bytes.count >= 18, let kind = Entry.Kind(rawValue: bytes[1]),
+        guard bytes.count >= 26, let kind = Entry.Kind(rawValue: bytes[1]),
             case let timeMs = number(bytes[2..<10]), timeMs < 1 << 60
         else { throw malformed }
         return Entry(
-            kind: kind, timeMs: Int64(timeMs), generation: number(bytes[10..<18]),
-            payload: Array(bytes[18...]))
+            kind: kind, timeMs: Int64(timeMs), term: number(bytes[10..<18]),
+            generation: number(bytes[18..<26]),
+            payload: Array(bytes[26...]))
     }
 
     static func snapshot(_ control: ControlMachine, _ cache: CacheMachine) -> [UInt8] {

@@ -1,11 +1,11 @@
-import MocraEngine
+package import MocraEngine
 package import MocraRaft
 
 /// The replicated control state: nodes and their leases, runs and their placement, pauses, settings and cron.
 ///
 /// Every member applies the same commands and must reach the same state, so no result may depend on the order
 /// of a dictionary or set. Time is *cluster time*, which commands carry: it follows the members' monotonic
-/// clocks, ignores changes of the wall clock and stands still while every member is down.
+/// clocks, ignores changes of the wall clock and stands still while there is no leader.
 package struct ControlMachine: Codable, Sendable, Equatable {
     struct RecentAffinity: Codable, Sendable, Equatable {
         var member: MemberID
@@ -25,14 +25,18 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     private(set) var recentAffinity: [String: RecentAffinity] = [:]
     /// Raised by forced recovery. With `grants`, it forms the epochs.
     private(set) var generation: UInt64 = 0
+    /// The latest Raft term in the log. Members restart their estimates of cluster time when it changes.
+    private(set) var clockTerm: UInt64 = 0
     private var grants: UInt64 = 0
 
     package init() {}
 
     // MARK: Commands
 
-    mutating func advance(toMs timeMs: Int64, generation: UInt64) {
-        nowMs = max(nowMs, timeMs)
+    /// A time from an earlier term is ignored: its proposer may have kept counting through an outage.
+    mutating func advance(toMs timeMs: Int64, term: UInt64, generation: UInt64) {
+        if term == clockTerm { nowMs = max(nowMs, timeMs) }
+        clockTerm = max(clockTerm, term)
         self.generation = max(self.generation, generation)
     }
 
@@ -99,6 +103,11 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         }
         return nodes.filter { $0.value.profile.modules[name] != nil }.max { rank($0) < rank($1) }?
             .value.profile.modules[name]
+    }
+
+    /// Whether this cluster issued the epoch since its last forced recovery.
+    package func hasIssued(_ epoch: FencingToken) -> Bool {
+        epoch.generation == generation && epoch.counter <= grants
     }
 
     package var moduleNames: [String] { Set(nodes.values.flatMap(\.profile.modules.keys)).sorted() }
@@ -214,7 +223,12 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         guard report.phase != .active || run.phase == .active,
             run.cancellation == nil || run.phase == .active || report.phase == .ended
         else { return .stale }
-        if run.phase == .active, report.phase != .active, run.politenessDelayMs > 0, let owner = run.owner {
+        if run.phase == .active, report.phase == .queued, !report.hasStarted {
+            // The owner returns a run that has fetched nothing, so any node may take it.
+            (run.owner, run.epoch) = (nil, nil)
+        } else if run.phase == .active, report.phase != .active, run.politenessDelayMs > 0,
+            let owner = run.owner
+        {
             for key in run.affinity {
                 recentAffinity[key] = RecentAffinity(member: owner, untilMs: nowMs + run.politenessDelayMs)
             }
@@ -258,7 +272,10 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         var placement = RunPlacementMachine(self)
         guard placement.hasFreeSlot else { return }
         for var run in runs.open.filter({ $0.phase == .queued }).sorted(by: Self.startsBefore) {
-            guard case .place(let member) = placement.decide(run) else { continue }
+            guard case .place(let member) = placement.decide(run) else {
+                placement.reserveAffinity(of: run)
+                continue
+            }
             (run.phase, run.owner, run.epoch) = (.active, member, nextEpoch())
             runs.put(run)
             placement.record(run, on: member)

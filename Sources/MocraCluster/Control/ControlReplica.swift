@@ -9,12 +9,15 @@ package final class ControlReplica: ReplicatedState {
     private struct State {
         var control = ControlMachine()
         var cache = CacheMachine()
-        /// Cluster time minus this machine's monotonic clock. It only grows, so the estimate never runs
-        /// backwards and does not lose the commit latency at every entry.
+        /// Cluster time minus this machine's monotonic clock. Within a term it only grows, so the
+        /// estimate does not lose the commit latency at every entry.
         var clockOffsetMs = -ControlReplica.monotonicMs
 
-        mutating func observeClock() {
-            clockOffsetMs = max(clockOffsetMs, control.nowMs - ControlReplica.monotonicMs)
+        mutating func advance(by entry: ControlCodec.Entry) {
+            let term = control.clockTerm
+            control.advance(toMs: entry.timeMs, term: entry.term, generation: entry.generation)
+            let offsetMs = control.nowMs - ControlReplica.monotonicMs
+            clockOffsetMs = control.clockTerm == term ? max(clockOffsetMs, offsetMs) : offsetMs
         }
     }
 
@@ -28,6 +31,11 @@ package final class ControlReplica: ReplicatedState {
 
     /// An estimate of the current cluster time.
     package var clusterTimeMs: Int64 { state.withLock { $0.clockOffsetMs } + Self.monotonicMs }
+
+    /// The time for a new entry; 0 until this member's estimate has restarted in the term.
+    func timestampMs(term: UInt64) -> Int64 {
+        state.withLock { $0.control.clockTerm == term ? $0.clockOffsetMs + Self.monotonicMs : 0 }
+    }
 
     /// Reads the local copy, which may be behind the leader's. `body` blocks the Raft thread.
     package func read<Value: Sendable>(_ body: (ControlMachine) -> Value) -> Value {
@@ -52,8 +60,7 @@ package final class ControlReplica: ReplicatedState {
         case .control:
             let command: ControlCommand = try ControlCodec.decode(entry.payload)
             let result = state.withLock { state in
-                state.control.advance(toMs: entry.timeMs, generation: entry.generation)
-                state.observeClock()
+                state.advance(by: entry)
                 state.cache.expire(atMs: state.control.nowMs)
                 return state.control.apply(command)
             }
@@ -62,8 +69,7 @@ package final class ControlReplica: ReplicatedState {
         case .cache:
             guard let operation = CacheOperation(bytes: entry.payload) else { throw ControlCodec.malformed }
             return state.withLock { state in
-                state.control.advance(toMs: entry.timeMs, generation: entry.generation)
-                state.observeClock()
+                state.advance(by: entry)
                 let (nowMs, generation) = (state.control.nowMs, state.control.generation)
                 return state.cache.apply(operation, atMs: nowMs, generation: generation).bytes
             }
@@ -79,7 +85,7 @@ package final class ControlReplica: ReplicatedState {
         let (control, cache) = try ControlCodec.state(from: snapshot)
         state.withLock { state in
             (state.control, state.cache) = (control, cache)
-            state.observeClock()
+            state.clockOffsetMs = control.nowMs - Self.monotonicMs
         }
         onChange()
     }

@@ -14,6 +14,8 @@ package struct RunPlacementMachine {
     private var quotasUsed: [String: Int] = [:]
     /// The node of each affinity key of an active run.
     private var bound: [String: MemberID] = [:]
+    /// Affinity keys that an earlier queued run needs to move to another node.
+    private var reserved: Set<String> = []
     /// The node of each affinity key of a run that ended within its politeness delay.
     private let recent: [String: ControlMachine.RecentAffinity]
 
@@ -35,6 +37,16 @@ package struct RunPlacementMachine {
         for key in run.affinity { bound[key] = member }
     }
 
+    /// Holds back later runs with the same keys if the run's keys are on a node that cannot take it. A steady
+    /// stream of such runs would otherwise keep it waiting forever.
+    mutating func reserveAffinity(of run: ControlRun) {
+        let (capable, required) = (capableNodes(for: run), requiredNodes(for: run))
+        guard !capable.isEmpty, !capable.contains(where: { required.isSubset(of: [$0]) }),
+            ControlMachine.pause(of: run, among: paused) == nil
+        else { return }
+        reserved.formUnion(run.affinity)
+    }
+
     package func decide(_ run: ControlRun) -> Decision {
         if let scope = ControlMachine.pause(of: run, among: paused) {
             return .wait(reason: "\(scope) is paused")
@@ -48,34 +60,39 @@ package struct RunPlacementMachine {
             let wanted = run.versions.sorted { $0.key < $1.key }.map { "\($0.key) version \($0.value)" }
             return .wait(reason: "no available node has \(wanted.joined(separator: " and "))")
         }
-        let required = Set(run.affinity.compactMap { bound[$0] ?? recent[$0]?.member })
+        let required = requiredNodes(for: run)
         let allowed = capable.filter { required.isSubset(of: [$0]) }
         let best = allowed.filter(hasFreeSlot).min { left, right in
             // Compares load ÷ capacity without dividing.
             (load[left, default: 0] * capacity(of: right), left)
                 < (load[right, default: 0] * capacity(of: left), right)
         }
-        if let best { return .place(on: best) }
+        if let best, reserved.isDisjoint(with: run.affinity) { return .place(on: best) }
         return .wait(
             reason: required.isEmpty
                 ? "every node is at crawler.task_concurrency"
                 : "it shares a seed domain or a rate limit with runs on a busy or unavailable node")
     }
 
+    private func requiredNodes(for run: ControlRun) -> Set<MemberID> {
+        Set(run.affinity.compactMap { bound[$0] ?? recent[$0]?.member })
+    }
+
     /// Available nodes with the run's module versions. Newer versions count only once no live node has the
-    /// requested ones, which lets queued runs outlast a rolling upgrade.
+    /// requested ones, which lets queued runs outlast a rolling upgrade. Older versions count only once
+    /// no node at all has a sufficient one, as after a rollback.
     private func capableNodes(for run: ControlRun) -> [MemberID] {
         if let owner = run.owner { return isAvailable(owner) ? [owner] : [] }
-        func liveNodes(_ matches: (Int, Int) -> Bool) -> [MemberID] {
+        func members(_ matches: (Int, Int) -> Bool) -> [MemberID] {
             nodes.filter { _, node in
-                node.isLive
-                    && run.versions.allSatisfy { name, wanted in
-                        node.profile.modules[name].map { matches($0.version, wanted) } ?? false
-                    }
+                run.versions.allSatisfy { name, wanted in
+                    node.profile.modules[name].map { matches($0.version, wanted) } ?? false
+                }
             }.map(\.key)
         }
-        let exact = liveNodes(==)
-        return (exact.isEmpty ? liveNodes(>=) : exact).filter(isAvailable)
+        let (exact, sufficient) = (members(==), members(>=))
+        if exact.contains(where: { nodes[$0]?.isLive == true }) { return exact.filter(isAvailable) }
+        return (sufficient.isEmpty ? members { _, _ in true } : sufficient).filter(isAvailable)
     }
 
     private func isAvailable(_ member: MemberID) -> Bool {

@@ -58,12 +58,21 @@ struct MembershipClient: Sendable {
     }
 
     /// Keeps asking one peer until this node is a member or the task is cancelled.
+    ///
+    /// It gives up if its name stays in use: it would otherwise replace the real member at that member's next
+    /// restart. A wiped node's old member counts as live for two election timeouts at most.
     func keepJoining(through peer: String) async {
+        var duplicateSinceMs: Int64?
         while !Task.isCancelled, (try? await inbox.run { $0.identity == nil }) == true {
             do throws(ClusterError) {
                 return try await join(peer)
             } catch {
                 inbox.post(.run { $0.didFailToJoin(through: peer, error) })
+                if case .refused(let reason) = error, reason.contains(MembershipPolicy.duplicatePrefix) {
+                    let sinceMs = duplicateSinceMs ?? RaftClock.nowMs
+                    duplicateSinceMs = sinceMs
+                    if RaftClock.nowMs - sinceMs > 5 * options.electionTimeoutMs { return }
+                }
             }
             try? await Task.sleep(for: .milliseconds(options.electionTimeoutMs / 4))
         }

@@ -4,6 +4,9 @@ import MocraRaft
 ///
 /// Each decision starts at most one change. The requester repeats its request until it sees the outcome.
 struct MembershipPolicy {
+    /// Starts the refusal of a node whose name is in use.
+    static let duplicatePrefix = "a live member at"
+
     private let options: RaftOptions
     private let transport: PeerTransport
     /// When this node first saw each member, which stands in for a last contact.
@@ -68,8 +71,8 @@ struct MembershipPolicy {
         }
         guard old.id != core.id, !transport.isHealthy(old.id, nowMs: nowMs) else {
             return .refused(
-                "a live member at \(old.address) already has the name \"\(name)\": give each node its own"
-                    + " crawler.node_id")
+                "\(Self.duplicatePrefix) \(old.address) already has the name \"\(name)\": give each node"
+                    + " its own crawler.node_id")
         }
         // The node has lost its disk, unless its namesake is merely restarting. Silence tells them apart.
         let silenceMs =

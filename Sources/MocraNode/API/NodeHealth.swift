@@ -2,6 +2,7 @@
 
 import Foundation
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 import Synchronization
@@ -123,6 +124,9 @@ final class NodeHealth: Sendable {
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
         components["raft"] = cluster?.report.health ?? Component(status: "not_configured")
+        if office.setup.configuration.cache.backend == .raftRocksDB, cluster?.raft.status.leader == nil {
+            part("cache", isDegraded: true, "the shared cache is unavailable without a Raft leader")
+        }
         let states = Set(components.values.map(\.status))
         let status = states.contains("down") ? "down" : states.contains("degraded") ? "degraded" : "up"
         return Report(
@@ -175,7 +179,9 @@ final class NodeHealth: Sendable {
 
     /// Whether the cluster may place runs on this node.
     func acceptsRuns() async -> Bool {
-        guard state.withLock({ $0.phase == .open }), await !office.ownPauses.contains(.node) else {
+        guard state.withLock({ $0.phase == .open }), await !office.ownPauses.contains(.node),
+            await !office.table.isBackingOff(at: .now())
+        else {
             return false
         }
         let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)

@@ -18,11 +18,15 @@ struct ClusterLink: Sendable {
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
         let raft = setup.configuration.raft
-        guard raft.isEnabled, let address = raft.address else { return nil }
+        let directory = raft.dataDirectory ?? setup.configuration.node.dataDirectory + "/raft"
+        guard raft.isEnabled, let address = raft.address else {
+            try Self.refuseMember(in: directory)
+            return nil
+        }
         for module in setup.modules { _ = try module.schedule() }
         var options = RaftOptions(
             clusterName: name, nodeName: setup.nodeID, address: address,
-            directory: raft.dataDirectory ?? setup.configuration.node.dataDirectory + "/raft")
+            directory: directory)
         options.advertise = raft.advertise
         options.peers = raft.peers
         options.heartbeatMs = raft.heartbeatMs
@@ -41,6 +45,18 @@ struct ClusterLink: Sendable {
         } catch {
             throw NodeError(error)
         }
+    }
+
+    /// A member that ran standalone would execute runs that the cluster also gives to other nodes.
+    private static func refuseMember(in directory: String) throws(NodeError) {
+        do {
+            guard try RaftDirectory.inspectIfJoined(directory) != nil else { return }
+        } catch {
+            throw NodeError(error)
+        }
+        throw .configuration(
+            "\(directory) belongs to a cluster member, but Raft is not configured: restore [raft], or remove"
+                + " the node from its cluster and delete that directory to run it standalone")
     }
 
     /// Nil if the cache's backend is local.

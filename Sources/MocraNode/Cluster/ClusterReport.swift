@@ -77,7 +77,8 @@ struct ClusterReport: Sendable {
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters,
-            warnings: [status.error].compactMap(\.self) + status.warnings + clocks,
+            warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
+                + clocks,
             nodes: status.members.sorted { $0.name < $1.name }.map(node))
     }
 

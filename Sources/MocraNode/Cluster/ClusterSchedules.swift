@@ -45,7 +45,10 @@ final class ClusterSchedules: Sendable {
     }
 
     /// Starts a run outside the schedule. False if the previous run is unfinished.
-    func fireNow(_ module: String) async throws(ClusterError) -> Bool {
+    func fireNow(_ module: String) async throws -> Bool {
+        if let entry = disablingEntry(of: module) {
+            throw NodeError.state("\(entry) is disabled: see GET /config/\(entry)")
+        }
         let run = control.scheduledRun(of: module, at: nil)
         return try await control.client.send(.fire(module: module, timeMs: nil, run: run)) == .run(id: run.id)
     }
@@ -84,17 +87,25 @@ final class ClusterSchedules: Sendable {
         let time = max(next, schedule.expression.previous(before: after, anchor: schedule.anchor) ?? next)
         // The loop's own latency is no misfire, even with a tolerance of 0.
         let isLate = now.milliseconds - time.milliseconds > max(toleranceMs, 1_000)
-        guard isLate || mayStart else { return false }
-        let run = isLate ? nil : control.scheduledRun(of: schedule.module, at: time)
+        let disabled = disablingEntry(of: schedule.module)
+        let isMissed = isLate || disabled != nil
+        guard isMissed || mayStart else { return false }
+        let run = isMissed ? nil : control.scheduledRun(of: schedule.module, at: time)
         let result = try await control.client.send(
             .fire(module: schedule.module, timeMs: time.milliseconds, run: run))
         guard result != .stale else { return false }
-        if isLate || time > next {
+        if isMissed || time > next {
             misses.withLock { $0[schedule.module, default: 0] += 1 }
-            let reason = "the previous run had not finished, or the cluster had no leader"
+            let reason =
+                disabled.map { "\($0) is disabled" }
+                ?? "the previous run had not finished, or the cluster had no leader"
             control.office.log.warning("missed the scheduled run of \(schedule.module) at \(next): \(reason)")
         }
         return run != nil
+    }
+
+    private func disablingEntry(of module: String) -> String? {
+        control.office.settings.disables(.init(account: "", platform: "", modules: [module]))
     }
 
     private func expression(_ text: String) -> CronExpression? {

@@ -5,8 +5,10 @@ import MocraFastPath
 struct RunGrants: Sendable {
     /// Runs that are active on this node in the control state.
     private(set) var granted: Set<String> = []
-    /// Runs that ended under their current epoch. If one is reopened, it needs a new grant.
+    /// Runs that ended or were given back under their current epoch. They need a new grant to continue.
     private(set) var spent: Set<String> = []
+    /// Runs that arrived without local state during this process, so that their figures are complete.
+    var arrivals: Set<String> = []
     /// Cluster-wide pauses.
     var pauses: Set<PauseScope> = []
     var settingsRevision = 0
@@ -26,7 +28,10 @@ struct RunGrants: Sendable {
 
     mutating func grant(_ id: String) { granted.insert(id) }
 
+    mutating func giveBack(_ id: String) { spent.insert(id) }
+
     mutating func revoke(_ id: String) {
+        arrivals.remove(id)
         granted.remove(id)
         spent.remove(id)
         leases[id] = nil

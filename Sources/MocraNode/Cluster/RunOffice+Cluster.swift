@@ -64,21 +64,52 @@ extension RunOffice {
         // A pause or a circuit breaker can block a run without changing its record.
         for id in grants?.granted ?? [] {
             guard let record = table.runs[id], record.state == .queued else { continue }
+            if grants?.spent.contains(id) == false, cannotStart(id, as: member, replica) {
+                // Frees the run's locks, quotas and domains for runs that can use them.
+                grants?.giveBack(id)
+                pending.insert(id)
+            }
             if replica.read({ $0.runs[id]?.waitsFor }) != blocker(of: record) { pending.insert(id) }
         }
         guard !pending.isEmpty else { return [] }
         let runs = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
-        for (id, run) in runs { follow(run, id: id, as: member) }
+        for (id, run) in runs {
+            if let run {
+                follow(run, as: member)
+            } else {
+                followUnknown(id, replica)
+            }
+        }
         beginNext()
         return runs.compactMap { update(of: $0.run, id: $0.id, as: member) }
     }
 
+    /// Whether placement would refuse this node the run now, so that giving it back cannot loop.
+    private func cannotStart(_ id: String, as member: MemberID, _ replica: ControlReplica) -> Bool {
+        replica.read { state in
+            state.nodes[member]?.acceptsRuns == false
+                || state.runs[id].flatMap { ControlMachine.pause(of: $0, among: state.paused) } != nil
+        }
+    }
+
+    /// The cluster forgets only runs that have ended. So an unfinished run that it granted and has forgotten
+    /// was cancelled or finished elsewhere, unless an operator has just reopened it.
+    private func followUnknown(_ id: String, _ replica: ControlReplica) {
+        guard let local = table.runs[id] else { return }
+        revoke(id)
+        let isReopened = local.state == .queued && local.endedAt != nil
+        guard let epoch = local.epoch, ControlRun.Phase(local.state) != .ended, !isReopened, tasks[id] == nil,
+            replica.read({ $0.hasIssued(epoch) })
+        else { return }
+        abandon(local)
+    }
+
     /// Applies the cluster's decisions to the local record.
-    private func follow(_ run: ControlRun?, id: String, as member: MemberID) {
-        let local = table.runs[id]
-        let isGranted = run?.owner == member && run?.phase == .active
-        if local != nil, !isGranted || local?.epoch != run?.epoch { revoke(id) }
-        guard let run, !Self.isClaimable(run, local, by: member) else { return }
+    private func follow(_ run: ControlRun, as member: MemberID) {
+        let (id, local) = (run.id, table.runs[run.id])
+        let isGranted = run.owner == member && run.phase == .active
+        if local != nil, !isGranted || local?.epoch != run.epoch { revoke(id) }
+        guard !Self.isClaimable(run, local, by: member) else { return }
         if run.owner != member || local?.epoch != run.epoch {
             // The record changes only after its engine has ended, which triggers another round.
             guard tasks[id] == nil else { return }
@@ -86,6 +117,9 @@ extension RunOffice {
             guard var record = local ?? (isGranted ? RunRecord(run)?.restarted : nil) else { return }
             // A run that comes back resumes from the state that it left here.
             if isGranted { (record.state, record.endedAt, record.reason) = (.queued, nil, nil) }
+            if isGranted, local == nil || (local?.node != nil && local?.epoch == nil) {
+                grants?.arrivals.insert(id)
+            }
             (record.node, record.epoch) = (setup.nodeID, run.epoch)
             table.put(record)
             save(id)
@@ -101,7 +135,7 @@ extension RunOffice {
         guard let record = table.runs[id] else { return nil }
         guard let run else {
             // Finished runs that the cluster once knew were dropped by its retention.
-            let isNew = record.node == nil || ControlRun.Phase(record.state) != .ended
+            let isNew = tasks[id] == nil && (record.node == nil || ControlRun.Phase(record.state) != .ended)
             var named = record
             named.node = setup.nodeID
             return isNew ? .adopt(ControlRun(named, self)) : nil
@@ -112,7 +146,10 @@ extension RunOffice {
         var phase = ControlRun.Phase(record.state)
         if phase == .queued, run.phase == .active, grants?.spent.contains(id) == false { phase = .active }
         let waitsFor = phase == .active && record.state == .queued ? blocker(of: record) : nil
-        let report = ControlRun.Report(record, phase: phase, waitsFor: waitsFor)
+        var report = ControlRun.Report(record, phase: phase, waitsFor: waitsFor)
+        if phase == .queued, grants?.arrivals.contains(id) == true, record.figures.requests == 0 {
+            report.hasStarted = false
+        }
         return report == run.report ? nil : .report(id: id, epoch: epoch, report)
     }
 
@@ -137,7 +174,7 @@ extension RunOffice {
         (record.reason, record.endedAt) = ("moved to another node", WallClockInstant.now().description)
         table.put(record)
         save(record.id)
-        log(of: record).warning("run \(record.id) moved to another node while this node had no lease")
+        log(of: record).info("run \(record.id) is no longer assigned to this node")
     }
 }
 

@@ -82,6 +82,9 @@ struct RunTableMachine: Sendable {
     var runningCount: Int { runs.values.count { $0.state == .running } }
     var waitingCount: Int { runs.values.count { $0.state == .queued } }
 
+    /// Whether nothing starts for now, because of an error on this machine.
+    func isBackingOff(at now: WallClockInstant) -> Bool { restsUntil.map { now < $0 } ?? false }
+
     /// The first pause that holds up a run; nil: none does.
     func pause(of record: RunRecord) -> PauseScope? {
         if paused.contains(.node) { return .node }
@@ -117,7 +120,7 @@ struct RunTableMachine: Sendable {
     mutating func next(
         at now: WallClockInstant, unless isHeldBack: (RunRecord) -> Bool = { _ in false }
     ) -> RunRecord? {
-        if let restsUntil, now < restsUntil { return nil }
+        if isBackingOff(at: now) { return nil }
         restsUntil = nil
         let (running, locked) = (runningByLimit, heldLocks)
         guard runningCount < limits.runningMax,
