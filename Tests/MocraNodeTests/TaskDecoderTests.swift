@@ -54,6 +54,19 @@ struct TaskDecoderTests {
         }
     }
 
+    @Test func misplacedSeedsDoNotStartTheWholeModule() throws {
+        let head = #""version": 1, "kind": "task", "module": "books", "id": "\#(Self.id)", "created": 1"#
+        for fields in [#""seeds": ["u"]"#, #""message": {"seeds": []}"#, #""message": {"seed": ["u"]}"#] {
+            let task = decoder.decode(message(Array("{\(head), \(fields)}".utf8)))
+            #expect(task.order == nil && task.error.contains("seeds"), "\(fields): \(task.error)")
+        }
+        for codec in [EnvelopeCodec.json, .messagePack] {
+            var empty = Envelope(.task, namespace: "shop", module: "books", node: "", id: Self.id, created: 1)
+            try empty.setMessage(TaskMessage(), codec)
+            #expect(decoder.decode(message(empty.encoded(codec))).order?.modules == ["books"])
+        }
+    }
+
     @Test func theRunIDDerivesFromTheMessage() throws {
         let body = Array(#"{"module": "books"}"#.utf8)
         func id(_ message: BrokerMessage) throws -> UUIDv7 { try #require(decoder.decode(message).order?.id) }

@@ -80,7 +80,8 @@ final class KafkaErrors: Sendable {
         case RD_KAFKA_RESP_ERR__SSL? where text.contains("certificate"):
             return .refused("\(text); check ca_file and the broker's host name")
         default:
-            return .unavailable("\(text); check that the broker is running, and its address and tls setting")
+            return .unavailable(
+                "\(text); check that the broker is running, and the address, tls setting and credentials")
         }
     }
 }

@@ -12,6 +12,8 @@ import MocraFastPath
         let queue: OpaquePointer
         var window: OffsetWindowMachine
         var committed: OffsetCheckpoint?
+        /// When `take` last got a message from it.
+        var activeAt = LoopInstant.now()
 
         init(_ number: Int32, queue: OpaquePointer, checkpoint: OffsetCheckpoint?) {
             self.number = number
@@ -27,6 +29,8 @@ import MocraFastPath
     }
 
     private static let commitIntervalMs = 250
+    /// Deleting and recreating a topic interrupts its messages for longer than this.
+    private static let idleMs = 500
     /// How long a revocation or a close waits for the broker.
     private static let leaveTimeoutMs: Int32 = 3_000
 
@@ -100,14 +104,20 @@ import MocraFastPath
             let share = max(1, (limit - messages.count) / open.count)
             let goal = messages.count + min(share, inFlightMax - partition.window.inFlight)
             var hasMore = messages.count < goal
-            while hasMore, messages.count < goal { hasMore = takeOne(from: partition, into: &messages) }
+            var isFirst = true
+            while hasMore, messages.count < goal {
+                hasMore = takeOne(from: partition, isFirst: isFirst, into: &messages)
+                isFirst = false
+            }
             if !hasMore { open.remove(at: turn) }
         }
         if !messages.isEmpty { events.append(.messages(messages)) }
     }
 
     /// False if the partition's queue is empty.
-    private func takeOne(from partition: Partition, into messages: inout [BrokerMessage]) -> Bool {
+    private func takeOne(
+        from partition: Partition, isFirst: Bool, into messages: inout [BrokerMessage]
+    ) -> Bool {
         guard let message = unsafe rd_kafka_consume_queue(partition.queue, 0) else { return false }
         defer { unsafe rd_kafka_message_destroy(message) }
         guard unsafe message.pointee.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
@@ -115,6 +125,10 @@ import MocraFastPath
             return true
         }
         let offset = unsafe message.pointee.offset
+        if isFirst, rewindIfRecreated(partition) {
+            messages.removeAll { $0.position.partition == partition.number }
+            return true
+        }
         if let expected = partition.window.expected, offset != expected {
             if offset < expected { messages.removeAll { $0.position.partition == partition.number } }
             explainJump(of: partition, from: expected, to: offset)
@@ -125,24 +139,48 @@ import MocraFastPath
         return true
     }
 
+    /// A recreated topic that has refilled past the old offset is not out of range, so librdkafka would skip
+    /// its first messages. Kafka deletes a topic's committed offsets with the topic, which reveals the change.
+    private func rewindIfRecreated(_ partition: Partition) -> Bool {
+        defer { partition.activeAt = .now() }
+        guard partition.committed != nil, partition.activeAt.milliseconds(to: .now()) > Self.idleMs,
+            let stored = try? topics.checkpoints(of: topic, [partition.number]),
+            stored[partition.number] == nil
+        else { return false }
+        let list = KafkaPartitionList(topic, offsets: [partition.number: Int64(RD_KAFKA_OFFSET_BEGINNING)])
+        withExtendedLifetime(list) {
+            unsafe report(rd_kafka_seek_partitions(handle, list.pointer, Self.leaveTimeoutMs))
+        }
+        restart(
+            partition, "the topic was recreated, or its committed offset deleted; resuming at its start")
+        return true
+    }
+
+    private func restart(_ partition: Partition, _ reason: String) {
+        (partition.window, partition.committed) = (OffsetWindowMachine(nil), nil)
+        events += [
+            .failure(.offsetOutOfRange("\(subject(partition)): \(reason)")),
+            .revoked([partition.number]), .assigned([partition.number]),
+        ]
+    }
+
+    private func subject(_ partition: Partition) -> String {
+        "\(errors.place), topic \(topic), partition \(partition.number)"
+    }
+
     /// librdkafka silently moves to the oldest message when the group's offset no longer exists.
     private func explainJump(of partition: Partition, from expected: Int64, to offset: Int64) {
-        let subject = "\(errors.place), topic \(topic), partition \(partition.number)"
         if offset < expected {
-            partition.window = OffsetWindowMachine(nil)
             let reason = "offset \(expected) no longer exists, because the topic was recreated or truncated"
-            events += [
-                .failure(.offsetOutOfRange("\(subject): \(reason); resuming at \(offset)")),
-                .revoked([partition.number]), .assigned([partition.number]),
-            ]
-            return
+            return restart(partition, "\(reason); resuming at \(offset)")
         }
         // Transaction markers leave gaps too, but above the start of the log.
         var (start, end): (Int64, Int64) = (0, 0)
         unsafe rd_kafka_get_watermark_offsets(handle, topic, partition.number, &start, &end)
         guard start > expected else { return }
         let reason = "offsets \(expected) to \(start - 1) were deleted before they were consumed"
-        events.append(.failure(.offsetOutOfRange("\(subject): \(reason); raise the topic's retention")))
+        events.append(
+            .failure(.offsetOutOfRange("\(subject(partition)): \(reason); raise the topic's retention")))
     }
 
     // MARK: Group events

@@ -32,8 +32,9 @@ struct NATSConsumer {
             unsafe settings.DeliverPolicy = js_DeliverAll
             unsafe settings.AckPolicy = js_AckExplicit
             unsafe settings.AckWait = Int64(options.sessionTimeoutMs) * 1_000_000
-            // Each member has its own limit. The server's default of 1,000 would apply to the whole group.
-            unsafe settings.MaxAckPending = -1
+            // Each member has its own limit. The server's default of 1,000 would apply to the whole group,
+            // and libnats does not send -1.
+            unsafe settings.MaxAckPending = 1_000_000
             status = unsafe js_AddConsumer(&info, connection.jetStream, stream, &settings, nil, &code)
         }
         guard status == NATS_OK, let found = unsafe info?.pointee else {

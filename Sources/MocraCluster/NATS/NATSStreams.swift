@@ -18,9 +18,12 @@ struct NATSStreams {
 
     let connection: NATSConnection
 
-    /// Stream and consumer names cannot contain dots or wildcards.
+    /// Stream and consumer names cannot contain dots or wildcards. Doubling keeps `a_b` apart from `a.b`.
     static func name(for text: String) -> String {
-        String(text.map { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") ? $0 : "_" })
+        String(
+            text.replacing("_", with: "__").map {
+                $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-") ? $0 : "_"
+            })
     }
 
     /// Makes one round trip to JetStream.

@@ -47,7 +47,7 @@ enum APIValue: Codable, Sendable, Equatable {
         switch self {
         case .null: "null"
         case .boolean(let value): "\(value)"
-        case .number(let value): "\(value)"
+        case .number(let value): Int(exactly: value).map { "\($0)" } ?? "\(value)"
         case .string(let value): String(value.prefix(60)).debugDescription
         case .array: "an array"
         case .object: "an object"

@@ -10,6 +10,7 @@ actor TaskConsumer {
     /// How often backoffs and pauses are checked.
     private static let tickMs = 100
     /// A persistent overload is logged this often.
+    private static let delayMsMax: UInt64 = 86_400_000
     private static let overloadLogMs = 30_000
 
     private let name: String
@@ -135,6 +136,11 @@ actor TaskConsumer {
             return .invalid
         }
         if let notBefore = delivery.task.envelope?.notBefore, notBefore > Self.nowMs {
+            guard notBefore &- Self.nowMs <= Self.delayMsMax else {
+                // It would count as in flight until then, and enough such tasks block their partition.
+                fail(ticket, .decode, "not_before is more than 24 hours away; its unit is milliseconds")
+                return .invalid
+            }
             // In steps, since the wall clock may be adjusted.
             return .postponed(ms: Int(min(notBefore &- Self.nowMs, 60_000)))
         }

@@ -64,13 +64,26 @@ struct TaskDecoder: Sendable {
             switch error {
             case .missing("version") where EnvelopeCodec(of: bytes.span) == .json:
                 return try Self.order(json: bytes)
+            case .missing(let field) where EnvelopeCodec(of: bytes.span) == .json:
+                throw Invalid(reason: "the task has a version, so it is an envelope, but it lacks \(field)")
             case .json(let fault, let offset):
-                throw Invalid(reason: "the task has invalid JSON at byte \(offset): \(fault)")
+                throw Invalid(
+                    reason: "the task has invalid JSON at byte \(offset), or a wrong type: \(fault)")
             default: throw error
             }
         }
         envelope = read
+        if EnvelopeCodec(of: bytes.span) == .json { try Self.refuseMisplacedFields(in: bytes) }
         return try order(in: read)
+    }
+
+    /// Envelopes skip unknown fields, and a task without its seeds would crawl the module's whole site.
+    private static func refuseMisplacedFields(in json: [UInt8]) throws {
+        guard let root = (try? JSONDocument(String(decoding: json, as: UTF8.self)))?.root else { return }
+        if let name = ["seeds", "input"].first(where: { root[$0] != nil }) {
+            throw Invalid(reason: "in an envelope, \(name) belongs inside message")
+        }
+        if root["step"] != nil { throw Invalid(reason: "in an envelope, the field for the step is node") }
     }
 
     private func order(in envelope: Envelope) throws -> RunOffice.Order {
@@ -84,6 +97,11 @@ struct TaskDecoder: Sendable {
         let hasMessage = envelope.kind != .task || envelope.payloadByteCount > 0
         let limits = EnvelopeLimits(payloadBytesMax: Self.bytesMax)
         let message = hasMessage ? try envelope.message(as: TaskMessage.self, limits: limits) : TaskMessage()
+        // An empty map has at most two bytes in either codec.
+        guard message != TaskMessage() || envelope.payloadByteCount <= 2 else {
+            throw Invalid(
+                reason: "the envelope's message has no seeds or input: check its fields, or omit it")
+        }
         var writer = JSONWriter()
         writer.beginObject()
         let texts = [
