@@ -140,7 +140,7 @@ import MocraFastPath
     }
 
     /// A recreated topic that has refilled past the old offset is not out of range, so librdkafka would skip
-    /// its first messages. Kafka deletes a topic's committed offsets with the topic, which reveals the change.
+    /// its first messages. Kafka deletes a topic's committed offsets with it, which reveals the change.
     private func rewindIfRecreated(_ partition: Partition) -> Bool {
         defer { partition.activeAt = .now() }
         guard partition.committed != nil, partition.activeAt.milliseconds(to: .now()) > Self.idleMs,
