@@ -10,6 +10,25 @@ import Testing
         #expect(paths.contains("Sources/CMocraIO/include/mocra_error.h"))
     }
 
+    @Test func engineFoldersDependDownwards() throws {
+        let paths = try Repository.paths().filter { $0.hasPrefix(FolderOrder.root) }
+        for violation in FolderOrder.check(
+            try paths.map { SourceText(path: $0, text: try Repository.text($0)) })
+        {
+            Issue.record("\(violation)")
+        }
+    }
+
+    @Test func upwardReferenceIsFound() {
+        let low = SourceText(
+            path: FolderOrder.root + "Store/Low.swift", text: "struct Low { let high: High }\n")
+        let high = SourceText(
+            path: FolderOrder.root + "Sinks/High.swift", text: "struct High { let low: Low }\n")
+        #expect(FolderOrder.check([low, high], exceptions: []).map(\.path) == [low.path])
+        #expect(FolderOrder.check([low, high], exceptions: ["Low: High"]).isEmpty)
+        #expect(FolderOrder.check([high], exceptions: ["Low: High"]).count == 1)
+    }
+
     @Test func isTidy() throws {
         var violations: [Violation] = []
         for path in try Repository.paths() {
