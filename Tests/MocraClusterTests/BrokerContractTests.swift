@@ -105,7 +105,7 @@ struct BrokerContractTests {
         }
     }
 
-    @Test(.enabled(if: BrokerUnderTest.realKafka != nil))
+    @Test(.enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
     func anExistingKafkaTopicIsValidated() async throws {
         try await BrokerFixture.with(.kafka, .tasks) { fixture in
             let warnings = try await fixture.broker.prepare(.init(fixture.topic, purpose: .deadLetters))

@@ -94,7 +94,7 @@ struct BrokerSecurityTests {
         }
     }
 
-    @Test(.enabled(if: securedKafka?.count == 4))
+    @Test(.enabled(if: securedKafka?.count == 4, "needs a real broker in MOCRA_TEST_KAFKA_SASL"))
     func kafkaChecksPasswordAndCertificate() async throws {
         let words = try #require(Self.securedKafka)
         var settings = KafkaConfiguration(words[0])

@@ -125,7 +125,7 @@ struct GroupContractTests {
         }
     }
 
-    @Test(.enabled(if: BrokerUnderTest.realKafka != nil))
+    @Test(.enabled(if: BrokerUnderTest.realKafka != nil, "needs a real broker in MOCRA_TEST_KAFKA"))
     func aDeletedKafkaOffsetIsReportedAndTheRestIsRead() async throws {
         try await BrokerFixture.with(.kafka, .deadLetters) { fixture in
             try await fixture.append(0..<6)
