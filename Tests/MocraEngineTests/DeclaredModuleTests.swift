@@ -113,7 +113,10 @@ struct DeclaredModuleTests {
         options.waitsForDecisions = true
         async let run = engine.run(options, downloader: FakeDownloader(site), store: nil)
         var waiting: [Suspension] = []
-        while waiting.count < 2 { waiting = await engine.suspensions() }
+        while waiting.count < 2 {
+            await Task.yield()
+            waiting = await engine.suspensions()
+        }
         #expect(waiting.map(\.approval.reason) == [3, 4].map { "Is No. \($0) worth a closer look?" })
         #expect(waiting.map(\.approval.facts) == [["price": "3.0"], ["price": "4.0"]])
         #expect(waiting[0].approval.timeout == .seconds(86_400))

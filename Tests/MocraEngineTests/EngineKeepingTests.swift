@@ -199,7 +199,10 @@ struct EngineKeepingTests {
             let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
             try engine.register(SiteModule(starts: [try WebURL("http://a.test/")]))
             let asking = Task {
-                while !Task.isCancelled { _ = await engine.progress() }
+                while !Task.isCancelled {
+                    await Task.yield()
+                    _ = await engine.progress()
+                }
             }
             let summary = try await engine.run(
                 RunOptions(), downloader: FakeDownloader(site), store: MemoryStore())
