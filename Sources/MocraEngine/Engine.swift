@@ -369,7 +369,8 @@ public final class Engine: Sendable {
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
         let coordinator = RunCoordinator(
             laneCount: laneCount, moduleCount: modules.count, pagesMax: pagesMax,
-            bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) })
+            bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
+            seedIndexes: modules.map(\.scope.seedIndex))
         let restartedAt = state?.hostsLeftAt
         let (download, fetch) = (configuration.download, configuration.download.fetch)
         let productToken = RunContext.productToken(of: download.effectiveUserAgent)

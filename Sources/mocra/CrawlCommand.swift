@@ -49,19 +49,22 @@ struct CrawlCommand: AsyncParsableCommand {
 
     /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
     func prepare(continued: [String] = []) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
-        let named = try StartList.read(urls: urls, from: seeds.from)
-        let (plan, state, goesOn) = try openState(named)
+        var list = try StartList(urls: urls, from: seeds.from, isPersistent: !storage.noState)
+        let named = list.urls
+        var (plan, state, goesOn) = try openState(named)
         guard !plan.starts.isEmpty || plan.module != nil else {
             throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
         }
         try check(plan)
         let engine: Engine
-        let options = RunOptions(
-            maxTimeMs: try maxTimeMs(), startsAgain: goesOn && (!named.isEmpty || seeds.sitemap))
+        // The last process may have died after it recorded a list, but before its store knew of it.
+        let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
+        let options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         do {
             let configuration = try engineConfiguration(plan, state)
+            let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
             engine = try Engine(configuration: configuration)
-            try Self.register(plan, in: engine)
+            try Self.register(plan, seedFiles, in: engine)
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
             // A crawl that goes on replaces nothing: a file that it knows is cut back to its commit point.
@@ -74,6 +77,8 @@ struct CrawlCommand: AsyncParsableCommand {
         } catch let error as EngineError {
             throw Ending(Ending.wrongUse, error.description)
         } catch let error as SinkError {
+            throw Ending(error.exitCode, error.description)
+        } catch let error as StoreError {
             throw Ending(error.exitCode, error.description)
         }
         try state?.begin(plan)

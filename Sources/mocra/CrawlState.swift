@@ -18,6 +18,8 @@ struct CrawlPlan: Codable, Equatable {
     var deadLetters: Int?
     /// In canonical form.
     var starts: [String] = []
+    /// The copies of large seed lists, whose URLs follow `starts`; nil without any.
+    var seedFiles: [SeedFile.Record]?
     var output: String?
     var depth: String?
     var maxPages: String?
@@ -68,6 +70,7 @@ struct CrawlPlan: Codable, Equatable {
     func merged(over earlier: CrawlPlan) -> CrawlPlan {
         var plan = self
         plan.starts = Self.union(earlier.starts, starts)
+        plan.seedFiles = earlier.seedFiles
         plan.allowHost = Self.union(earlier.allowHost, allowHost)
         plan.header = Self.union(earlier.header, header)
         // Outputs are named together.
@@ -150,7 +153,8 @@ struct CrawlPlan: Codable, Equatable {
     }
 
     private static func union(_ first: [String], _ second: [String]) -> [String] {
-        first + second.filter { !first.contains($0) }
+        let known = Set(first)
+        return first + second.filter { !known.contains($0) }
     }
 }
 
@@ -294,6 +298,12 @@ final class CrawlState {
         if isReplaced { try clear() }
         isReplaced = false
         try write(plan)
+        // Copies of seed lists that a replaced crawl, or one that failed to start, left behind.
+        let used = Set((plan.seedFiles ?? []).map(\.fileName))
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+        where SeedFile.isOwnName(name) && !used.contains(name) {
+            try remove(path + "/" + name)
+        }
     }
 
     /// Drops what an earlier crawl kept. The store goes at once and is removed afterwards, so that no process

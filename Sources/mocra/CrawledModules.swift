@@ -4,7 +4,7 @@ internal import MocraFastPath
 
 extension CrawlCommand {
     /// Gives the engine what the plan names.
-    static func register(_ plan: CrawlPlan, in engine: Engine) throws {
+    static func register(_ plan: CrawlPlan, _ seedFiles: [SeedFile], in engine: Engine) throws {
         for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
         if let modules = try plan.declaredModules() {
             for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
@@ -12,11 +12,20 @@ extension CrawlCommand {
             return
         }
         let starts = try plan.starts.map { try WebURL($0) }
-        try engine.register(
-            SiteModule(
-                starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
-                sitemaps: plan.sitemap, fields: try siteFields(plan.select ?? []),
-                cookies: try plan.cookies?.cookies(starts) ?? [], followsCookies: plan.cookies != nil))
+        var cookieURLs = starts
+        // Each seed host gets its own copy of a --cookie.
+        if plan.cookies?.pairs.isEmpty == false {
+            for file in seedFiles { try file.forEach { cookieURLs.append($0) } }
+        }
+        var site = SiteModule(
+            starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
+            sitemaps: plan.sitemap, fields: try siteFields(plan.select ?? []),
+            cookies: try plan.cookies?.cookies(cookieURLs) ?? [], followsCookies: plan.cookies != nil)
+        if !seedFiles.isEmpty {
+            let canonicalization = engine.configuration.frontier.canonicalization
+            site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
+        }
+        try engine.register(site)
     }
 
     /// Refuses modules that cannot be run, and flags that say the same as their file.
@@ -86,6 +95,16 @@ extension CrawlCommand {
 }
 
 extension CrawlPlan {
+    /// The copies of the crawl's large seed lists. Records `list` unless it is small or already among them.
+    mutating func openSeedFiles(adding list: inout StartList, in directory: String?) throws -> [SeedFile] {
+        let added = try list.copyRest(to: directory)
+        guard let directory else { return added.map { [$0] } ?? [] }
+        if let record = added?.record, seedFiles?.contains(record) != true {
+            seedFiles = (seedFiles ?? []) + [record]
+        }
+        return try (seedFiles ?? []).map { try SeedFile($0, directory: directory) }
+    }
+
     /// The modules that the plan's file has; nil for the crawl of a site.
     func declaredModules() throws -> [DeclaredModule]? {
         guard let module else { return nil }

@@ -107,7 +107,9 @@ actor ScheduledCrawl {
             throw Ending(
                 Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }
-        let named = try StartList.read(urls: command.urls, from: command.seeds.from)
+        var list = try StartList(urls: command.urls, from: command.seeds.from, isPersistent: true)
+        try list.readRest { _ in }
+        let named = list.urls
         var probe = command
         (probe.storage.noState, probe.storage.state, probe.storage.resume) = (true, nil, nil)
         let plan = try probe.openState(named).0

@@ -70,7 +70,9 @@ public struct CrawlScope: Sendable, Equatable {
     private var wildcards: [HostPattern] = []
     private var allowsAll: Bool
     /// The hosts of the seed URLs in a default scope, which `SeedScope` extends. Empty in an explicit one.
-    private(set) var seedHosts: Set<Substring> = []
+    private var seedHosts: Set<Substring> = []
+    /// The seeds that a run streams, whose hosts count like `seedHosts`.
+    var seedIndex: SeedIndex?
 
     /// Every host.
     public static let any = CrawlScope(allowsAll: true)
@@ -108,6 +110,12 @@ public struct CrawlScope: Sendable, Equatable {
     /// Complexity: O(1), and O(number of wildcards) for a host that is not listed.
     public func allows(_ host: Substring) -> Bool {
         allowsAll || seedHosts.contains(host) || hosts.contains(host)
-            || wildcards.contains { $0.matches(host) }
+            || wildcards.contains { $0.matches(host) } || seedIndex?.contains(host: host) == true
+    }
+
+    var hasSeeds: Bool { !seedHosts.isEmpty || seedIndex != nil }
+
+    func isSeedHost(_ host: Substring) -> Bool {
+        seedHosts.contains(host) || seedIndex?.contains(host: host) == true
     }
 }

@@ -12,12 +12,12 @@ import Synchronization
 final class SeedScope: Sendable {
     private static let prefix = "scope"
 
-    private let modules: [(name: String, seeds: Set<Substring>)]
+    private let modules: [(name: String, scope: CrawlScope)]
     /// Redirect targets, by module.
     private let targets: Mutex<[Set<Substring>]>
 
     init(_ modules: [CompiledModule]) {
-        self.modules = modules.map { ($0.name, $0.scope.seedHosts) }
+        self.modules = modules.map { ($0.name, $0.scope) }
         targets = Mutex(Array(repeating: [], count: modules.count))
     }
 
@@ -35,21 +35,22 @@ final class SeedScope: Sendable {
 
     /// Whether the run visits a URL that the module's own scope does not list.
     func allows(_ url: WebURL, module: Int) -> Bool {
-        let seeds = modules[module].seeds
-        guard !seeds.isEmpty else { return false }
+        guard modules[module].scope.hasSeeds else { return false }
         let host = url.host
         let twin: Substring = host.hasPrefix("www.") ? host.dropFirst(4) : "www.\(host)"[...]
         let (isTarget, isTwin) = targets.withLock { ($0[module].contains(host), $0[module].contains(twin)) }
         if isTarget { return true }
         // A public suffix and the name `www` below it have different owners.
-        guard isTwin || seeds.contains(twin), let domain = url.registrableDomain else { return false }
+        guard isTwin || modules[module].scope.isSeedHost(twin), let domain = url.registrableDomain else {
+            return false
+        }
         return twin.utf8.count >= domain.utf8.count
     }
 
     /// A seed URL redirects to `target`. Returns the row to store if that extends the scope.
     func follow(_ seed: WebURL, to target: WebURL, module: Int) -> (key: [UInt8], value: [UInt8])? {
-        let (name, seeds) = modules[module]
-        guard !seeds.isEmpty, !seeds.contains(target.host), !allows(target, module: module),
+        let (name, scope) = modules[module]
+        guard scope.hasSeeds, !scope.isSeedHost(target.host), !allows(target, module: module),
             let domain = seed.registrableDomain, domain == target.registrableDomain
         else { return nil }
         let host = String(target.host)

@@ -8,7 +8,8 @@ public struct SiteModule: Module {
     public static let name = "site"
 
     private let starts: [WebURL]
-    private let scope: CrawlScope
+    private var streamedSeeds: StreamedSeeds?
+    private var scope: CrawlScope
     private let listsHosts: Bool
     private let usesSitemaps: Bool
     private let fields: [SiteField]
@@ -37,6 +38,12 @@ public struct SiteModule: Module {
         usesSitemaps = sitemaps
         self.headers = headers
         scope = CrawlScope(seeds: starts, allowing: allowedHosts)
+    }
+
+    /// Adds seeds that follow `starts` and count like them.
+    package mutating func stream(_ seeds: StreamedSeeds) {
+        streamedSeeds = seeds
+        scope.seedIndex = seeds.index
     }
 
     /// What its items may have, in the order in which they have it, beside the fields that are asked for.
@@ -68,6 +75,8 @@ extension SiteModule: SeededModule {
             try pages(urls, step)
                 + (usesSitemaps && step == SitePage.key ? SiteRobots.requests(for: urls) : [])
         }
+        rules.streamedSeeds = streamedSeeds
+        if usesSitemaps { rules.requestsVariant = "sitemaps" }
         return rules
     }
 }

@@ -14,6 +14,10 @@ struct TaskRules: Sendable {
             return request
         }
     }
+    /// More seeds of the module's own, which `requests` turns into requests for the first step.
+    var streamedSeeds: StreamedSeeds?
+    /// Names what `requests` makes of a seed. A resumed run streams its seeds again if this has changed.
+    var requestsVariant = "pages"
     /// A step's input from JSON. Nil: the step's `Input` decodes it.
     var input: (@Sendable (JSONNode, NodeKey) throws -> any Codable & Sendable)?
 }

@@ -261,14 +261,10 @@ final class FrontierStore: @unchecked Sendable {
         return StoredTask.Place(sequence: counts.frontierSequence, parentLog: parentLog)
     }
 
-    /// Origins that a module's credentials are for, beside those it has.
-    func putOrigins(_ origins: [String], module: Int, _ batch: inout StoreBatch) throws(StoreError) {
-        var all = try self.origins(module: module)
-        all.formUnion(origins)
-        row.removeAll()
-        row.number(all.count)
-        for origin in all.sorted() { row.text(origin) }
-        batch.put(.meta, originsKey(module), row.bytes)
+    /// Adds origins that a module's credentials are for, as one row each.
+    func putOrigins(_ origins: [String], module: Int, _ batch: inout StoreBatch) {
+        let prefix = originsName(module)
+        for origin in origins { batch.put(.meta, Array("\(prefix)/\(origin)".utf8), [1]) }
     }
 
     /// A page was answered for good.
@@ -347,10 +343,16 @@ final class FrontierStore: @unchecked Sendable {
 
     /// The origins that a module's credentials are for.
     func origins(module: Int) throws(StoreError) -> Set<String> {
-        guard let value = try store.value(.meta, originsKey(module)) else { return [] }
+        let name = originsName(module)
+        var origins: Set<String> = []
+        try store.scanMeta(name) { key, _ throws(RowError) in
+            origins.insert(String(decoding: key.dropFirst(name.utf8.count + 1), as: UTF8.self))
+            return true
+        }
+        // Version 0.1.0 wrote them all into one row.
+        guard let value = try store.value(.meta, Array(name.utf8)) else { return origins }
         do {
             var reader = unsafe RowReader(value.span.bytes)
-            var origins: Set<String> = []
             for _ in 0..<(try reader.count()) { origins.insert(try reader.text()) }
             return origins
         } catch {
@@ -358,8 +360,8 @@ final class FrontierStore: @unchecked Sendable {
         }
     }
 
-    private func originsKey(_ module: Int) -> [UInt8] {
-        Array("origins/\(modules.number(module: module, node: 0))".utf8)
+    private func originsName(_ module: Int) -> String {
+        "origins/\(modules.number(module: module, node: 0))"
     }
 
     // MARK: Helpers

@@ -153,7 +153,7 @@ extension CrawlLane {
         in durable: DurableRun
     ) async -> Bool {
         guard let task = generation.task else { preconditionFailure("an input without a row") }
-        let origins = isOwnStart(generation) ? Set(requests.map(\.url.origin)).sorted() : []
+        let origins = startOrigins(of: requests, generation).sorted()
         let candidates = candidates(
             requests, module: generation.moduleIndex, node: generation.nodeIndex, depth: generation.depth,
             parent: generation.parent, laps: UInt16(clamping: generation.laps), lineages: lineages)

@@ -15,7 +15,7 @@ extension CrawlLane {
             let place = GenerateContext(
                 run: context.run, module: module.name, node: node.key, depth: generation.depth,
                 moduleCache: context.cache)
-            let requests: [Request]
+            var requests: [Request]
             let identity = generation.lineage.applied(to: module.stepIdentities[generation.nodeIndex])
             var lineages = RequestLineages(parent: identity)
             if let stream = node.stream {
@@ -33,14 +33,15 @@ extension CrawlLane {
             }
             guard endTurn() else { return }
             if isBrokenOff { return }
-            noteOrigins(of: requests, generation)
-            if let durable = context.durable {
-                guard await commit(requests, of: generation, lineages, isLast: true, in: durable) else {
-                    return
-                }
-            } else {
-                route(requests, of: generation, lineages)
+            if let seeds = module.taskRules.streamedSeeds, isOwnStart(generation),
+                context.coordinator.claimSeedFeed(module: generation.moduleIndex)
+            {
+                guard await enqueue(requests, of: generation, lineages, isLast: false),
+                    await enqueue(seeds, of: generation, lineages)
+                else { return }
+                requests = []
             }
+            guard await enqueue(requests, of: generation, lineages, isLast: true) else { return }
         } catch {
             guard endTurn() else { return }
             // It may have heeded its cancellation; a run that is kept has the input still.
@@ -65,13 +66,8 @@ extension CrawlLane {
         // Whatever the module makes of an error, it does it in a turn.
         defer { beginTurn(.input(generation, mark: mark(generation.task.map { .task($0.sequence) }))) }
         if isStopping || context.errorWatch.isHeld(generation.moduleIndex) { throw CancellationError() }
-        noteOrigins(of: requests, generation)
-        if let durable = context.durable {
-            guard await commit(requests, of: generation, lineages, isLast: false, in: durable) else {
-                throw CancellationError()
-            }
-        } else {
-            route(requests, of: generation, lineages)
+        guard await enqueue(requests, of: generation, lineages, isLast: false) else {
+            throw CancellationError()
         }
         // Others fetch meanwhile, however few workers there may be.
         streamsWaiting += 1
@@ -82,7 +78,7 @@ extension CrawlLane {
     }
 
     /// Whether requests of an input may still be fetched in this process.
-    private func isWanted(_ generation: Generation) -> Bool {
+    func isWanted(_ generation: Generation) -> Bool {
         // What a kept run has no pages left for stays queued, and its lanes stop by themselves.
         let isRefused = context.durable == nil && context.coordinator.isPageBudgetUsed
         return !isRefused && !context.errorWatch.isHeld(generation.moduleIndex)
@@ -95,10 +91,24 @@ extension CrawlLane {
     }
 
     /// Credentials of a module are for the origins that it starts on.
-    private func noteOrigins(of requests: [Request], _ generation: Generation) {
-        guard isOwnStart(generation) else { return }
-        context.coordinator.addStartOrigins(
-            Set(requests.map(\.url.origin)), module: generation.moduleIndex)
+    func startOrigins(of requests: [Request], _ generation: Generation) -> Set<String> {
+        guard isOwnStart(generation) else { return [] }
+        let origins = requests.lazy.map(\.url.origin)
+        guard let index = context.modules[generation.moduleIndex].scope.seedIndex else { return Set(origins) }
+        return Set(origins.filter { !index.contains(origin: $0) })
+    }
+
+    /// Sends an input's requests to the frontier. False: the store failed, which ends the run.
+    func enqueue(
+        _ requests: [Request], of generation: Generation, _ lineages: RequestLineages, isLast: Bool
+    ) async -> Bool {
+        let origins = startOrigins(of: requests, generation)
+        if !origins.isEmpty { context.coordinator.addStartOrigins(origins, module: generation.moduleIndex) }
+        guard let durable = context.durable else {
+            route(requests, of: generation, lineages)
+            return true
+        }
+        return await commit(requests, of: generation, lineages, isLast: isLast, in: durable)
     }
 
     private func route(_ requests: [Request], of generation: Generation, _ lineages: RequestLineages) {
@@ -252,6 +262,8 @@ extension CrawlLane {
         _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int
     ) -> FrontierCandidate<PendingRequest> {
         let module = context.modules[pending.moduleIndex]
+        let (pending, depth) =
+            identity != nil && isStreamedSeed(pending) ? (seed(for: pending), 0) : (pending, depth)
         let isInScope =
             module.scope.allows(pending.request.url.host)
             || context.seedScope?.allows(pending.request.url, module: pending.moduleIndex) == true

@@ -164,7 +164,7 @@ final class DurableRun: Sendable {
         let result = Box<FrontierStore.Admission>()
         try await commit(on: executor) { [frontier] batch throws(StoreError) in
             let admission = try frontier.admit(found, known: known, parentLog: task.parentLog, &batch)
-            if !origins.isEmpty { try frontier.putOrigins(origins, module: module, &batch) }
+            if !origins.isEmpty { frontier.putOrigins(origins, module: module, &batch) }
             if isLast { batch.delete(.tasks, StoredTask.key(task.sequence)) }
             frontier.count(delta, &batch)
             result.value = admission

@@ -35,6 +35,8 @@ final class RunCoordinator: Sendable {
         var startOrigins: [Set<String>]
         /// The hosts of all start origins, as hashed by `FrontierKey.host`.
         var seedHosts: Set<UInt64> = []
+        /// Modules whose seeds are being streamed.
+        var seedFeeds: Set<Int> = []
         var lastLook: (@Sendable () -> Bool)?
         /// Nodes that wait until less is outstanding.
         var waitsForRoom: [(outstandingMax: Int, continuation: CheckedContinuation<Void, Never>)] = []
@@ -62,9 +64,15 @@ final class RunCoordinator: Sendable {
     private let roomMark = Atomic<Int>(0)
     /// Inputs whose nodes send their requests one by one: what waits for room must not wait for them.
     private let streams = Atomic<Int>(0)
+    /// The streamed seeds, by module. Their origins are not in `Gate.startOrigins`.
+    private let seedIndexes: [SeedIndex?]
 
-    init(laneCount: Int, moduleCount: Int, pagesMax: Int?, bytesMax: Int? = nil) {
+    init(
+        laneCount: Int, moduleCount: Int, pagesMax: Int?, bytesMax: Int? = nil,
+        seedIndexes: [SeedIndex?]? = nil
+    ) {
         self.laneCount = laneCount
+        self.seedIndexes = seedIndexes ?? Array(repeating: nil, count: moduleCount)
         pagesLeft = Atomic(pagesMax ?? .max)
         bytesLeft = Atomic(bytesMax ?? .max)
         gate = Mutex(Gate(startOrigins: Array(repeating: [], count: moduleCount)))
@@ -250,11 +258,18 @@ final class RunCoordinator: Sendable {
     }
 
     func isSeedHost(_ host: Substring) -> Bool {
+        if seedIndexes.contains(where: { $0?.contains(host: host) == true }) { return true }
         let key = FrontierKey.host(host)
         return gate.withLock { $0.seedHosts.contains(key) }
     }
 
     func isStartOrigin(_ origin: String, module: Int) -> Bool {
-        gate.withLock { $0.startOrigins[module].contains(origin) }
+        seedIndexes[module]?.contains(origin: origin) == true
+            || gate.withLock { $0.startOrigins[module].contains(origin) }
+    }
+
+    /// True for the first caller only. A run that resumes with a list can have two start inputs.
+    func claimSeedFeed(module: Int) -> Bool {
+        gate.withLock { $0.seedFeeds.insert(module).inserted }
     }
 }

@@ -11,21 +11,28 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     private static let quote = UInt8(ascii: "\"")
 
-    var lines: ArraySlice<TextFile.Line>
+    var lines: LineCursor
     let delimiter: UInt8?
 
     mutating func next() -> Row? {
-        while let line = lines.popFirst() {
-            if line.isBlankOrComment, !isDataDespiteHash(line.text) { continue }
-            var row = Row(line: line)
-            var rest = (delimiter == nil ? line.withoutComment : line.text[...]).utf8
-            repeat {
-                let cell = quotedCell(&rest) ?? plainCell(&rest)
-                row.cells.append(String(cell[...].trimmed))
-            } while rest.popFirst() != nil
-            if row.cells.contains(where: { !$0.isEmpty }) { return row }
+        while lines.remainingCount > 0 {
+            if let row = popRow() { return row }
         }
         return nil
+    }
+
+    /// Consumes one row. Nil if it is empty or a comment.
+    mutating func popRow() -> Row? {
+        guard let line = lines.popFirst(), !line.isBlankOrComment || isDataDespiteHash(line.text) else {
+            return nil
+        }
+        var row = Row(line: line)
+        var rest = (delimiter == nil ? line.withoutComment : line.text[...]).utf8
+        repeat {
+            let cell = quotedCell(&rest) ?? plainCell(&rest)
+            row.cells.append(String(cell[...].trimmed))
+        } while rest.popFirst() != nil
+        return row.cells.contains { !$0.isEmpty } ? row : nil
     }
 
     /// A table row can start with `#1` or `#N/A`. It is a comment if a space or a URL follows the `#`.

@@ -21,12 +21,14 @@ struct SeedLayout {
         "domain", "site", "hostname", "host",
     ]
 
-    static func detect(in file: TextFile) -> SeedLayout {
-        let isNamedTable = [".csv", ".tsv"].contains { file.path.lowercased().hasSuffix($0) }
-        let candidates = "\t;,|".utf8.map { SeedLayout(file, delimiter: $0) }
-        var plain = SeedLayout(file, delimiter: nil)
+    static func detect(in lines: LineCursor, name: String) -> SeedLayout {
+        let isNamedTable = [".csv", ".tsv"].contains { name.lowercased().hasSuffix($0) }
+        let candidates = "\t;,|".utf8.map { SeedLayout(lines, delimiter: $0) }
+        var plain = SeedLayout(lines, delimiter: nil)
+        var start = lines
+        let firstLine = start.popFirst()?.text ?? ""
         let tables = candidates.filter {
-            $0.isEvidentTable || file.lines[0].text.utf8.elementsEqual("sep=".utf8 + [$0.delimiter ?? 0])
+            $0.isEvidentTable || firstLine.utf8.elementsEqual("sep=".utf8 + [$0.delimiter ?? 0])
         }
         if let best = tables.max(by: { $0.score < $1.score }) { return best }
         // Commas and semicolons are legal in URLs, so only the file name can decide what remains.
@@ -50,9 +52,9 @@ struct SeedLayout {
         return plain
     }
 
-    private init(_ file: TextFile, delimiter: UInt8?) {
+    private init(_ lines: LineCursor, delimiter: UInt8?) {
         self.delimiter = delimiter
-        let rows = Array(DelimitedRows(lines: file.lines[...], delimiter: delimiter).prefix(Self.sampleRows))
+        let rows = Array(DelimitedRows(lines: lines, delimiter: delimiter).prefix(Self.sampleRows))
         data = rows.filter { $0.cells.contains(where: SeedList.looksLikeURL) }
         var counts: [Int: Int] = [:]
         for row in data {

@@ -2,7 +2,7 @@
 
 package import MocraFastPath
 
-/// The URLs of a seed list, and an account of the rows that gave none.
+/// The URLs of a seed list, and an account of the rows that gave none. `SeedReader` streams them instead.
 package struct SeedList: Sendable {
     /// Why a text is not a usable seed URL. Credentials are masked.
     package struct InvalidURL: Error {
@@ -10,7 +10,6 @@ package struct SeedList: Sendable {
     }
 
     package static let bytesMax = 1 << 30
-    private static let messagesMax = 20
     /// Endings that mark a file name, which would otherwise pass for a domain.
     private static let fileExtensions: Set<String> = [
         "csv", "tsv", "txt", "xls", "xlsx", "htm", "html", "php", "aspx", "xml", "json", "pdf", "jpg", "png",
@@ -19,62 +18,20 @@ package struct SeedList: Sendable {
     /// In file order, with duplicates.
     package private(set) var urls: [WebURL] = []
     /// Invalid rows, as `line 3: …`.
-    package private(set) var problems: [String] = []
+    package let problems: [String]
     /// Guesses about the encoding or layout.
-    package private(set) var warnings: [String] = []
+    package let warnings: [String]
 
     package init(path: String) throws(TextFileError) {
         self.init(try TextFile(path: path, bytesMax: Self.bytesMax))
     }
 
     package init(_ file: TextFile) {
-        let layout = SeedLayout.detect(in: file)
-        if let warning = layout.warning { warnings.append(warning) }
-        var invalid = 0
-        var guessedLine: Int?
-        var wideLine: Int?
-        for row in DelimitedRows(lines: file.lines[...], delimiter: layout.delimiter) {
-            let number = row.line.number
-            if row.cells == layout.header { continue }
-            if row.line.isBlankOrComment, !row.cells.contains(where: Self.looksLikeURL) { continue }
-            if !layout.header.isEmpty,
-                row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty })
-            {
-                wideLine = wideLine ?? number
-            }
-            let isPreamble = urls.isEmpty && !row.line.text.contains("/")
-            if number < layout.headerLine, !row.line.text.contains("://") { continue }
-            var cell = layout.column < row.cells.count ? row.cells[layout.column] : ""
-            // Without a header, indentation or a missing rank can shift a row's URL.
-            if cell.isEmpty, layout.header.isEmpty { cell = row.cells.first(where: Self.looksLikeURL) ?? "" }
-            do throws(InvalidURL) {
-                guard !cell.contains("\n"), !cell.contains("\t"), !cell.contains(" http://"),
-                    !cell.contains(" https://")
-                else {
-                    throw InvalidURL(message: "expected a single URL; put each on its own row")
-                }
-                urls.append(try Self.url(Self.addingScheme(to: cell) ?? cell))
-                if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {
-                    guessedLine = guessedLine ?? number
-                }
-            } catch {
-                if isPreamble, layout.headerLine == 0, layout.hasURLs, warnings.count < Self.messagesMax {
-                    warnings.append("line \(number) has no URL and was skipped as a title")
-                    continue
-                }
-                invalid += 1
-                if invalid <= Self.messagesMax { problems.append("line \(number): \(error.message)") }
-            }
+        var parser = SeedParser(file.bytes, name: file.path)
+        while parser.remainingCount > 0 {
+            if let url = parser.parseRow() { urls.append(url) }
         }
-        if invalid > Self.messagesMax { problems.append("\(invalid - Self.messagesMax) more invalid rows") }
-        if let wideLine {
-            warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
-        }
-        if let guessedLine {
-            warnings.append(
-                "line \(guessedLine) is not UTF-8 and was read as Windows-1252; if that is wrong, save the"
-                    + " file as UTF-8")
-        }
+        (problems, warnings) = (parser.problems, parser.warnings)
     }
 
     /// Parses an absolute seed URL.
@@ -99,7 +56,13 @@ package struct SeedList: Sendable {
     }
 
     /// Completes `example.org/path`. Nil unless the text starts with a domain, an IP address or localhost.
-    private static func addingScheme(to text: String) -> String? {
+    static func addingScheme(to text: String) -> String? {
+        let bytes = text.utf8.span
+        if bytes.hasPrefix(ignoringCase: "http://", at: 0) || bytes.hasPrefix(ignoringCase: "https://", at: 0)
+        {
+            return nil
+        }
+        if isPlainDomain(text) { return "https://" + text }
         let authority = text.prefix { $0 != "/" && $0 != "?" && $0 != "#" }
         var host = authority
         var port: UInt16?
@@ -120,5 +83,22 @@ package struct SeedList: Sendable {
         }
         let isSecure = port.map { $0 == 443 || $0 == 8_443 } ?? !isLocal
         return (isSecure ? "https://" : "http://") + text
+    }
+
+    /// A shortcut for the commonest entry of a large list: a lowercase ASCII domain and nothing else.
+    private static func isPlainDomain(_ text: String) -> Bool {
+        let bytes = text.utf8.span
+        var (lastLabel, isAlphabetic) = (0, true)
+        for index in bytes.indices {
+            switch bytes[index] {
+            case UInt8(ascii: "a")...UInt8(ascii: "z"): continue
+            case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"): isAlphabetic = false
+            case UInt8(ascii: ".") where index > 0: (lastLabel, isAlphabetic) = (index + 1, true)
+            default: return false
+            }
+        }
+        guard lastLabel > 0, isAlphabetic, bytes.count - lastLabel > 1 else { return false }
+        let last = String(Substring(text.utf8.suffix(bytes.count - lastLabel)))
+        return last != "localhost" && !fileExtensions.contains(last)
     }
 }

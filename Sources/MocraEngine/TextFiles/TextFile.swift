@@ -1,7 +1,5 @@
 // The one reader for text files that users save: seed lists, cookies, proxies, keys and secrets.
 
-import Glibc
-
 /// Why a text file cannot be used. Never quotes the file's content.
 package struct TextFileError: Error, Sendable, Equatable, CustomStringConvertible {
     package let path: String
@@ -36,47 +34,23 @@ package struct TextFile: Sendable {
     }
 
     let path: String
-    /// Every line, without its line ending.
-    let lines: [Line]
+    /// As `LineDecoder` returns them.
+    let bytes: [UInt8]
 
     /// Reads a file or pipe.
     package init(path: String, bytesMax: Int = 16 << 20) throws(TextFileError) {
-        guard !path.utf8.contains(0) else { throw Self.systemError(EINVAL, path) }
-        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw Self.systemError(errno, path) }
-        defer { close(descriptor) }
-        try self.init(descriptor: descriptor, name: path, bytesMax: bytesMax)
-    }
-
-    /// Reads a descriptor to its end and leaves it open.
-    package init(descriptor: Int32, name: String, bytesMax: Int) throws(TextFileError) {
-        let tooLarge = TextFileError(path: name, reason: "the file is larger than \(bytesMax >> 20) MiB")
-        var status = stat()
-        if unsafe fstat(descriptor, &status) == 0, status.st_size > bytesMax { throw tooLarge }
-        var bytes: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 1 << 14)
-        while true {
-            let count = unsafe read(descriptor, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw Self.systemError(errno, name) }
-            if count == 0 { break }
-            guard bytes.count + count <= bytesMax else { throw tooLarge }
-            bytes += buffer[..<count]
-        }
-        try self.init(bytes, name: name)
+        self.path = path
+        bytes = try TextReader(path: path, bytesMax: bytesMax).read(countMin: .max)
     }
 
     init(_ bytes: [UInt8], name: String) throws(TextFileError) {
-        let text = Self.transcodingUTF16(bytes)
-        guard !text.contains(0) else {
-            throw TextFileError(
-                path: name, reason: "not UTF-8 or UTF-16 text; decompress the file or export it as plain text"
-            )
-        }
+        var decoder = LineDecoder(name: name)
         path = name
-        // DOS tools end a file with Ctrl-Z.
-        lines = Self.lines(of: text.last == 0x1A ? text.dropLast() : text)
+        self.bytes = try decoder.decode(bytes, isLast: true)
     }
+
+    /// Every line, without its line ending. Complexity: O(n).
+    var lines: [Line] { Self.lines(of: bytes) }
 
     /// All lines, joined by line feeds.
     package var text: String { lines.map(\.text).joined(separator: "\n") }
@@ -104,47 +78,12 @@ package struct TextFile: Sendable {
         throw TextFileError(path: path, reason: "line \(line.number) is not UTF-8; save the file as UTF-8")
     }
 
-    /// Splits at LF, CRLF and CR. Concatenated files can have a byte order mark on any line.
+    /// Splits at LF, CRLF and CR. An empty line follows a final line ending.
     static func lines(of bytes: [UInt8]) -> [Line] {
+        var cursor = LineCursor(bytes)
         var lines: [Line] = []
-        var start = 0
-        while start <= bytes.count {
-            var end = start
-            while end < bytes.count, bytes[end] != 0x0A, bytes[end] != 0x0D { end += 1 }
-            var line = bytes[start..<end]
-            while line.starts(with: [0xEF, 0xBB, 0xBF]) { line.removeFirst(3) }
-            let text = String(validating: line, as: UTF8.self)
-            lines.append(
-                Line(
-                    number: lines.count + 1,
-                    text: text ?? String(decoding: decode(Array(line), from: .windows1252), as: UTF8.self),
-                    hasGuessedEncoding: text == nil))
-            start = end + (end + 1 < bytes.count && bytes[end] == 0x0D && bytes[end + 1] == 0x0A ? 2 : 1)
-        }
+        while let line = cursor.popFirst() { lines.append(line) }
+        if [nil, 0x0A, 0x0D].contains(bytes.last) { lines.append(Line(number: cursor.number, text: "")) }
         return lines
-    }
-
-    /// Converts UTF-16 to UTF-8 and returns anything else unchanged.
-    private static func transcodingUTF16(_ bytes: [UInt8]) -> [UInt8] {
-        // Without a byte order mark, ASCII in UTF-16 shows as a NUL in every other byte.
-        let zeros = bytes.prefix(4).map { $0 == 0 }
-        if bytes.starts(with: [0xFF, 0xFE, 0, 0]) { return bytes }
-        if bytes.starts(with: [0xFF, 0xFE]) || zeros == [false, true, false, true] {
-            return decode(bytes, from: .utf16LittleEndian)
-        }
-        if bytes.starts(with: [0xFE, 0xFF]) || zeros == [true, false, true, false] {
-            return decode(bytes, from: .utf16BigEndian)
-        }
-        return bytes
-    }
-
-    private static func decode(_ bytes: [UInt8], from encoding: CharacterEncoding) -> [UInt8] {
-        TextDecoder.decode(bytes.span, from: encoding)
-    }
-
-    private static func systemError(_ code: Int32, _ path: String) -> TextFileError {
-        TextFileError(
-            path: path, reason: "the file cannot be read: \(SmallFile.Failure(code: code).reason)",
-            isMissing: code == ENOENT)
     }
 }

@@ -1,0 +1,77 @@
+/// Turns the chunks of a text file into whole lines. Converts UTF-16 to UTF-8 and leaves other bytes alone.
+struct LineDecoder {
+    private static let lineBytesMax = 16 << 20
+
+    private let name: String
+    /// Nil until the first four bytes have arrived.
+    private var encoding: CharacterEncoding?
+    /// Input that ends in the middle of a character.
+    private var undecoded: [UInt8] = []
+    /// Decoded text after the last line ending.
+    private var partialLine: [UInt8] = []
+
+    init(name: String) { self.name = name }
+
+    /// The lines that `chunk` completes, with their line endings.
+    mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
+        let decoded = transcode(chunk, isLast: isLast)
+        guard !decoded.contains(0) else {
+            throw TextFileError(
+                path: name, reason: "not UTF-8 or UTF-16 text; decompress the file or export it as plain text"
+            )
+        }
+        var text = partialLine + decoded
+        partialLine = []
+        if isLast {
+            // DOS tools end a file with Ctrl-Z.
+            if text.last == 0x1A { text.removeLast() }
+            return text
+        }
+        // A final CR may be half of a CRLF.
+        let settled = text.last == 0x0D ? text.dropLast() : text[...]
+        let end = settled.lastIndex { $0 == 0x0A || $0 == 0x0D }.map { $0 + 1 } ?? 0
+        partialLine = Array(text[end...])
+        guard partialLine.count <= Self.lineBytesMax else {
+            throw TextFileError(
+                path: name,
+                reason: "a line is longer than \(Self.lineBytesMax >> 20) MiB; put each entry on its own line"
+            )
+        }
+        text.removeLast(partialLine.count)
+        return text
+    }
+
+    private mutating func transcode(_ chunk: [UInt8], isLast: Bool) -> [UInt8] {
+        var bytes = undecoded.isEmpty ? chunk : undecoded + chunk
+        undecoded = []
+        guard let encoding = encoding ?? (bytes.count >= 4 || isLast ? Self.detect(bytes) : nil) else {
+            undecoded = bytes
+            return []
+        }
+        self.encoding = encoding
+        guard encoding != .utf8 else { return bytes }
+        if !isLast {
+            var end = bytes.count & ~1
+            let highByte = encoding == .utf16LittleEndian ? end - 1 : end - 2
+            // A high surrogate waits for its low one.
+            if end > 0, bytes[highByte] & 0xFC == 0xD8 { end -= 2 }
+            undecoded = Array(bytes[end...])
+            bytes.removeLast(undecoded.count)
+        }
+        return TextDecoder.decode(bytes.span, from: encoding)
+    }
+
+    private static func detect(_ bytes: [UInt8]) -> CharacterEncoding {
+        // Without a byte order mark, ASCII in UTF-16 shows as a NUL in every other byte.
+        let zeros = bytes.prefix(4).map { $0 == 0 }
+        // UTF-32 stays undecoded, and is refused for its NULs.
+        if bytes.starts(with: [0xFF, 0xFE, 0, 0]) { return .utf8 }
+        if bytes.starts(with: [0xFF, 0xFE]) || zeros == [false, true, false, true] {
+            return .utf16LittleEndian
+        }
+        if bytes.starts(with: [0xFE, 0xFF]) || zeros == [true, false, true, false] {
+            return .utf16BigEndian
+        }
+        return .utf8
+    }
+}

@@ -1,0 +1,127 @@
+import MocraFastPath
+
+/// Finds the URL in each row of a seed list, and keeps an account of the rows that gave none.
+struct SeedParser {
+    private static let messagesMax = 20
+
+    private let layout: SeedLayout
+    private var rows: DelimitedRows
+    private var hasURLs = false
+    private var firstProblems: [String] = []
+    private var firstWarnings: [String]
+    private var invalidCount = 0
+    private var guessedLine: Int?
+    private var wideLine: Int?
+
+    /// - Parameter text: The list's first lines, which decide its layout.
+    init(_ text: [UInt8], name: String) {
+        let lines = LineCursor(text)
+        layout = SeedLayout.detect(in: lines, name: name)
+        rows = DelimitedRows(lines: lines, delimiter: layout.delimiter)
+        firstWarnings = layout.warning.map { [$0] } ?? []
+    }
+
+    /// Bytes that have not been parsed yet.
+    var remainingCount: Int { rows.lines.remainingCount }
+
+    /// Invalid rows, as `line 3: …`.
+    var problems: [String] {
+        let more = invalidCount - Self.messagesMax
+        return firstProblems + (more > 0 ? ["\(more) more invalid rows"] : [])
+    }
+
+    /// Guesses about the encoding or layout.
+    var warnings: [String] {
+        var warnings = firstWarnings
+        if let wideLine {
+            warnings.append("line \(wideLine) has more cells than the header; quote URLs that need it")
+        }
+        if let guessedLine {
+            warnings.append(
+                "line \(guessedLine) is not UTF-8 and was read as Windows-1252; if that is wrong, save the"
+                    + " file as UTF-8")
+        }
+        return warnings
+    }
+
+    /// Adds the next whole lines of the list.
+    mutating func append(_ text: [UInt8]) { rows.lines.append(text) }
+
+    /// Consumes one row. Nil if it has no valid URL.
+    mutating func parseRow() -> WebURL? {
+        let url = parseSimpleRow() ?? rows.popRow().flatMap { self.url(in: $0) }
+        if url != nil { hasURLs = true }
+        return url
+    }
+
+    /// The fast path for a row without quotes whose URL cell is printable ASCII. Consumes nothing if the row
+    /// needs any other rule or a message.
+    private mutating func parseSimpleRow() -> WebURL? {
+        guard rows.lines.number > layout.headerLine, let (cell, end) = simpleCell(),
+            layout.column >= layout.header.count || cell != layout.header[layout.column],
+            let url = try? SeedList.url(SeedList.addingScheme(to: cell) ?? cell)
+        else { return nil }
+        rows.lines.advance(past: end)
+        return url
+    }
+
+    /// The next line's URL cell, and where that line ends.
+    private func simpleCell() -> (cell: String, end: Int)? {
+        let (bytes, start) = (rows.lines.bytes, rows.lines.offset)
+        guard start < bytes.count, (0x21...0x7E).contains(bytes[start]), bytes[start] != UInt8(ascii: "#")
+        else { return nil }
+        // Decoded text has no NUL.
+        let (delimiter, urlColumn) = (layout.delimiter ?? 0, layout.column)
+        var (end, column, cellEnd, cellLength) = (start, 0, start, 0)
+        while end < bytes.count {
+            let byte = bytes[end]
+            if byte == 0x0A || byte == 0x0D { break }
+            if byte == UInt8(ascii: "\"") { return nil }
+            end += 1
+            if byte == delimiter {
+                column += 1
+            } else if column == urlColumn {
+                guard byte > 0x20, byte < 0x7F else { return nil }
+                (cellEnd, cellLength) = (end, cellLength + 1)
+            }
+        }
+        guard cellLength > 0, layout.header.isEmpty || column < layout.header.count || wideLine != nil else {
+            return nil
+        }
+        return (String(decoding: bytes[(cellEnd - cellLength)..<cellEnd], as: UTF8.self), end)
+    }
+
+    private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
+        let number = row.line.number
+        if row.cells == layout.header { return nil }
+        if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
+        if !layout.header.isEmpty, row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty }) {
+            wideLine = wideLine ?? number
+        }
+        if number < layout.headerLine, !row.line.text.contains("://") { return nil }
+        var cell = layout.column < row.cells.count ? row.cells[layout.column] : ""
+        // Without a header, indentation or a missing rank can shift a row's URL.
+        if cell.isEmpty, layout.header.isEmpty { cell = row.cells.first(where: SeedList.looksLikeURL) ?? "" }
+        do throws(SeedList.InvalidURL) {
+            guard !cell.contains("\n"), !cell.contains("\t"), !cell.contains(" http://"),
+                !cell.contains(" https://")
+            else {
+                throw SeedList.InvalidURL(message: "expected a single URL; put each on its own row")
+            }
+            let url = try SeedList.url(SeedList.addingScheme(to: cell) ?? cell)
+            if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {
+                guessedLine = guessedLine ?? number
+            }
+            return url
+        } catch {
+            let isPreamble = !hasURLs && !row.line.text.contains("/")
+            if isPreamble, layout.headerLine == 0, layout.hasURLs, firstWarnings.count < Self.messagesMax {
+                firstWarnings.append("line \(number) has no URL and was skipped as a title")
+                return nil
+            }
+            invalidCount += 1
+            if invalidCount <= Self.messagesMax { firstProblems.append("line \(number): \(error.message)") }
+            return nil
+        }
+    }
+}

@@ -1,0 +1,36 @@
+package import MocraFastPath
+
+/// Reads a seed list of any length in a few MiB of memory.
+package struct SeedReader {
+    /// How far ahead a quoted cell may end.
+    static let lookaheadBytes = 1 << 20
+
+    private let text: TextReader
+    private let lookaheadBytes: Int
+    private var parser: SeedParser
+
+    package init(_ text: TextReader) throws(TextFileError) {
+        try self.init(text, lookaheadBytes: Self.lookaheadBytes)
+    }
+
+    init(_ text: TextReader, lookaheadBytes: Int) throws(TextFileError) {
+        (self.text, self.lookaheadBytes) = (text, lookaheadBytes)
+        parser = SeedParser(try text.read(countMin: 4 * lookaheadBytes), name: text.name)
+    }
+
+    /// The invalid rows so far, as `line 3: …`.
+    package var problems: [String] { parser.problems }
+    /// The guesses about the encoding or layout so far.
+    package var warnings: [String] { parser.warnings }
+
+    /// The next URL in file order, including duplicates. Nil at the end.
+    package mutating func next() throws(TextFileError) -> WebURL? {
+        while true {
+            if parser.remainingCount < lookaheadBytes, !text.isAtEnd {
+                parser.append(try text.read(countMin: 2 * lookaheadBytes))
+            }
+            guard parser.remainingCount > 0 else { return nil }
+            if let url = parser.parseRow() { return url }
+        }
+    }
+}

@@ -1,0 +1,218 @@
+// Large seed lists: incremental reading, the crawl's copy, its index, and runs that stream it.
+
+import Foundation
+import MocraFastPath
+import TestSupport
+import Testing
+
+@testable import MocraEngine
+
+private func seedFile(_ urls: [String], in directory: String? = nil) throws -> SeedFile {
+    let writer = try SeedFileWriter(directory: directory)
+    for url in urls { try writer.append(try WebURL(url)) }
+    return try writer.finish()
+}
+
+private func streamed(_ urls: [String]) throws -> StreamedSeeds {
+    try StreamedSeeds([try seedFile(urls)], canonicalization: .default)
+}
+
+@Suite("Reading large seed lists")
+struct SeedReadingTests {
+    @Test func `chunks of any size decode like the whole file`() throws {
+        let text = "\u{FEFF}a😀\r\n\rb\n\r\né😀😀\rlast\u{1A}"
+        let little = text.utf16.flatMap { [UInt8($0 & 0xFF), UInt8($0 >> 8)] }
+        let big = text.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
+        for bytes in [Array(text.utf8), little, big] {
+            for size in 1...bytes.count {
+                var decoder = LineDecoder(name: "a")
+                var cursor = LineCursor([])
+                var lines: [String] = []
+                for start in stride(from: 0, through: bytes.count, by: size) {
+                    let chunk = Array(bytes[start...].prefix(size))
+                    cursor.append(try decoder.decode(chunk, isLast: chunk.count < size))
+                    while let line = cursor.popFirst() { lines.append("\(line.number) \(line.text)") }
+                }
+                #expect(lines == ["1 a😀", "2 ", "3 b", "4 ", "5 é😀😀", "6 last"], "size \(size)")
+            }
+        }
+    }
+
+    @Test func `rows, line numbers and multi-line cells survive block boundaries`() throws {
+        var text = "note,url\r\n"
+        let padding = String(repeating: "x", count: 300)
+        for row in 0..<600 {
+            text += row % 2 == 0 ? "\"a\r\n\(padding)\",h\(row).test\r\n" : "\(padding),h\(row).test\r\n"
+        }
+        text += "n,ftp://bad.test/\r\nn,last.test,extra"
+        let directory = try TemporaryDirectory()
+        let file = try TextReader(path: try directory.write("a.csv", text), bytesMax: 1 << 20)
+        var reader = try SeedReader(file, lookaheadBytes: 1_024)
+        #expect(!file.isAtEnd)
+        var hosts: [String] = []
+        while let url = try reader.next() { hosts.append(String(url.host)) }
+        #expect(hosts == (0..<600).map { "h\($0).test" } + ["last.test"])
+        #expect(reader.problems.map { $0.prefix(9) } == ["line 902:"])
+        #expect(reader.warnings.map { $0.prefix(9) } == ["line 903 "])
+    }
+
+    /// A trailing space takes a cell off the fast paths without changing its meaning.
+    @Test(arguments: ["", "1,"]) func `the fast path agrees with the general one`(prefix: String) throws {
+        var random = SeededRandom(seed: 23)
+        let parts = [
+            "http://", "HTTPS://", "a", "b", "A", "1", ".", ".", ".test", ".csv", "-", "_", ":", ":81", "/",
+            "?",
+            "#", "@", "localhost", "url", "é", "[::1]",
+        ]
+        let cells = (0..<1_500).map { _ in
+            (0..<Int.random(in: 1...4, using: &random)).map { _ in parts.randomElement(using: &random) ?? "" }
+                .joined()
+        }
+        let head =
+            (prefix.isEmpty ? "url\n" : "rank,url\n") + String(repeating: prefix + "a.test\n", count: 200)
+        let lists = try ["\n", " \n"].map { end in
+            SeedList(try TextFile(Array((head + cells.map { prefix + $0 + end }.joined()).utf8), name: "a"))
+        }
+        #expect(lists[0].urls == lists[1].urls && lists[0].urls.count > 250)
+        #expect(lists[0].problems == lists[1].problems && lists[0].warnings == lists[1].warnings)
+        for cell in cells where cell.last?.isLetter == true {
+            #expect(SeedList.addingScheme(to: cell).map { $0 + "/" } == SeedList.addingScheme(to: cell + "/"))
+        }
+    }
+
+    @Test func `the index knows exactly its hosts, origins and URLs`() throws {
+        let others = (0..<2_000).map { "https://h\($0).test/" }
+        let index = try streamed(
+            others + ["http://a.test:81/p#top", "https://a.test/?", "http://[::1]:82/", "http://[::2]/x"]
+        ).index
+        for (number, url) in others.enumerated() {
+            #expect(index.contains(try WebURL(url)) && !index.contains(host: "g\(number).test"))
+        }
+        for host in ["a.test", "[::1]", "[::2]"] { #expect(index.contains(host: host[...])) }
+        for origin in ["http://a.test:81", "https://a.test", "http://[::1]:82", "http://[::2]"] {
+            #expect(index.contains(origin: origin))
+        }
+        for origin in ["http://a.test", "https://a.test:81", "http://a.test:443", "http://[::1]"] {
+            #expect(!index.contains(origin: origin))
+        }
+        for url in ["http://a.test:81/p", "https://a.test/"] { #expect(index.contains(try WebURL(url))) }
+        for url in ["http://a.test:81/", "https://a.test/p"] { #expect(!index.contains(try WebURL(url))) }
+    }
+
+    @Test func `any damage to the copy is an error`() throws {
+        let directory = try TemporaryDirectory()
+        let file = try seedFile(["http://a.test:81/", "https://b.test/x"], in: directory.path)
+        let path = directory.path + "/" + file.record.fileName
+        let sound = Array(try Data(contentsOf: URL(fileURLWithPath: path)))
+        var damaged = sound.indices.map { Array(sound[..<$0]) } + [sound + sound]
+        for index in sound.indices {
+            for byte in "\n:/]\0".utf8 where sound[index] != byte {
+                damaged.append(sound[..<index] + [byte] + sound[(index + 1)...])
+            }
+        }
+        for bytes in damaged {
+            let copy = SeedFile(file.record, path: path, storage: .memory(bytes))
+            #expect(throws: StoreError.self) { try StreamedSeeds([copy], canonicalization: .default) }
+        }
+        try Data().write(to: URL(fileURLWithPath: path))
+        #expect(throws: StoreError.self) { try file.read(at: 0, countMax: 1) }
+    }
+}
+
+@Suite("Runs with streamed seeds")
+struct SeedStreamingTests {
+    private func run(
+        _ site: FakeSite, _ seeds: StreamedSeeds, store: MemoryStore?, sitemaps: Bool = false,
+        options: RunOptions = RunOptions(), _ change: (inout EngineConfiguration) -> Void = { _ in }
+    ) async throws -> RunSummary {
+        let engine = try Engine(
+            configuration: quickConfiguration {
+                $0.politeness.robots = .ignore
+                change(&$0)
+            })
+        var module = SiteModule(
+            starts: [try WebURL("http://first.test/")], headers: [HeaderField("Authorization", "secret")],
+            sitemaps: sitemaps)
+        module.stream(seeds)
+        try engine.register(module)
+        try engine.add(KeepingSink())
+        return try await engine.run(
+            options, downloader: FakeDownloader(site, lanes: 2), store: store.map { Reopened($0) })
+    }
+
+    @Test(arguments: [false, true])
+    func `seeds that are not read yet have their scope, credentials and depth`(isPersistent: Bool)
+        async throws
+    {
+        let site = FakeSite([
+            "http://first.test/": .page([
+                "http://late.test/", "http://late.test:81/", "http://www.late.test/",
+                "http://deep.test/other",
+                "http://moved.test/", "http://outside.test/",
+            ]),
+            "http://moved.test/": .redirect(301, "http://deep.test/seed"),
+            "http://late.test/": .page(["/child"]), "http://late.test/child": .page(["/too-deep"]),
+            "http://deep.test/seed": .page(["/child"]),
+        ])
+        // Without files, the run never reads as far as these seeds.
+        let index = try streamed(["http://late.test/", "http://deep.test/seed#top", "http://moved.test/"])
+            .index
+        let summary = try await run(
+            site, StreamedSeeds(files: [], index: index), store: isPersistent ? MemoryStore() : nil
+        ) { $0.frontier.maxDepth = 1 }
+        let trusted = [
+            "deep.test/child", "deep.test/other", "deep.test/seed", "first.test/", "late.test/",
+            "late.test/child", "moved.test/",
+        ].map { "http://" + $0 }
+        #expect(site.urls.sorted() == (trusted + ["http://late.test:81/", "http://www.late.test/"]).sorted())
+        let authorized = site.visits.filter { $0.request.headers.contains { $0.name == "Authorization" } }
+        #expect(authorized.map(\.url).sorted() == trusted)
+        #expect(site.visits.filter { !$0.request.usesSearchDomains }.map(\.host) == ["www.late.test"])
+        #expect(summary.skips == [.scope: 1, .depth: 1])
+    }
+
+    /// Every hundredth of 5,000 seeds is distinct.
+    private static let sparse = (0..<5_000).map { "http://h\($0 / 100).test/" }
+    private static let distinct = Set(sparse + ["http://first.test/"]).sorted()
+
+    @Test func `an in-memory run fetches every seed once`() async throws {
+        let site = FakeSite()
+        let summary = try await run(site, try streamed(Self.sparse), store: nil)
+        #expect(summary.outcome == .completed && site.urls.sorted() == Self.distinct)
+    }
+
+    @Test func `a resumed run continues in the list, and reads it again only for sitemaps`() async throws {
+        let (site, store, seeds) = (FakeSite(), MemoryStore(), try streamed(Self.sparse))
+        let again = RunOptions(startsAgain: true)
+        for pages in [1, 12, 25] {
+            let summary = try await run(site, seeds, store: store, options: again) {
+                $0.frontier.maxPages = pages
+            }
+            #expect(summary.outcome == .limited(.maxPages))
+        }
+        let summary = try await run(site, seeds, store: store)
+        #expect(summary.outcome == .completed && site.urls.sorted() == Self.distinct)
+        // Beside the list's own duplicates, each start input repeats the first seed.
+        #expect(summary.ledger.duplicates < 5_000)
+        let repeated = try await run(site, seeds, store: store, options: again)
+        #expect(repeated.ledger.duplicates == summary.ledger.duplicates + 1)
+        _ = try await run(site, seeds, store: store, sitemaps: true, options: again)
+        #expect(site.urls.count { $0.hasSuffix("/robots.txt") } == Self.distinct.count)
+    }
+
+    @Test func `start origins are stored one by one, beside the released format`() throws {
+        let store = MemoryStore()
+        let opening = try RunOpening(
+            store, [try CompiledModule(SiteModule(starts: []))], newRun: RunIdentifier(high: 1, low: 1))
+        let frontier = FrontierStore(
+            store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: nil)
+        var (batch, row) = (StoreBatch(), RowWriter())
+        row.number(1)
+        row.text("http://old.test")
+        batch.put(.meta, Array("origins/\(opening.modules.number(module: 0, node: 0))".utf8), row.bytes)
+        frontier.putOrigins(["http://a.test"], module: 0, &batch)
+        frontier.putOrigins(["https://b.test:8"], module: 0, &batch)
+        try store.write(batch, durably: false)
+        #expect(try frontier.origins(module: 0) == ["http://old.test", "http://a.test", "https://b.test:8"])
+    }
+}
