@@ -4,7 +4,9 @@
 
 #include <string.h>
 
+#include "attributes.h"
 #include "bytes.h"
+#include "skip.h"
 #include "words.h"
 
 // Attributes
@@ -29,17 +31,24 @@ static int link_attribute(const uint8_t *name, size_t length) {
     }
 }
 
-void mocra_html_link_attributes_find(const uint8_t *data, mocra_html_range attributes,
+// Returns where the attributes end: at the tag's ">", or at `end`.
+static uint32_t read_link_attributes(const uint8_t *data, uint32_t at, uint32_t end,
                                      mocra_html_link_attributes *out) {
     mocra_html_attribute found;
-    uint32_t at = attributes.start;
+    bool closes_itself;
     out->present = 0;
-    while (mocra_html_attribute_next(data, &at, attributes.end, &found)) {
+    while (next_attribute(data, &at, end, &found, &closes_itself)) {
         int which = link_attribute(data + found.name.start, found.name.end - found.name.start);
         if (which < 0 || (out->present & 1u << which) != 0) continue;
         out->present |= 1u << which;
         out->values[which] = found.value;
     }
+    return at;
+}
+
+void mocra_html_link_attributes_find(const uint8_t *data, mocra_html_range attributes,
+                                     mocra_html_link_attributes *out) {
+    read_link_attributes(data, attributes.start, attributes.end, out);
 }
 
 static bool is_text(const uint8_t *data, mocra_html_range range, const char *wanted) {
@@ -218,4 +227,20 @@ void mocra_html_reader_next(mocra_html_reader *reader, mocra_html_token *out, mo
         *is_foreign = started(reader, out, *element);
     else
         ended(reader, out, *element);
+}
+
+bool mocra_html_reader_skip_to_anchor(mocra_html_reader *reader, mocra_html_link_attributes *out) {
+    mocra_html_tokenizer *tokenizer = &reader->tokenizer;
+    // In a template or in foreign content, any tag may matter.
+    if (tokenizer->state != MOCRA_HTML_IN_DATA || reader->templates > 0 || reader->contexts_count > 0)
+        return false;
+    const uint8_t *data = tokenizer->data;
+    uint32_t length = tokenizer->length;
+    uint32_t at = tokenizer->at = mocra_html_skip_inert(data, tokenizer->at, length);
+    if (length - at < 3 || data[at] != '<' || lower(data[at + 1]) != 'a' || !is(data[at + 2], ENDS_TAG_NAME))
+        return false;
+    at = read_link_attributes(data, at + 2, length, out);
+    if (at == length) return false;
+    tokenizer->at = at + 1;
+    return true;
 }

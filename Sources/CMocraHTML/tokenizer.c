@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "attributes.h"
 #include "bytes.h"
 
 #define SPACES (SPACE | ENDS_TAG_NAME | ENDS_ATTRIBUTE_NAME | ENDS_UNQUOTED_VALUE)
@@ -29,48 +30,12 @@ void mocra_html_tokenizer_init(mocra_html_tokenizer *tokenizer, const uint8_t *d
     };
 }
 
-static uint32_t skip_spaces(const uint8_t *data, uint32_t at, uint32_t end) {
-    while (at < end && is(data[at], SPACE)) at++;
-    return at;
-}
-
 static bool starts_with(const mocra_html_tokenizer *tokenizer, uint32_t at, const char *wanted,
                         uint32_t length) {
     return tokenizer->length - at >= length && memcmp(tokenizer->data + at, wanted, length) == 0;
 }
 
 // Attributes
-
-// Sections 13.2.5.32 to 40. False at the tag's ">" or at the end of the bytes, where `at` then is.
-static bool next_attribute(const uint8_t *data, uint32_t *place, uint32_t end, mocra_html_attribute *out,
-                           bool *closes_itself) {
-    uint32_t at = *place;
-    for (;; at++) {
-        at = skip_spaces(data, at, end);
-        if (at == end || data[at] != '/') break;
-        if (at + 1 < end && data[at + 1] == '>') *closes_itself = true;
-    }
-    *place = at;
-    if (at == end || data[at] == '>') return false;
-    out->name.start = at;  // An equals sign in front belongs to the name.
-    out->name.end = at = find_end(data, at + 1, end, ENDS_ATTRIBUTE_NAME);
-    out->value = (mocra_html_range){at, at};
-    *place = at;
-    at = skip_spaces(data, at, end);
-    if (at == end || data[at] != '=') return true;
-    at = skip_spaces(data, at + 1, end);
-    if (at < end && (data[at] == '"' || data[at] == '\'')) {
-        out->value.start = at + 1;
-        out->value.end = find_byte(data, at + 1, end, data[at]);
-        at = out->value.end < end ? out->value.end + 1 : end;
-    } else {
-        // One that is missing, before ">", is empty.
-        out->value.start = at;
-        out->value.end = at = find_end(data, at, end, ENDS_UNQUOTED_VALUE);
-    }
-    *place = at;
-    return true;
-}
 
 bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
     bool closes_itself;

@@ -1,8 +1,8 @@
 // folder: CMocraHTML
-// sources: tokenizer.c reader.c elements.c text.c references_table.c
+// sources: tokenizer.c reader.c skip.c elements.c text.c references_table.c
 // libFuzzer entry for HTML. Checks what must hold for any bytes: tokens and attributes in order and inside
 // the document, an end after as many tokens as there are bytes at most, and texts that decode within their
-// bound.
+// bound. Skipping to anchors must find the same links as reading every token.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -46,6 +46,43 @@ static uint32_t check_attributes(const uint8_t *data, mocra_html_range attribute
     return attributes.end;
 }
 
+static uint64_t add_links(uint64_t hash, mocra_html_element element,
+                          const mocra_html_link_attributes *links) {
+    hash = (hash ^ element) * 0x100000001B3;
+    for (int i = 0; i < MOCRA_HTML_LINK_ATTRIBUTES; i++) {
+        if ((links->present & 1u << i) == 0) continue;
+        hash = (hash ^ ((uint64_t)links->values[i].start << 32 | links->values[i].end)) * 0x100000001B3 + 1;
+    }
+    return hash;
+}
+
+// A hash of the start tags that link extraction reads.
+static uint64_t links_hash(const uint8_t *data, size_t size, bool is_xml, bool skips) {
+    mocra_html_reader reader;
+    mocra_html_reader_init(&reader, data, size);
+    reader.is_xml = is_xml;
+    uint64_t hash = 0;
+    for (;;) {
+        mocra_html_link_attributes links;
+        if (skips && mocra_html_reader_skip_to_anchor(&reader, &links)) {
+            hash = add_links(hash, MOCRA_HTML_A, &links);
+            continue;
+        }
+        mocra_html_token token;
+        mocra_html_element element;
+        bool is_foreign;
+        mocra_html_reader_next(&reader, &token, &element, &is_foreign);
+        if (token.kind == MOCRA_HTML_END) return hash;
+        bool is_read = element == MOCRA_HTML_A || element == MOCRA_HTML_AREA || element == MOCRA_HTML_BASE ||
+                       element == MOCRA_HTML_FRAME || element == MOCRA_HTML_IFRAME ||
+                       element == MOCRA_HTML_LINK || element == MOCRA_HTML_META ||
+                       element == MOCRA_HTML_TITLE;
+        if (token.kind != MOCRA_HTML_START_TAG || !is_read || reader.templates > 0) continue;
+        mocra_html_link_attributes_find(data, token.attributes, &links);
+        hash = add_links(hash + is_foreign, element, &links);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
     uint8_t *data = malloc(size + (size == 0));
     memcpy(data, input, size);
@@ -71,6 +108,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
             decode(data, token.content, token.kind == MOCRA_HTML_TEXT ? token.form : MOCRA_HTML_FORM_RAW);
         }
     }
+    bool is_xml = size % 4 == 0;
+    REQUIRE(links_hash(data, size, is_xml, true) == links_hash(data, size, is_xml, false));
     free(data);
     return 0;
 }

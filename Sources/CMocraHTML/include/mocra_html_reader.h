@@ -61,4 +61,9 @@ typedef struct mocra_html_link_attributes {
 void mocra_html_link_attributes_find(const uint8_t *data, mocra_html_range attributes,
                                      mocra_html_link_attributes *out);
 
+// A shortcut for link extraction: skips text, and tags that neither refer to a URL nor change how the rest is
+// read. Returns true after consuming an HTML `a` start tag, whose attributes are then in `out`. Returns false
+// where mocra_html_reader_next has to read the next token.
+bool mocra_html_reader_skip_to_anchor(mocra_html_reader *reader, mocra_html_link_attributes *out);
+
 #endif
