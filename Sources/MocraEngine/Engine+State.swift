@@ -130,8 +130,7 @@ extension Engine {
         let opening = try RunOpening(
             store, modules, newRun: options.run ?? RunIdentifier(using: &system), names)
         let frontier = FrontierStore(
-            store, run: opening.run, counts: opening.counts, modules: opening.modules,
-            maxDepth: configuration.frontier.maxDepth,
+            opening, maxDepth: configuration.frontier.maxDepth,
             ordersByDepth: configuration.frontier.strategy == .breadth)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         frontier.trace = options.trace

@@ -401,6 +401,7 @@ public final class Engine: Sendable {
             moduleTurnMs: configuration.crawler.moduleTurnMs, fetchTimeoutMs: fetch.timeoutMs,
             workersMax: workersMax, seed: options.seed ?? system.next(),
             heldMax: (frontier.memoryBudgetMb << 20) / RunContext.heldBytes / laneCount,
+            seenCacheBytes: (frontier.memoryBudgetMb << 20) / 8 / laneCount,
             durable: state?.durableRun(RunArchive.others(sinks), coordinator),
             restartedAt: restartedAt, board: state?.board, sessions: sessions,
             sessionPools: SessionPoolKeeper.all(of: modules, sessions),

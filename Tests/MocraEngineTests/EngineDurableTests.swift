@@ -296,9 +296,10 @@ struct EngineDeadLetterTests {
         _ = try await run(site, directory.path, maxPages: 1)
         let store = try RocksDBStore(path: directory.path + "/store")
         var keys: [FrontierKey] = []
-        try store.scan(.frontier, from: [], below: nil, reversed: false) { key, value in
+        let start = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
+        try FrontierTable(store, .sharded).scan(from: start) { key, value in
             do throws(RowError) {
-                if try FrontierRow(value).request.url.path == "/1" { keys.append(try FrontierKey(key)) }
+                if try FrontierRow(value).request.url.path == "/1" { keys.append(key) }
             } catch {
                 Issue.record(error)
             }

@@ -11,8 +11,7 @@ struct EngineRetentionTests {
     private func frontier(_ store: any Store) throws -> FrontierStore {
         let modules = [try CompiledModule(SiteModule(starts: []))]
         let opening = try RunOpening(store, modules, newRun: RunIdentifier(high: 1, low: 2))
-        return FrontierStore(
-            store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: nil)
+        return FrontierStore(opening, maxDepth: nil)
     }
 
     private func rows(_ store: any Store) throws -> [UInt64] {

@@ -1,4 +1,4 @@
-// The durable frontier takes each URL once, whatever its cache has room for.
+// The durable frontier takes each URL once.
 
 import MocraFastPath
 import TestSupport
@@ -10,13 +10,10 @@ import Testing
 struct FrontierStoreTests {
     private let store = MemoryStore()
 
-    /// The smallest cache there is: most of what it was told is pushed out at once.
     private func frontier(maxDepth: Int? = nil) throws -> FrontierStore {
         let modules = [try CompiledModule(SiteModule(starts: []))]
         let opening = try RunOpening(store, modules, newRun: RunIdentifier(high: 1, low: 2))
-        return FrontierStore(
-            store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: maxDepth,
-            cacheEntries: 1)
+        return FrontierStore(opening, maxDepth: maxDepth)
     }
 
     private func candidate(_ number: Int, depth: Int = 1) throws -> FrontierStore.Candidate {
@@ -48,7 +45,7 @@ struct FrontierStoreTests {
         let queued = try #require(
             try frontier.admit([(try candidate(1, depth: 5), nil)], parentLog: 1, &batch).queued.first)
         let moment = WallClockInstant(milliseconds: 1_800_000_000_000)
-        frontier.update(queued.candidate, RequestTries(starts: 2, retries: 2), notBefore: moment, &batch)
+        try frontier.update(queued.candidate, RequestTries(starts: 2, retries: 2), notBefore: moment, &batch)
         try store.write(batch, durably: true)
         batch.removeAll()
         let moved = try #require(
@@ -67,11 +64,12 @@ struct FrontierStoreTests {
         let admission = try frontier.admit([(try candidate(1), nil)], parentLog: 1, &batch)
         let queued = try #require(admission.queued.first?.candidate)
         let place = try #require(queued.payload.place)
-        frontier.settle(place, identity: queued.identity, depth: 1, .done, log: 1, &batch)
+        let request = queued.payload.request
+        try frontier.settle(request, at: place, identity: queued.identity, depth: 1, .done, log: 1, &batch)
         for number in 2..<20 {
             _ = try frontier.admit([(try candidate(number), nil)], parentLog: 1, &batch)
         }
         #expect(try frontier.admit([(try candidate(1), nil)], parentLog: 1, &batch).newCount == 0)
-        #expect(try frontier.seenRow(try #require(queued.identity))?.fate == .done)
+        #expect(try frontier.seenRow(try #require(queued.identity), of: request)?.fate == .done)
     }
 }

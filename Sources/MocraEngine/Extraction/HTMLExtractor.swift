@@ -22,6 +22,14 @@ package enum HTMLExtractor {
         of bytes: RawSpan, documentURL: WebURL, charset: String?, isXML: Bool = false,
         limits: ExtractionLimits = ExtractionLimits()
     ) -> PageFacts {
+        scan(bytes, documentURL: documentURL, charset: charset, isXML: isXML, limits: limits).facts
+    }
+
+    /// As `facts`, leaving most links unresolved.
+    static func scan(
+        _ bytes: RawSpan, documentURL: WebURL, charset: String?, isXML: Bool,
+        limits: ExtractionLimits = ExtractionLimits()
+    ) -> PageScan {
         builder(of: bytes, charset: charset, isXML: isXML, limits: limits).finish(documentURL: documentURL)
     }
 
@@ -61,7 +69,11 @@ private struct HTMLPage {
         var token = mocra_html_token()
         var element = MOCRA_HTML_OTHER
         var isForeign = false
+        var anchor = HTMLLinkAttributes()
         while true {
+            while !builder.isTitleOpen, unsafe mocra_html_reader_skip_to_anchor(&reader, &anchor.found) {
+                unsafe refer(.a, MOCRA_HTML_WITH_HREF, anchor, data, &builder)
+            }
             unsafe mocra_html_reader_next(&reader, &token, &element, &isForeign)
             switch token.kind {
             case MOCRA_HTML_END: return
@@ -83,16 +95,17 @@ private struct HTMLPage {
         _ element: mocra_html_element, _ token: mocra_html_token, _ data: UnsafePointer<UInt8>,
         isForeign: Bool, _ builder: inout PageFactsBuilder
     ) {
+        var found: HTMLLinkAttributes { unsafe HTMLLinkAttributes(token, data) }
         switch element {
         case MOCRA_HTML_TITLE where !isForeign: builder.titleOpened()
         case MOCRA_HTML_A where isForeign:
-            unsafe refer(.a, MOCRA_HTML_WITH_HREF, or: MOCRA_HTML_WITH_XLINK_HREF, token, data, &builder)
-        case MOCRA_HTML_A: unsafe refer(.a, MOCRA_HTML_WITH_HREF, token, data, &builder)
+            unsafe refer(.a, MOCRA_HTML_WITH_HREF, or: MOCRA_HTML_WITH_XLINK_HREF, found, data, &builder)
+        case MOCRA_HTML_A: unsafe refer(.a, MOCRA_HTML_WITH_HREF, found, data, &builder)
         // The others are not HTML's there.
         case _ where isForeign: break
-        case MOCRA_HTML_AREA: unsafe refer(.area, MOCRA_HTML_WITH_HREF, token, data, &builder)
-        case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, token, data, &builder)
-        case MOCRA_HTML_FRAME: unsafe refer(.frame, MOCRA_HTML_WITH_SRC, token, data, &builder)
+        case MOCRA_HTML_AREA: unsafe refer(.area, MOCRA_HTML_WITH_HREF, found, data, &builder)
+        case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
+        case MOCRA_HTML_FRAME: unsafe refer(.frame, MOCRA_HTML_WITH_SRC, found, data, &builder)
         case MOCRA_HTML_LINK:
             unsafe with(token, data, MOCRA_HTML_WITH_REL, MOCRA_HTML_WITH_HREF, &builder) {
                 $0.link(rel: $1, href: $2)
@@ -105,7 +118,6 @@ private struct HTMLPage {
                 $0.meta(name: $1, content: $2)
             }
         case MOCRA_HTML_BASE:
-            let found = unsafe HTMLLinkAttributes(token, data)
             guard let href = found[MOCRA_HTML_WITH_HREF] else { return }
             unsafe scratch.decode(data, href, MOCRA_HTML_FORM_ATTRIBUTE)
             builder.base(href: scratch.span)
@@ -115,11 +127,17 @@ private struct HTMLPage {
 
     private mutating func refer(
         _ kind: PageLink.Kind, _ attribute: mocra_html_link_attribute,
-        or other: mocra_html_link_attribute? = nil, _ token: mocra_html_token,
+        or other: mocra_html_link_attribute? = nil, _ found: HTMLLinkAttributes,
         _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
     ) {
-        let found = unsafe HTMLLinkAttributes(token, data)
         guard let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
+        let written = unsafe UnsafeBufferPointer(
+            start: data + Int(url.start), count: Int(url.end - url.start))
+        if found[MOCRA_HTML_WITH_REL] == nil,
+            unsafe mocra_html_text_is_plain(written.baseAddress, written.count, MOCRA_HTML_FORM_ATTRIBUTE)
+        {
+            return unsafe builder.reference(kind, to: written.span, rel: nil)
+        }
         unsafe scratch.decode(data, url, MOCRA_HTML_FORM_ATTRIBUTE)
         guard let rel = found[MOCRA_HTML_WITH_REL] else {
             return builder.reference(kind, to: scratch.span, rel: nil)
@@ -144,7 +162,9 @@ private struct HTMLPage {
 
 /// Where the values of a tag's attributes stand.
 private struct HTMLLinkAttributes {
-    private var found = mocra_html_link_attributes()
+    var found = mocra_html_link_attributes()
+
+    init() {}
 
     init(_ token: mocra_html_token, _ data: UnsafePointer<UInt8>) {
         unsafe mocra_html_link_attributes_find(data, token.attributes, &found)

@@ -75,14 +75,26 @@ struct PageFactsBuilder {
     /// counts is not known here, so descriptions with such a word are kept as well.
     mutating func meta(name: Span<UInt8>, content: Span<UInt8>) {
         guard robots.count < Self.robotsMax, name.count + content.count <= Self.robotsBytesMax,
-            content.contains(ignoringCase: "noindex") || content.contains(ignoringCase: "nofollow")
-                || content.contains(ignoringCase: "none")
-                || content.contains(ignoringCase: "unavailable_after")
+            Self.hasRobotsDirective(content)
         else { return }
         robots.append(
             PageRobotsMeta(
                 name: String(decoding: Self.copy(name), as: UTF8.self),
                 content: String(decoding: Self.copy(content), as: UTF8.self)))
+    }
+
+    private static func hasRobotsDirective(_ content: Span<UInt8>) -> Bool {
+        // The second letter of a directive is an "o" or an "n".
+        for index in 0..<max(0, content.count - 1) where content[index + 1] | 0x21 == UInt8(ascii: "o") {
+            if content.hasPrefix(ignoringCase: "noindex", at: index)
+                || content.hasPrefix(ignoringCase: "nofollow", at: index)
+                || content.hasPrefix(ignoringCase: "none", at: index)
+                || content.hasPrefix(ignoringCase: "unavailable_after", at: index)
+            {
+                return true
+            }
+        }
+        return false
     }
 
     /// A `base` element with `href`. The first one decides, even when it turns out not to parse.
@@ -128,7 +140,7 @@ struct PageFactsBuilder {
     // MARK: Result
 
     /// Resolves everything against the page's base URL.
-    consuming func finish(documentURL: WebURL) -> PageFacts {
+    consuming func finish(documentURL: WebURL) -> PageScan {
         var base = documentURL
         if let baseHref, !baseHref.isEmpty,
             let url = try? WebURL(utf8: baseHref.span, base: documentURL, queryEncoding: queryEncoding)
@@ -136,7 +148,8 @@ struct PageFactsBuilder {
             base = url  // One that does not parse leaves the document's URL (HTML Standard, section 2.4.2).
         }
         var facts = PageFacts(baseURL: base)
-        facts.links.reserveCapacity(references.count)
+        var links = PageLinks(
+            base: base, queryEncoding: queryEncoding, arena: arena, capacity: references.count)
         facts.skippedLinks = skippedLinks
         facts.robots = robots
         facts.isTruncated = isTruncated
@@ -144,27 +157,23 @@ struct PageFactsBuilder {
         let baseBytes = base.href.utf8.count
         let bytes = arena.span
         for reference in references {
-            // Why a reference is no http URL is of no use to a crawl; how many there are is.
-            let written = bytes.extracting(reference.start..<reference.end)
-            let url = try? WebURL(utf8: written, base: base, queryEncoding: queryEncoding)
+            let length = links.append(
+                reference.start..<reference.end, kind: reference.kind, nofollow: reference.nofollow)
             // A short link costs the length of the base as well, even one like ".." that leaves little of it.
-            linkBytes += max(url?.href.utf8.count ?? 0, baseBytes)
+            linkBytes += max(length ?? 0, baseBytes)
             guard linkBytes <= limits.linkBytesMax else {
+                if length != nil { links.removeLast() }
                 facts.isTruncated = true
                 break
             }
-            guard let url else {
-                facts.skippedLinks += 1
-                continue
-            }
-            facts.links.append(PageLink(url: url, kind: reference.kind, nofollow: reference.nofollow))
+            if length == nil { facts.skippedLinks += 1 }
         }
         for range in canonicals where facts.canonical == nil {
             let url = try? WebURL(utf8: bytes.extracting(range), base: base, queryEncoding: queryEncoding)
-            facts.canonical = url?.href  // As above.
+            facts.canonical = url?.href  // One that does not parse is ignored.
         }
         facts.title = boundedTitle()
-        return facts
+        return PageScan(summary: facts, links: links)
     }
 
     /// The title cut to its bound where a character begins.
@@ -186,8 +195,8 @@ struct PageFactsBuilder {
         }
         if references.isEmpty {
             // What most pages need, at once.
-            references.reserveCapacity(24)
-            arena.reserveCapacity(960)
+            references.reserveCapacity(128)
+            arena.reserveCapacity(4_096)
         }
         let range = store(url)
         references.append(

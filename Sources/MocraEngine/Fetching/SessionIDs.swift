@@ -64,6 +64,13 @@ enum SessionIDs {
         return removal.count > 0 ? removal : nil
     }
 
+    /// Whether the URL has a parameter that `removal` would consider.
+    static func mayOccur(in url: WebURL) -> Bool {
+        var matches: [Match] = []
+        if hasParameters(url) { find(in: url, request: 0, &matches) }
+        return !matches.isEmpty
+    }
+
     private static func hasParameters(_ url: WebURL) -> Bool {
         unsafe url.href.withCString { unsafe strchr($0, Int32(UInt8(ascii: "="))) != nil }
     }

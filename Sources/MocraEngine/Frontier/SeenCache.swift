@@ -1,62 +1,69 @@
-// Fingerprints that are known to be in the seen-set, as many as fit: what makes a URL found again cheap.
-// Must not know the store. Pure; a miss says nothing.
-
 import MocraFastPath
 
-/// A table of fixed size in which new entries push out old ones.
+/// Fingerprints that are known to be in the seen set, so that a repeated link costs no store lookup. A miss
+/// says nothing.
 ///
-/// Shape: sets of four; an entry is a fingerprint and the smallest depth it was found at.
-/// Complexity: O(1).
+/// Shape: a set-associative table that evicts the least recently used entry of a set. It starts small and
+/// grows up to its limit. Complexity: O(1), amortised.
 struct SeenCache: Sendable {
-    private static let ways = 4
+    /// A fingerprint whose lowest byte is replaced by the smallest depth that it was found at, plus one.
+    private struct Entry: Sendable {
+        var high: UInt64 = 0
+        var lowAndDepth: UInt64 = 0
 
-    /// Pairs of words; a fingerprint of two noughts is none.
-    private var words: [UInt64]
-    private var depths: [UInt32]
-    private let mask: Int
-    /// Where the next one in a full set goes.
-    private var turn = 0
+        var depthCode: UInt64 { lowAndDepth & 0xFF }
+        var isEmpty: Bool { depthCode == 0 }
 
-    /// - Parameter entries: rounded up to a power of two. An entry takes 20 bytes.
-    init(entries: Int) {
-        var sets = 1
-        while sets * Self.ways < entries { sets *= 2 }
-        mask = sets - 1
-        words = Array(repeating: 0, count: sets * Self.ways * 2)
-        depths = Array(repeating: 0, count: sets * Self.ways)
-    }
-
-    /// The smallest depth that the URL was noted with; nil when it is not there.
-    func depth(of identity: URLFingerprint) -> Int? {
-        let start = start(identity)
-        for place in start..<start + Self.ways
-        where words[2 * place] == identity.high && words[2 * place + 1] == identity.low {
-            return Int(depths[place])
+        func matches(_ identity: URLFingerprint) -> Bool {
+            high == identity.high && (lowAndDepth ^ identity.low) >> 8 == 0 && !isEmpty
         }
-        return nil
     }
 
-    /// Notes a URL, or a smaller depth of it.
-    mutating func insert(_ identity: URLFingerprint, depth: Int) {
-        guard identity.high | identity.low != 0 else { return }
-        let start = start(identity)
-        let depth = UInt32(clamping: depth)
-        var free: Int?
-        for place in start..<start + Self.ways {
-            if words[2 * place] == identity.high && words[2 * place + 1] == identity.low {
-                depths[place] = min(depths[place], depth)
-                return
-            }
-            if free == nil, words[2 * place] | words[2 * place + 1] == 0 { free = place }
+    private static let ways = 8
+    /// Stands for this depth and all greater ones.
+    private static let depthMax = 254
+
+    private var entries = [Entry](repeating: Entry(), count: 32 * ways)
+    private let entriesMax: Int
+    private var used = 0
+
+    init(bytesMax: Int) {
+        entriesMax = bytesMax / MemoryLayout<Entry>.stride
+    }
+
+    /// Records that a URL was found at `depth`. Returns the smallest depth that it was recorded with before,
+    /// or nil if the cache does not have it.
+    mutating func record(_ identity: URLFingerprint, depth: Int) -> Int? {
+        if used > entries.count / 2, entries.count * 2 <= entriesMax { grow() }
+        let start = Self.start(of: identity.low, in: entries.count)
+        var table = entries.mutableSpan
+        var place = start
+        while place < start + Self.ways - 1, !table[place].matches(identity) { place += 1 }
+        let old = table[place]
+        let isKnown = old.matches(identity)
+        while place > start {
+            table[place] = table[place - 1]
+            place -= 1
         }
-        turn = (turn + 1) % Self.ways
-        let place = free ?? start + turn
-        words[2 * place] = identity.high
-        words[2 * place + 1] = identity.low
-        depths[place] = depth
+        let code = min(UInt64(min(depth, Self.depthMax) + 1), isKnown ? old.depthCode : .max)
+        table[start] = Entry(high: identity.high, lowAndDepth: identity.low & ~0xFF | code)
+        if old.isEmpty { used += 1 }
+        guard isKnown else { return nil }
+        return old.depthCode > Self.depthMax ? .max : Int(old.depthCode) - 1
     }
 
-    private func start(_ identity: URLFingerprint) -> Int {
-        (Int(truncatingIfNeeded: identity.low) & mask) * Self.ways
+    /// Each set splits into two, which keep its order.
+    private mutating func grow() {
+        var grown = [Entry](repeating: Entry(), count: entries.count * 2)
+        for entry in entries where !entry.isEmpty {
+            var place = Self.start(of: entry.lowAndDepth, in: grown.count)
+            while !grown[place].isEmpty { place += 1 }
+            grown[place] = entry
+        }
+        entries = grown
+    }
+
+    private static func start(of low: UInt64, in count: Int) -> Int {
+        Int(truncatingIfNeeded: low >> 8) & (count - ways)
     }
 }

@@ -16,7 +16,7 @@ import MocraFastPath
 struct FrontierKey: Sendable, Hashable, Comparable {
     static let byteCount = 24
 
-    /// XXH3 of the host's name, upper half. Two hosts that share one merely lie together.
+    /// `KeyLayout.hostKey`.
     var host: UInt64
     /// The priority turned over: the highest is 0.
     var order: UInt32
@@ -32,8 +32,8 @@ struct FrontierKey: Sendable, Hashable, Comparable {
     }
 
     /// - Parameter depth: nil where depth does not count (best first).
-    init(host: Substring, priority: Int, depth: Int?, sequence: UInt64) {
-        self.host = Self.host(host)
+    init(host: UInt64, priority: Int, depth: Int?, sequence: UInt64) {
+        self.host = host
         order = Self.order(of: priority)
         self.depth = UInt32(clamping: depth ?? 0)
         self.sequence = sequence
@@ -55,12 +55,6 @@ struct FrontierKey: Sendable, Hashable, Comparable {
         writer.sortable(depth)
         writer.sortable(sequence)
         return writer.bytes
-    }
-
-    /// What the rows of a host begin with.
-    static func host(_ name: Substring) -> UInt64 {
-        var name = name
-        return name.withUTF8 { URLFingerprint(unsafe $0.span).high }
     }
 
     /// A priority as it sorts: clamped to 32 bits and turned over.

@@ -167,6 +167,14 @@ extension Request {
             fingerprint = URLFingerprint(
                 high: fingerprint.high ^ other.high, low: fingerprint.low &+ other.low)
         }
-        return URLFingerprint(high: fingerprint.high ^ namespace, low: fingerprint.low)
+        return Self.identity(ofGet: fingerprint, namespace: namespace)
     }
+
+    /// The identity of a GET request without an idempotency key, from the fingerprint of its URL.
+    static func identity(ofGet url: URLFingerprint, namespace: UInt64) -> URLFingerprint {
+        URLFingerprint(high: url.high ^ namespace, low: url.low)
+    }
+
+    /// Whether it has nothing but its URL, and so is stored like every other such request.
+    var isBare: Bool { shared == nil && priority == 0 && !dontFilter }
 }

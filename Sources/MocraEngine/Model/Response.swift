@@ -104,24 +104,24 @@ extension Response {
     /// Title, links and base of an HTML page. A `Refresh` header adds a link to a response of any type.
     ///
     /// Complexity: one pass over the body, the first time; then O(1).
-    public var page: PageFacts {
-        facts.value {
-            var page = bodyFacts
-            if let target = refreshTarget {
-                page.links.insert(PageLink(url: target, kind: .metaRefresh), at: 0)
-            }
-            return page
+    public var page: PageFacts { facts.value { scan.facts } }
+
+    /// As `page`, without resolving each link.
+    var scan: PageScan {
+        facts.scan {
+            var scan = bodyScan
+            if let target = refreshTarget { scan.links.prepend(PageLink(url: target, kind: .metaRefresh)) }
+            return scan
         }
     }
 
-    private var bodyFacts: PageFacts {
+    private var bodyScan: PageScan {
         let type = contentType
         guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
-            return PageFacts(baseURL: url)
+            return PageScan(summary: PageFacts(baseURL: url), links: PageLinks(base: url))
         }
         return withBody { body in
-            HTMLExtractor.facts(
-                of: body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
+            HTMLExtractor.scan(body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
         }
     }
 
@@ -146,7 +146,7 @@ extension Response {
                 if name.lowercased() == "x-robots-tag" { headers.append(value) }
             }
         }
-        return robotsPolicy.directives(headers: headers, metas: page.robots)
+        return robotsPolicy.directives(headers: headers, metas: scan.summary.robots)
     }
 
     /// The links that the page lets this crawler follow: all, unless its `robots` say otherwise.
@@ -156,8 +156,11 @@ extension Response {
         return page.links.filter { robotsPolicy.follows($0, robots) }
     }
 
+    /// Whether `followableLinks` has all links of the page.
+    var allowsAllLinks: Bool { robotsPolicy.followsAll(robots) }
+
     /// The page's title; nil when it has none or is not HTML.
-    public var title: String? { page.title }
+    public var title: String? { scan.summary.title }
 
     /// The page as a tree that can be asked for its elements.
     ///
@@ -197,6 +200,7 @@ final class FactsMemory: Sendable {
     }
 
     private let memory = Mutex<PageFacts?>(nil)
+    private let scanned = Mutex<PageScan?>(nil)
     let searched = Mutex(Searched())
 
     /// Not under the lock while it computes: a second caller at the same time computes the same once more.
@@ -204,6 +208,14 @@ final class FactsMemory: Sendable {
         if let known = memory.withLock({ $0 }) { return known }
         let fresh = compute()
         memory.withLock { $0 = fresh }
+        return fresh
+    }
+
+    /// As `value`.
+    func scan(_ make: () -> PageScan) -> PageScan {
+        if let known = scanned.withLock({ $0 }) { return known }
+        let fresh = make()
+        scanned.withLock { $0 = fresh }
         return fresh
     }
 

@@ -2,6 +2,8 @@
 // Must not know where any of it goes. Items are written as JSON here, so that none travels in an existential
 // box.
 
+import MocraFastPath
+
 /// What came of one response.
 ///
 /// Built by calls on a variable, or by one of the static functions where there is one thing to say:
@@ -21,7 +23,10 @@ public struct NodeOutput: Sendable {
     static var joinKeyBytesMax: Int { 1_000 }
 
     private(set) var items = ItemBatch()
-    private(set) var requests: [Request] = []
+    /// The requests that come before `links`.
+    private(set) var listedRequests: [Request] = []
+    /// Links of the page that are followed. Only those that prove new ever become requests.
+    private(set) var links: PageLinks?
     private(set) var dispatches: [Dispatch] = []
     private(set) var skips: [SkipReason: Int] = [:]
     package private(set) var warnings: [CrawlWarning] = []
@@ -30,6 +35,16 @@ public struct NodeOutput: Sendable {
 
     /// Nothing.
     public init() {}
+
+    /// All requests. Complexity: resolves each of `links`.
+    var requests: [Request] { links.map { listedRequests + $0.map { Request($0.url) } } ?? listedRequests }
+
+    var hasRequests: Bool { !listedRequests.isEmpty || links?.isEmpty == false }
+
+    /// Whether the URL of any request passes the test.
+    func leads(to isWanted: (WebURL) -> Bool) -> Bool {
+        listedRequests.contains { isWanted($0.url) } || links?.contains { isWanted($0.url) } == true
+    }
 
     /// Without items and requests, of a page that is asked again.
     var dispatchesAlone: NodeOutput {
@@ -45,7 +60,7 @@ public struct NodeOutput: Sendable {
     /// With these, and everything else as it is.
     func replacing(requests: [Request], items: ItemBatch) -> NodeOutput {
         var output = self
-        output.requests = requests
+        (output.listedRequests, output.links) = (requests, nil)
         output.items = items
         return output
     }
@@ -67,12 +82,33 @@ public struct NodeOutput: Sendable {
 
     /// Adds a page to fetch, one step deeper. Its `node`, or this one if that is nil, gets the response.
     public mutating func follow(_ request: Request) {
-        requests.append(request)
+        listLinks()
+        listedRequests.append(request)
     }
 
     /// Adds pages to fetch, one step deeper.
     public mutating func follow(contentsOf more: some Sequence<Request>) {
-        requests.append(contentsOf: more)
+        listLinks()
+        listedRequests.append(contentsOf: more)
+    }
+
+    /// Follows `response.followableLinks`, and counts the page's other links as skipped.
+    ///
+    /// Faster than a request for each link, because a link to a known URL is dropped before it is parsed.
+    public mutating func followLinks(of response: borrowing Response) {
+        listLinks()
+        let all = response.scan.links
+        guard response.allowsAllLinks else {
+            let allowed = response.followableLinks
+            skip(all.count - allowed.count, for: .nofollow)
+            return follow(contentsOf: allowed.lazy.map { Request($0.url) })
+        }
+        links = all
+    }
+
+    /// Keeps the order of requests when more follow the links.
+    private mutating func listLinks() {
+        if links != nil { (listedRequests, links) = (requests, nil) }
     }
 
     /// Counts what is left out on purpose: links that are not followed, items that are not made. The summary

@@ -44,6 +44,12 @@ struct PageReview: Sendable {
     /// Removes session ids from the links of an HTML page. URLs from API responses stay as they are.
     func removeSessionIDs(_ output: inout NodeOutput, of response: borrowing Response) {
         guard stripsSessionIDs else { return }
+        // A plain reference has no parameters but those of its base.
+        if let links = output.links, output.listedRequests.isEmpty, !SessionIDs.mayOccur(in: links.base),
+            !links.resolved.contains(where: SessionIDs.mayOccur)
+        {
+            return
+        }
         let removal = SessionIDs.removal(from: output.requests, on: response.url) {
             var cookies = ""
             response.forEachHeader { name, value in
@@ -57,12 +63,10 @@ struct PageReview: Sendable {
     }
 
     /// Why an almost empty page is a dead end; nil for an ordinary page.
-    static func need(of response: borrowing Response, requests: [Request]) -> Need? {
+    static func need(of response: borrowing Response, output: NodeOutput) -> Need? {
         let (url, status) = (response.url, response.status)
         guard status == 200 || status == 202 || status == 403 else { return nil }
-        let leadsOn = requests.contains {
-            $0.url.host == url.host && $0.url.requestTarget != url.requestTarget
-        }
+        let leadsOn = output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
         let isSeed = response.parent == nil
         let size = response.bodyBytes
         guard isSeed || !leadsOn && size <= stubBytesMax else { return nil }

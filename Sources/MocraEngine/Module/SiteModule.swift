@@ -107,20 +107,19 @@ struct SitePage: Node {
         {
             output.follow(contentsOf: SiteRobots.requests(for: [response.url]))
         }
-        let page = response.page
+        let scan = response.scan
+        let page = scan.summary
         if response.robots.forbidsIndexing(at: response.fetchedAt) {
             output.skip(for: .noindex)
         } else {
             let (fields, fault) = found(in: response)
             output.emit(
                 SiteItem(
-                    response, title: page.title, links: page.links.count,
+                    response, title: page.title, links: scan.links.count,
                     failure: fault ?? (page.isTruncated ? Self.tooManyLinks : nil), fields: fields))
         }
         if page.isTruncated { output.warn(.tooManyLinks(response.url)) }
-        let links = response.followableLinks
-        output.skip(page.links.count - links.count, for: .nofollow)
-        output.follow(contentsOf: links.lazy.map { Request($0.url) })
+        output.followLinks(of: response)
         return output
     }
 
@@ -147,8 +146,7 @@ struct SitePage: Node {
             // It leads nowhere that can be fetched; what it said is worth knowing.
             return .items([SiteItem(response, title: nil, location: location)])
         }
-        let page = response.page
-        return .items([SiteItem(response, title: page.title, links: page.links.count)])
+        return .items([SiteItem(response, title: response.title, links: response.scan.links.count)])
     }
 
     func handleFailure(

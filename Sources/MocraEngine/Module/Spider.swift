@@ -58,6 +58,9 @@ public struct Output<Item: Sendable>: Sendable {
         for link in links { output.follow(Request(link.url)) }
     }
 
+    /// Follows the links of a page that its robots directives allow. The fastest way to crawl a whole site.
+    public mutating func followLinks(of page: borrowing Response) { output.followLinks(of: page) }
+
     /// Adds the pages that values of a page lead to, one step deeper: `page.css("li.next a::attr(href)")`. Of
     /// an element its `href` or `src` counts; what is no URL is passed over.
     public mutating func follow(_ links: HTMLSelection) {

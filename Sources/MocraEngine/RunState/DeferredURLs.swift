@@ -55,13 +55,12 @@ struct DeferredURLs {
         batch.delete(.meta, Self.name(key))
         if let identity = row.identity {
             // An operator may have added the URL again since.
-            guard var seen = try frontier.seenRow(identity), seen.fate == .filtered(.trap) else { return }
+            guard var seen = try frontier.seenRow(identity, of: row.request), seen.fate == .filtered(.trap)
+            else { return }
             seen.fate = .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
-            frontier.putSeen(identity, seen, &batch)
+            frontier.putSeen(identity, of: row.request, seen, &batch)
         }
-        var value = RowWriter()
-        row.write(to: &value)
-        batch.put(.frontier, key.bytes, value.bytes)
+        try frontier.put(row, at: key, &batch)
         frontier.counts.ledger.filtered -= 1
         frontier.counts.skips[.trap, default: 0] -= 1
         frontier.counts.ledger.queued += 1

@@ -72,6 +72,12 @@ extension FrontierRow {
         return flags
     }
 
+    /// Whether it is an ordinary link that was never tried, which needs no row of its own.
+    var isBare: Bool {
+        request.isBare && redirectChain.isEmpty && tries == RequestTries() && notBefore == nil && lastLog == 0
+            && deaths == 0 && fallsBackFor == nil && lineage == .root
+    }
+
     private var hasDetails: Bool {
         request.method != "GET" || !request.headers.isEmpty || !request.body.isEmpty || !request.meta.isEmpty
             || request.priority != 0 || request.timeoutMs != nil || request.maxRetries != nil
@@ -191,6 +197,20 @@ extension FrontierRow {
         if flags & Flags.uses != 0 { try Self.readUses(&reader, into: &request) }
         if flags & Flags.lineage != 0 { lineage = Lineage(value: try reader.sortable64()) }
         try reader.finish()
+    }
+
+    /// Where a row with a fingerprint has its URL: the start of the field, and the text within it.
+    static func urlField(in bytes: RawSpan) throws(RowError) -> (start: Int, text: Range<Int>) {
+        var reader = RowReader(bytes)
+        guard try reader.byte() == format, try reader.number() & Flags.identity != 0 else {
+            throw RowError(reason: "a segment template that is no frontier row", offset: 0)
+        }
+        for _ in 0..<4 { _ = try reader.number() }
+        let start = reader.offset
+        let count = try reader.part(try reader.count()).byteCount
+        let end = reader.offset
+        _ = try reader.part(16)
+        return (start, end - count..<end)
     }
 
     private static func readUses(_ reader: inout RowReader, into request: inout Request) throws(RowError) {

@@ -54,9 +54,11 @@ extension FrontierStore {
         _ batch: inout StoreBatch
     ) throws(StoreError) {
         if let identity = candidate.identity {
-            guard var seen = try seenRow(identity), seen.fate == .done else { return }
+            guard var seen = try seenRow(identity, of: candidate.payload.request), seen.fate == .done else {
+                return
+            }
             seen.fate = .dead(kind)
-            putSeen(identity, seen, &batch)
+            putSeen(identity, of: candidate.payload.request, seen, &batch)
         }
         try addLetter(candidate, kind, record, tries: tries, &batch)
         counts.ledger.done -= 1
@@ -81,8 +83,9 @@ extension FrontierStore {
         counts.counters.errors[.config, default: 0] += 1
         let place = StoredPlace(
             key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
-        settle(
-            place, identity: row.identity, depth: row.depth, .dead(.config), log: row.lastLog, &batch)
+        try settle(
+            row.request, at: place, identity: row.identity, depth: row.depth, .dead(.config),
+            log: row.lastLog, &batch)
     }
 
     static func lostText(_ names: StoredModules.Pair) -> String {
@@ -225,7 +228,7 @@ extension FrontierStore {
     ) throws(StoreError) -> Requeued {
         let namespace = CompiledModule.namespace(of: input.module)
         let parent = try input.parent.flatMap { parent throws(StoreError) in
-            try seenRow(Request(parent).identity(namespace: namespace))
+            try seenRow(Request(parent).identity(namespace: namespace), of: Request(parent))
         }
         var task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
         task.lineage = lineage
@@ -240,7 +243,9 @@ extension FrontierStore {
         let identity =
             work.request.dontFilter
             ? nil : work.request.identity(namespace: CompiledModule.namespace(of: work.module))
-        let known = try identity.flatMap { identity throws(StoreError) in try seenRow(identity) }
+        let known = try identity.flatMap { identity throws(StoreError) in
+            try seenRow(identity, of: work.request)
+        }
         // Another letter of the same URL, which came back with an import, may have queued it.
         if case .queued = known?.fate { return .known }
         let isOurs = work.run == run
@@ -249,24 +254,18 @@ extension FrontierStore {
                 if case .dead = row.fate { return true }
                 return false
             } ?? isOurs, wasFetched: wasFetched)
-        counts.frontierSequence += 1
         var row = FrontierRow(
             node: node, identity: identity, depth: work.depth, priority: work.request.priority,
             request: work.request, parent: work.parent, redirectChain: work.redirectChain)
         if work.request.dontFilter { row.lineage = lineage }
         row.parentLog = known?.parentLog ?? 0
         row.lastLog = known?.lastLog ?? 0
-        let key = FrontierKey(
-            host: work.request.url.host, priority: work.request.priority,
-            depth: ordersByDepth ? work.depth : nil, sequence: counts.frontierSequence)
-        var writer = RowWriter(capacity: 256)
-        row.write(to: &writer)
-        batch.put(.frontier, key.bytes, writer.bytes)
+        let key = enqueue(row, &batch)
         if let identity {
             let seen = SeenRow(
                 fate: .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence),
                 depth: work.depth, parentLog: row.parentLog, lastLog: row.lastLog)
-            putSeen(identity, seen, &batch)
+            putSeen(identity, of: work.request, seen, &batch)
         }
         count(RunCounters(), &batch)
         return .request(row, key)

@@ -18,7 +18,7 @@ extension FrontierStore {
         let deaths = row.deaths + 1
         candidate.payload.place?.deaths = deaths
         guard deaths >= RunOpening.deathsMax, let place = candidate.payload.place else {
-            return update(candidate, row.tries, notBefore: row.notBefore, &batch)
+            return try update(candidate, row.tries, notBefore: row.notBefore, &batch)
         }
         var record = FetchRecord(at: moment)
         record.error = .poison
@@ -30,7 +30,9 @@ extension FrontierStore {
         entry.depth = row.depth
         entry.attempt = row.tries.starts
         let log = log(entry, of: place, &batch)
-        settle(place, identity: row.identity, depth: row.depth, .dead(.poison), log: log, &batch)
+        try settle(
+            row.request, at: place, identity: row.identity, depth: row.depth, .dead(.poison), log: log, &batch
+        )
         counts.fetched += 1
         counts.counters.errors[.poison, default: 0] += 1
     }

@@ -91,16 +91,7 @@ extension FrontierStore {
     func scanRows(
         from start: FrontierKey, _ visit: (FrontierKey, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError) {
-        try store.scan(.frontier, from: start.bytes, below: nil, reversed: false) {
-            bytes, value throws(StoreError) in
-            let key: FrontierKey
-            do throws(RowError) {
-                key = try FrontierKey(bytes)
-            } catch {
-                throw .corrupt(path: store.path, reason: "table frontier: \(error)")
-            }
-            return try visit(key, value)
-        }
+        try table.scan(from: start, visit)
     }
 
     private func queued(_ key: FrontierKey, _ value: RawSpan) throws(StoreError) -> Queued {

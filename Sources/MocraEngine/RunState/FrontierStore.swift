@@ -43,11 +43,9 @@ final class FrontierStore: @unchecked Sendable {
     private let maxDepth: Int?
     /// Whether depth decides the order (breadth first).
     let ordersByDepth: Bool
-    private var cache: SeenCache
-    /// Rows of table `seen` that may be in a batch still, where no reader finds them; the cache forgets.
-    private var unwritten: [URLFingerprint: SeenRow] = [:]
-    /// How long the batch was behind the last of them.
-    private var unwrittenEnd = 0
+    let layout: KeyLayout
+    private var seen: SeenTable
+    private(set) var table: FrontierTable
     /// The last log rows of URLs that wait for another try, where this process has written them.
     private var lastLogs: [FrontierKey: UInt64] = [:]
     private var row = RowWriter(capacity: 512)
@@ -55,18 +53,20 @@ final class FrontierStore: @unchecked Sendable {
     var logCut: LogCut?
 
     init(
-        _ store: any Store, run: RunIdentifier, counts: StoredCounts, modules: ModuleNumbers, maxDepth: Int?,
-        ordersByDepth: Bool = true, cacheEntries: Int = 1 << 18
+        _ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true
     ) {
+        let store = opening.store
         self.store = store
-        self.run = run
+        run = opening.run
         letters = DeadLetterStore(store, limits: DeadLetter.limits)
         workflow = StoredWorkflow(store)
-        self.counts = counts
-        self.modules = modules
+        counts = opening.counts
+        modules = opening.modules
         self.maxDepth = maxDepth
         self.ordersByDepth = ordersByDepth
-        cache = SeenCache(entries: cacheEntries)
+        layout = opening.layout
+        seen = SeenTable(store, layout)
+        table = FrontierTable(store, layout)
     }
 
     // MARK: Finding URLs
@@ -74,15 +74,26 @@ final class FrontierStore: @unchecked Sendable {
     /// Takes found URLs in; so many beside them are `known`. `refusal` of a candidate is its lane's: scope,
     /// depth, length, the end of a budget.
     ///
-    /// Complexity: a known URL costs a look into the cache, or a read.
+    /// Complexity: one batched read of the seen set.
     func admit(
         _ candidates: [(candidate: Candidate, refusal: SkipReason?)], known: Int = 0, parentLog: UInt64,
         _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission {
         counts.ledger.duplicates += known
         var admission = Admission()
-        for (candidate, refusal) in candidates {
-            try admit(candidate, refusal, parentLog, &batch, &admission)
+        guard !candidates.isEmpty else { return admission }
+        defer { table.flush(&batch) }
+        let links = candidates.map { Link($0.candidate, refusal: $0.refusal, parentLog: parentLog, layout) }
+        var written = try seen.writtenRows(links.compactMap(\.seenKey)).makeIterator()
+        admission.queued.reserveCapacity(links.count)
+        for link in links {
+            var known: SeenRow?
+            if let key = link.seenKey, let row = written.next() { known = seen.unwrittenRow(key) ?? row }
+            if let known {
+                try admit(link, known, &batch, &admission)
+            } else {
+                admitNew(link, &batch, &admission)
+            }
         }
         return admission
     }
@@ -92,106 +103,109 @@ final class FrontierStore: @unchecked Sendable {
         _ candidate: Candidate, _ refusal: SkipReason?, _ batch: inout StoreBatch,
         _ admission: inout Admission
     ) throws(StoreError) -> Bool {
-        guard let identity = candidate.identity else {
-            preconditionFailure("a URL without an identity is no known one")
-        }
-        if case .queued? = try seenRow(identity)?.fate { return false }
-        cache.insert(identity, depth: candidate.depth)
-        counts.ledger.discovered += 1
-        if let refusal {
-            refuse(candidate, refusal, 0, &batch, &admission)
-        } else {
-            enqueue(candidate, 0, &batch, &admission)
-        }
+        let link = Link(candidate, refusal: refusal, parentLog: 0, layout)
+        guard let key = link.seenKey else { preconditionFailure("a URL without an identity is no known one") }
+        if case .queued? = try seen.row(key)?.fate { return false }
+        admitNew(link, &batch, &admission)
+        table.flush(&batch)
         return true
     }
 
-    private func admit(
-        _ candidate: Candidate, _ refusal: SkipReason?, _ parentLog: UInt64, _ batch: inout StoreBatch,
-        _ admission: inout Admission
-    ) throws(StoreError) {
-        guard let identity = candidate.identity else {
-            counts.ledger.discovered += 1
-            if let refusal { return refuse(candidate, refusal, parentLog, &batch, &admission) }
-            return enqueue(candidate, parentLog, &batch, &admission)
-        }
-        if let depth = cache.depth(of: identity), maxDepth == nil || depth <= candidate.depth {
-            counts.ledger.duplicates += 1
-            return
-        }
-        let known = try seenRow(identity)
-        cache.insert(identity, depth: min(candidate.depth, known?.depth ?? .max))
-        guard let known else {
-            counts.ledger.discovered += 1
-            if let refusal { return refuse(candidate, refusal, parentLog, &batch, &admission) }
-            return enqueue(candidate, parentLog, &batch, &admission)
-        }
-        switch known.fate {
-        case .filtered(let reason) where refusal == nil && [.depth, .filter, .scope].contains(reason):
-            counts.ledger.filtered -= 1
-            counts.skips[reason, default: 0] -= 1
-            if reason == .scope { counts.outOfScope.remove(candidate.url.host, &batch) }
-            enqueue(candidate, parentLog, &batch, &admission)
-        case .queued(let order, let keyDepth, let sequence)
-        where refusal == nil && maxDepth != nil && candidate.depth < known.depth:
-            counts.ledger.duplicates += 1
-            let key = FrontierKey(
-                host: FrontierKey.host(candidate.url.host), order: order, depth: keyDepth, sequence: sequence)
-            put(candidate, key, parentLog, before: try queuedRow(key), isMoved: true, &batch, &admission)
-        case .queued, .done, .filtered, .dead:
-            counts.ledger.duplicates += 1
+    /// Queues a row that no page led to. The caller counts it.
+    func enqueue(_ row: FrontierRow, _ batch: inout StoreBatch) -> FrontierKey {
+        let key = table.add(
+            row, host: layout.hostKey(row.request.url.host), depth: ordersByDepth ? row.depth : nil,
+            counter: &counts.frontierSequence, &batch)
+        table.flush(&batch)
+        return key
+    }
+
+    /// A candidate with its keys.
+    private struct Link {
+        let candidate: Candidate
+        let refusal: SkipReason?
+        let parentLog: UInt64
+        let host: UInt64
+        let seenKey: SeenTable.Key?
+
+        init(_ candidate: Candidate, refusal: SkipReason?, parentLog: UInt64, _ layout: KeyLayout) {
+            (self.candidate, self.refusal, self.parentLog) = (candidate, refusal, parentLog)
+            let host = layout.hostKey(candidate.url.host)
+            self.host = host
+            seenKey = candidate.identity.map { SeenTable.Key($0, of: candidate.payload.request, host: host) }
         }
     }
 
-    private func enqueue(
-        _ candidate: Candidate, _ parentLog: UInt64, _ batch: inout StoreBatch, _ admission: inout Admission
-    ) {
-        counts.ledger.queued += 1
-        counts.frontierSequence += 1
-        admission.newCount += 1
-        let key = FrontierKey(
-            host: candidate.url.host, priority: candidate.priority,
-            depth: ordersByDepth ? candidate.depth : nil, sequence: counts.frontierSequence)
-        put(candidate, key, parentLog, isMoved: false, &batch, &admission)
-    }
-
-    /// `before`: the row of a URL that a shorter way was found to, whose tries count on.
-    private func put(
-        _ candidate: Candidate, _ key: FrontierKey, _ parentLog: UInt64, before: FrontierRow? = nil,
-        isMoved: Bool, _ batch: inout StoreBatch, _ admission: inout Admission
-    ) {
-        var candidate = candidate
-        candidate.payload.place = StoredPlace(
-            key: key, parentLog: parentLog, lastLog: before?.lastLog ?? 0, deaths: before?.deaths ?? 0)
-        let tries = before?.tries ?? RequestTries()
-        let notBefore = before?.notBefore ?? candidate.payload.request.notBefore
-        row.removeAll()
-        frontierRow(candidate, tries, notBefore: notBefore).write(to: &row)
-        batch.put(.frontier, key.bytes, row.bytes)
-        if let identity = candidate.identity {
-            putSeen(
-                identity,
-                SeenRow(
-                    fate: .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence),
-                    depth: candidate.depth, parentLog: parentLog), &batch)
-        }
-        admission.queued.append(
-            Queued(candidate: candidate, tries: tries, notBefore: notBefore, isMoved: isMoved))
-    }
-
-    private func refuse(
-        _ candidate: Candidate, _ reason: SkipReason, _ parentLog: UInt64, _ batch: inout StoreBatch,
-        _ admission: inout Admission
-    ) {
+    private func admitNew(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
+        counts.ledger.discovered += 1
+        guard let reason = link.refusal else { return enqueue(link, &batch, &admission) }
+        let candidate = link.candidate
         counts.skip(reason)
         if reason == .scope { counts.outOfScope.count(candidate.url.host, &batch) }
         if reason == .trap {
             warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: maxURLLength), &batch)
         }
         if candidate.payload.isStart { admission.refusedStarts.append((candidate, reason)) }
-        guard let identity = candidate.identity else { return }
-        putSeen(
-            identity, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: parentLog), &batch)
+        guard let key = link.seenKey else { return }
+        seen.put(
+            key, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: link.parentLog), &batch)
+    }
+
+    private func admit(
+        _ link: Link, _ known: SeenRow, _ batch: inout StoreBatch, _ admission: inout Admission
+    ) throws(StoreError) {
+        switch known.fate {
+        case .filtered(let reason) where link.refusal == nil && [.depth, .filter, .scope].contains(reason):
+            counts.ledger.filtered -= 1
+            counts.skips[reason, default: 0] -= 1
+            if reason == .scope { counts.outOfScope.remove(link.candidate.url.host, &batch) }
+            enqueue(link, &batch, &admission)
+        case .queued(let order, let keyDepth, let sequence)
+        where link.refusal == nil && maxDepth != nil && link.candidate.depth < known.depth:
+            counts.ledger.duplicates += 1
+            let key = FrontierKey(host: link.host, order: order, depth: keyDepth, sequence: sequence)
+            try shorten(link, at: key, &batch, &admission)
+        case .queued, .done, .filtered, .dead:
+            counts.ledger.duplicates += 1
+        }
+    }
+
+    private func enqueue(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
+        counts.ledger.queued += 1
+        admission.newCount += 1
+        var candidate = link.candidate
+        let notBefore = candidate.payload.request.notBefore
+        var row = frontierRow(candidate, RequestTries(), notBefore: notBefore)
+        (row.parentLog, row.lastLog, row.deaths) = (link.parentLog, 0, 0)
+        let key = table.add(
+            row, host: link.host, depth: ordersByDepth ? candidate.depth : nil,
+            counter: &counts.frontierSequence, &batch)
+        candidate.payload.place = StoredPlace(key: key, parentLog: link.parentLog, lastLog: 0, deaths: 0)
+        markQueued(link, at: key, &batch)
+        admission.queued.append(Queued(candidate: candidate, notBefore: notBefore))
+    }
+
+    /// A shorter way to a queued URL was found. Its attempts count on.
+    private func shorten(
+        _ link: Link, at key: FrontierKey, _ batch: inout StoreBatch, _ admission: inout Admission
+    ) throws(StoreError) {
+        table.flush(&batch)
+        // Under an idempotency key, the queued request may be for another host.
+        guard let before = try table.row(key), before.identity == link.candidate.identity else { return }
+        var candidate = link.candidate
+        candidate.payload.place = StoredPlace(
+            key: key, parentLog: link.parentLog, lastLog: before.lastLog, deaths: before.deaths)
+        let notBefore = before.notBefore ?? candidate.payload.request.notBefore
+        try table.set(key, frontierRow(candidate, before.tries, notBefore: notBefore), &batch)
+        markQueued(link, at: key, &batch)
+        admission.queued.append(
+            Queued(candidate: candidate, tries: before.tries, notBefore: notBefore, isMoved: true))
+    }
+
+    private func markQueued(_ link: Link, at key: FrontierKey, _ batch: inout StoreBatch) {
+        guard let seenKey = link.seenKey else { return }
+        let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
+        seen.put(seenKey, SeenRow(fate: fate, depth: link.candidate.depth, parentLog: link.parentLog), &batch)
     }
 
     // MARK: What becomes of queued URLs
@@ -211,10 +225,10 @@ final class FrontierStore: @unchecked Sendable {
 
     /// A queued URL is dealt with.
     func settle(
-        _ place: StoredPlace, identity: URLFingerprint?, depth: Int, _ settlement: Settlement, log: UInt64,
-        _ batch: inout StoreBatch
-    ) {
-        batch.delete(.frontier, place.key.bytes)
+        _ request: Request, at place: StoredPlace, identity: URLFingerprint?, depth: Int,
+        _ settlement: Settlement, log: UInt64, _ batch: inout StoreBatch
+    ) throws(StoreError) {
+        try table.set(place.key, nil, &batch)
         lastLogs[place.key] = nil
         counts.ledger.queued -= 1
         let fate: SeenRow.Fate
@@ -230,18 +244,22 @@ final class FrontierStore: @unchecked Sendable {
             fate = .dead(kind)
         }
         guard let identity else { return }
-        putSeen(
-            identity, SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
+        seen.put(
+            SeenTable.Key(identity, of: request, host: place.key.host),
+            SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
     }
 
     /// A queued URL waits for another try, or has a new count of deaths.
     func update(
         _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?, _ batch: inout StoreBatch
-    ) {
+    ) throws(StoreError) {
         guard let place = candidate.payload.place else { preconditionFailure("a request without a place") }
-        row.removeAll()
-        frontierRow(candidate, tries, notBefore: notBefore).write(to: &row)
-        batch.put(.frontier, place.key.bytes, row.bytes)
+        try put(frontierRow(candidate, tries, notBefore: notBefore), at: place.key, &batch)
+    }
+
+    /// Writes the row of a URL under a key that it had before.
+    func put(_ row: FrontierRow, at key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
+        try table.set(key, row, &batch)
     }
 
     /// Items of a page, in the order in which sinks get them; says the number of their row.
@@ -295,29 +313,12 @@ final class FrontierStore: @unchecked Sendable {
     // MARK: Reading
 
     /// What is known of a URL; nil when it was never found.
-    func seenRow(_ identity: URLFingerprint) throws(StoreError) -> SeenRow? {
-        if let row = unwritten[identity] { return row }
-        let result = unsafe try store.read(.seen, SeenRow.key(identity).span.bytes) {
-            value -> Result<SeenRow?, RowError> in
-            guard let value else { return .success(nil) }
-            return Result { () throws(RowError) -> SeenRow? in try SeenRow(value) }
-        }
-        do {
-            return try result.get()
-        } catch {
-            throw .corrupt(path: store.path, reason: "seen row \(identity): \(error)")
-        }
+    func seenRow(_ identity: URLFingerprint, of request: Request) throws(StoreError) -> SeenRow? {
+        try seen.row(seenKey(identity, of: request))
     }
 
     /// A queued URL as it was last written; nil where there is none.
-    func queuedRow(_ key: FrontierKey) throws(StoreError) -> FrontierRow? {
-        guard let value = try store.value(.frontier, key.bytes) else { return nil }
-        do throws(RowError) {
-            return unsafe try FrontierRow(value.span.bytes)
-        } catch {
-            throw .corrupt(path: store.path, reason: "a frontier row: \(error)")
-        }
-    }
+    func queuedRow(_ key: FrontierKey) throws(StoreError) -> FrontierRow? { try table.row(key) }
 
     /// A queued row as the lanes have it.
     func candidate(_ row: FrontierRow, _ key: FrontierKey) throws(RowError) -> Candidate {
@@ -366,15 +367,12 @@ final class FrontierStore: @unchecked Sendable {
 
     // MARK: Helpers
 
-    /// The one place that changes table `seen`.
-    func putSeen(_ identity: URLFingerprint, _ value: SeenRow, _ batch: inout StoreBatch) {
-        // A shorter batch is another one: the one before is written.
-        if batch.byteCount < unwrittenEnd { unwritten.removeAll(keepingCapacity: true) }
-        unwritten[identity] = value
-        row.removeAll()
-        value.write(to: &row)
-        batch.put(.seen, SeenRow.key(identity), row.bytes)
-        unwrittenEnd = batch.byteCount
+    func putSeen(_ identity: URLFingerprint, of request: Request, _ row: SeenRow, _ batch: inout StoreBatch) {
+        seen.put(seenKey(identity, of: request), row, &batch)
+    }
+
+    private func seenKey(_ identity: URLFingerprint, of request: Request) -> SeenTable.Key {
+        SeenTable.Key(identity, of: request, host: layout.hostKey(request.url.host))
     }
 
     func frontierRow(

@@ -44,8 +44,7 @@ package final class KeptRun: Sendable {
             throw error
         }
         self.store = store
-        frontier = FrontierStore(
-            store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: nil)
+        frontier = FrontierStore(opening, maxDepth: nil)
         writer = changes ? StoreWriter(store, syncMode: .fsync) : nil
     }
 
@@ -93,7 +92,7 @@ package final class KeptRun: Sendable {
         var histories: [URLHistory] = []
         for module in opening.modules.moduleNames {
             let identity = Request(url).identity(namespace: CompiledModule.namespace(of: module))
-            guard let row = try frontier.seenRow(identity) else { continue }
+            guard let row = try frontier.seenRow(identity, of: Request(url)) else { continue }
             histories.append(try history(url, module, row))
         }
         return histories
@@ -108,7 +107,7 @@ package final class KeptRun: Sendable {
         case .dead(let kind): fate = .dead(kind)
         case .queued(let order, let keyDepth, let sequence):
             let key = FrontierKey(
-                host: FrontierKey.host(url.host), order: order, depth: keyDepth, sequence: sequence)
+                host: frontier.layout.hostKey(url.host), order: order, depth: keyDepth, sequence: sequence)
             let queued = try frontier.queuedRow(key)
             last = queued?.lastLog ?? last
             fate = .queued(notBefore: queued?.notBefore, tries: queued?.tries.starts ?? 0)
@@ -255,9 +254,16 @@ package final class KeptRun: Sendable {
             },
             .seen: { _, value in fault { () throws(RowError) in _ = try SeenRow(value) } },
             .frontier: { key, value in
-                fault { () throws(RowError) in
+                do {
                     _ = try FrontierKey(key)
-                    _ = try FrontierRow(value)
+                    _ = try FrontierSegment.forEach(in: value) { _, row in
+                        _ = try FrontierRow(row)
+                        ledger.found.add(1, ordering: .relaxed)
+                        return true
+                    }
+                    return nil
+                } catch {
+                    return "\(error)"
                 }
             },
             .tasks: { _, value in fault { () throws(RowError) in _ = try StoredTask(value) } },
@@ -268,7 +274,7 @@ package final class KeptRun: Sendable {
                 fault { () throws(RowError) in _ = try CookieRow(key: key, value: value) }
             },
         ]).verify(directory + "/store")
-        let rows = report.tables[.frontier]?.rows ?? 0
+        let rows = ledger.found.load(ordering: .relaxed)
         if report.isWhole, let queued = ledger.queued, queued != rows {
             report.add(.frontier, nil, "it holds \(rows) URLs, the ledger counts \(queued)")
         }
@@ -288,6 +294,8 @@ package final class KeptRun: Sendable {
 /// The ledger as it was come across.
 private final class LedgerRow: Sendable {
     private let number = Mutex<Int?>(nil)
+    /// Queued URLs in table `frontier`.
+    let found = Atomic(0)
 
     var queued: Int? {
         get { number.withLock { $0 } }

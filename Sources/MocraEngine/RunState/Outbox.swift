@@ -139,6 +139,9 @@ final class Outbox: Sendable {
         for drain in drains { drain.resume() }
     }
 
+    /// Whether `waitForRoom` would return at once.
+    var hasRoom: Bool { state.withLock { $0.hasRoom } }
+
     /// Returns when the sinks are not too far behind, or will never be.
     func waitForRoom() async {
         await withCheckedContinuation { continuation in

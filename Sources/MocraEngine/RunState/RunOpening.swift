@@ -11,6 +11,7 @@ struct RunOpening {
     let isNew: Bool
     /// Version 0.1.0 began the run. It keeps that version's scope and URL normalisation.
     let hasLegacyDefaults: Bool
+    let layout: KeyLayout
     let counts: StoredCounts
     let modules: ModuleNumbers
     /// How far the sinks are.
@@ -25,6 +26,7 @@ struct RunOpening {
 
     private static let runKey = Array("run".utf8)
     private static let defaultsKey = Array("defaults".utf8)
+    private static let layoutKey = Array("sharded".utf8)
     private static let epochKey = Array("epoch".utf8)
     /// Processes that work may take down with it.
     static let deathsMax = 3
@@ -46,7 +48,12 @@ struct RunOpening {
         run = known ?? newRun
         let defaults = try store.value(.meta, Self.defaultsKey)
         hasLegacyDefaults = known != nil && defaults == nil
+        // An earlier version may open a format 2 store, even if this version began the run in it.
+        let isFormat2 = try store.value(.meta, StoreFormat.key).flatMap(StoreFormat.version) == 2
+        let isSharded = isNew ? !isFormat2 : try store.value(.meta, Self.layoutKey) != nil
+        layout = isSharded ? .sharded : .flat
         if isNew {
+            if layout == .sharded { batch.put(.meta, Self.layoutKey, [1]) }
             var writer = RowWriter()
             writer.sortable(run.high)
             writer.sortable(run.low)

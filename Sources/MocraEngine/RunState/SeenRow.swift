@@ -6,7 +6,6 @@ import MocraFastPath
 /// The fate of a URL.
 ///
 /// ```
-/// key:   fingerprint (16 bytes, the upper half first)
 /// value: state (1 byte) | depth | parent's log row | last log row |
 ///        queued:         order (4 bytes) | depth in the key | sequence    (the rest of its FrontierKey)
 ///        filtered, dead: reason (text)
@@ -26,13 +25,6 @@ struct SeenRow: Sendable, Equatable {
     var parentLog: UInt64
     /// The log row of its last fetch; 0: none.
     var lastLog: UInt64 = 0
-
-    static func key(_ identity: URLFingerprint) -> [UInt8] {
-        var writer = RowWriter(capacity: 16)
-        writer.sortable(identity.high)
-        writer.sortable(identity.low)
-        return writer.bytes
-    }
 
     func write(to writer: inout RowWriter) {
         switch fate {

@@ -21,10 +21,7 @@ extension CrawlLane {
         var onward = Onward()
         if let redirect { completion.found.append(found(candidate(redirect, depth: entry.depth))) }
         if !output.isFinished {
-            let candidates = candidates(
-                output.requests, module: pending.moduleIndex, node: pending.nodeIndex, depth: entry.depth + 1,
-                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps,
-                lineages: RequestLineages(parent: source.page))
+            let candidates = candidates(of: output, from: entry, RequestLineages(parent: source.page))
             completion.found += candidates.found.map(found)
             completion.known = candidates.known
             onward = self.onward(from: entry, with: output, record, isRedirected: redirect != nil)
@@ -61,7 +58,7 @@ extension CrawlLane {
         forget(pending, in: durable)
         context.coordinator.removeOutstanding(1)
         // The page is safe; only its lane waits while the sinks are slow.
-        await durable.outbox.waitForRoom()
+        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
     }
 
     /// Ends a leased page that leads to nothing.
@@ -154,9 +151,7 @@ extension CrawlLane {
     ) async -> Bool {
         guard let task = generation.task else { preconditionFailure("an input without a row") }
         let origins = startOrigins(of: requests, generation).sorted()
-        let candidates = candidates(
-            requests, module: generation.moduleIndex, node: generation.nodeIndex, depth: generation.depth,
-            parent: generation.parent, laps: UInt16(clamping: generation.laps), lineages: lineages)
+        let candidates = candidates(requests, from: RequestSource(generation), lineages)
         do throws(StoreError) {
             let refusedStarts = try await durable.complete(
                 task, isLast: isLast, found: candidates.found.map(found), known: candidates.known,

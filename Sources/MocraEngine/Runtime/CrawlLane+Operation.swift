@@ -18,7 +18,7 @@ extension CrawlLane {
     private func look(at index: Int) -> HostLook {
         let now = LoopInstant.now()
         var look = frontier.look(at: index, now)
-        look.hasMore = context.durable != nil && windows.hasMore(FrontierKey.host(look.host[...]))
+        look.hasMore = context.durable != nil && windows.hasMore(context.keyLayout.hostKey(look.host[...]))
         if index < hostFetches.count, hostFetches[index].count > 0 {
             look.fetches = hostFetches[index].count
             look.meanMs = hostFetches[index].totalMs / look.fetches
@@ -55,8 +55,7 @@ extension CrawlLane {
             request.dontFilter = isAgain
             return request
         }
-        let candidates = candidates(
-            requests, module: module, node: node, depth: 0, parent: nil, laps: 0, lineages: nil)
+        let candidates = candidates(requests, from: RequestSource(module: module, node: node), nil)
         let found = candidates.found.map { candidate in
             var pending = candidate.payload
             pending.request.dontFilter = false

@@ -502,15 +502,12 @@ extension CrawlLane {
         counters.skips.merge(output.skips) { $0 + $1 }
         counters.warnings.add(contentsOf: output.warnings)
         let entry = frontier.entry(id)
-        let pending = entry.payload
         // Before the links, so that none of them is begun here.
         if output.stopsRun { stopRun() }
         if let redirect { route(redirect, depth: entry.depth) }
         if !output.isFinished {
-            let found = route(
-                output.requests, module: pending.moduleIndex, node: pending.nodeIndex, depth: entry.depth + 1,
-                stayDepth: entry.depth, parent: pending.request.url, laps: pending.laps,
-                lineages: RequestLineages(parent: source.page))
+            let found = candidates(of: output, from: entry, RequestLineages(parent: source.page)).found
+            route(found)
             if entry.repetition != nil {
                 showTrapGuard(id, discovered: found.filter { frontier.refusal(of: $0) == nil }.map(\.url))
             }

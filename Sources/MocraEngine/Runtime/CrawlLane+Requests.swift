@@ -112,9 +112,7 @@ extension CrawlLane {
     }
 
     private func route(_ requests: [Request], of generation: Generation, _ lineages: RequestLineages) {
-        route(
-            requests, module: generation.moduleIndex, node: generation.nodeIndex, depth: generation.depth,
-            parent: generation.parent, laps: UInt16(clamping: generation.laps), lineages: lineages)
+        route(candidates(requests, from: RequestSource(generation), lineages).found)
     }
 
     /// An input led to no requests: again later, and then no more.
@@ -156,92 +154,113 @@ extension CrawlLane {
         context.coordinator.removeOutstanding(1)
     }
 
-    /// Sends each request to the lane of its host, as one message a lane. `stayDepth`: of those that are no
-    /// step deeper than their page. Returns those that this lane did not know.
-    @discardableResult
-    func route(
-        _ requests: [Request], module: Int, node: Int, depth: Int, stayDepth: Int? = nil, parent: WebURL?,
-        laps: UInt16, lineages: RequestLineages
-    ) -> [FrontierCandidate<PendingRequest>] {
-        let candidates = candidates(
-            requests, module: module, node: node, depth: depth, stayDepth: stayDepth, parent: parent,
-            laps: laps, lineages: lineages)
-        guard !candidates.found.isEmpty else { return [] }
-        guard peers.count > 1 else {
-            dispatch(candidates.found, to: self)
-            return candidates.found
-        }
-        let batches = Dictionary(grouping: candidates.found) {
-            RunContext.lane(of: $0.url, count: peers.count)
-        }
+    /// Sends each candidate to the lane of its host, as one message a lane.
+    func route(_ found: [FrontierCandidate<PendingRequest>]) {
+        guard !found.isEmpty else { return }
+        guard peers.count > 1 else { return dispatch(found, to: self) }
+        let batches = Dictionary(grouping: found) { RunContext.lane(of: $0.url, count: peers.count) }
         for (lane, batch) in batches { dispatch(batch, to: peers[lane]) }
-        return candidates.found
     }
 
-    /// What a module asks for, ready for a frontier, without what is `known`: most links lead where the crawl
-    /// has been.
+    /// What a page leads to, ready for a frontier.
     func candidates(
-        _ requests: [Request], module moduleIndex: Int, node nodeIndex: Int, depth: Int,
-        stayDepth: Int? = nil, parent: WebURL?, laps: UInt16, lineages: RequestLineages?
-    ) -> (found: [FrontierCandidate<PendingRequest>], known: Int) {
-        let module = context.modules[moduleIndex]
-        var found: [FrontierCandidate<PendingRequest>] = []
-        var known = 0
+        of output: NodeOutput, from page: RequestEntry<PendingRequest>, _ lineages: RequestLineages
+    ) -> FoundRequests {
+        let source = RequestSource(page)
+        var result = candidates(output.listedRequests, from: source, lineages)
+        if let links = output.links { add(links, from: source, to: &result) }
+        return result
+    }
+
+    /// What a module asks for, ready for a frontier.
+    func candidates(
+        _ requests: [Request], from source: RequestSource, _ lineages: RequestLineages?
+    ) -> FoundRequests {
+        var result = FoundRequests()
         var lineages = lineages
         for (index, request) in requests.enumerated() {
-            guard let (request, node) = prepared(request, module, node: nodeIndex) else { continue }
-            let depth = request.isStep ? depth : stayDepth ?? depth
-            let identity = identity(of: request, module)
-            if let identity, isKnown(identity, request.url, depth: depth) {
-                known += 1
+            guard var pending = pending(request, from: source) else { continue }
+            if request.dontFilter {
+                pending.lineage = lineages?.next(pending.request.identity(namespace: 0), at: index) ?? .root
+            }
+            add(pending, depth: request.isStep ? source.depth : source.stayDepth, to: &result)
+        }
+        return result
+    }
+
+    /// Most links lead where the crawl has been. Those that are plain references are dropped unparsed.
+    private func add(_ links: PageLinks, from source: RequestSource, to result: inout FoundRequests) {
+        let namespace = context.modules[source.module].namespace
+        let hasFingerprints = context.canonicalization == .default
+        let (isBaseLocal, isBaseInScope) = (isLocal(links.base), isInScope(links.base, module: source.module))
+        var scratch: [UInt8] = []
+        for index in links.indices {
+            guard hasFingerprints, let fingerprint = links.plainFingerprint(at: index, &scratch) else {
+                guard let pending = pending(Request(links[index].url), from: source) else { continue }
+                add(pending, depth: source.depth, to: &result)
                 continue
             }
-            var pending = PendingRequest(
-                request: request, moduleIndex: moduleIndex, nodeIndex: node, parent: parent)
-            pending.laps = laps
-            if identity == nil {
-                pending.lineage = lineages?.next(request.identity(namespace: 0), at: index) ?? .root
+            let identity = Request.identity(ofGet: fingerprint, namespace: namespace)
+            if isKnown(identity, isLocal: isBaseLocal, depth: source.depth) {
+                result.known += 1
+            } else if let pending = pending(Request(links.target(at: index)), from: source) {
+                result.found.append(candidate(pending, identity, depth: source.depth, isBaseInScope))
             }
-            found.append(candidate(pending, identity, depth: depth))
         }
-        return (found, known)
+    }
+
+    private func add(_ pending: PendingRequest, depth: Int, to result: inout FoundRequests) {
+        let (identity, url) = (identity(of: pending), pending.request.url)
+        if let identity, isKnown(identity, isLocal: isLocal(url), depth: depth) {
+            result.known += 1
+        } else {
+            let isInScope = isInScope(url, module: pending.moduleIndex)
+            result.found.append(candidate(pending, identity, depth: depth, isInScope))
+        }
+    }
+
+    /// Whether this lane's frontier has the seen set of the URL's host, which it never has in a persistent
+    /// run.
+    private func isLocal(_ url: WebURL) -> Bool {
+        context.durable == nil && RunContext.lane(of: url, count: peers.count) == index
     }
 
     /// Whether this lane can tell that a URL was found before, and on no longer way.
-    private func isKnown(_ identity: URLFingerprint, _ url: WebURL, depth: Int) -> Bool {
-        guard context.durable != nil else {
-            // Such a frontier knows its own hosts, and counts.
-            return RunContext.lane(of: url, count: peers.count) == index
-                && frontier.isKnown(identity, depth: depth)
-        }
-        if let known = links.depth(of: identity), context.frontierLimits.maxDepth == nil || known <= depth {
-            return true
-        }
+    private func isKnown(_ identity: URLFingerprint, isLocal: Bool, depth: Int) -> Bool {
+        // Such a frontier counts the duplicate.
+        if context.durable == nil { return isLocal && frontier.isKnown(identity, depth: depth) }
         // What follows it to the store's writer comes after it, so it is known from now on.
-        links.insert(identity, depth: depth)
-        return false
+        guard let known = links.record(identity, depth: depth) else { return false }
+        return context.frontierLimits.maxDepth == nil || known <= depth
     }
 
-    /// A request in canonical form, and its node; nil, and noted, when there is no such node.
-    private func prepared(
-        _ request: Request, _ module: CompiledModule, node nodeIndex: Int
-    ) -> (Request, node: Int)? {
+    /// A request in canonical form with its step; nil, and noted, when there is no such step.
+    private func pending(_ request: Request, from source: RequestSource) -> PendingRequest? {
         var request = request
-        var node = nodeIndex
+        var node = source.node
         if let key = request.node {
-            guard let index = module.nodeIndex(key) else {
-                noteUnknownNode(key, module, request.url)
+            guard let index = context.modules[source.module].nodeIndex(key) else {
+                noteUnknownNode(key, context.modules[source.module], request.url)
                 return nil
             }
             node = index
         }
         // What stands before an @ is not sent, and would make two URLs of one.
         request.url = request.url.withoutCredentials.canonicalized(context.canonicalization)
-        return (request, node)
+        var pending = PendingRequest(
+            request: request, moduleIndex: source.module, nodeIndex: node, parent: source.parent)
+        pending.laps = source.laps
+        return pending
     }
 
-    private func identity(of request: Request, _ module: CompiledModule) -> URLFingerprint? {
-        request.dontFilter ? nil : request.identity(namespace: module.namespace)
+    private func identity(of pending: PendingRequest) -> URLFingerprint? {
+        guard !pending.request.dontFilter else { return nil }
+        return pending.request.identity(namespace: context.modules[pending.moduleIndex].namespace)
+    }
+
+    private func isInScope(_ url: WebURL, module: Int) -> Bool {
+        context.modules[module].scope.allows(url.host)
+            || context.seedScope?.allows(url, module: module) == true
     }
 
     /// Sends the target of a redirect to its lane.
@@ -255,25 +274,23 @@ extension CrawlLane {
     }
 
     func candidate(_ pending: PendingRequest, depth: Int) -> FrontierCandidate<PendingRequest> {
-        candidate(pending, identity(of: pending.request, context.modules[pending.moduleIndex]), depth: depth)
+        let isInScope = isInScope(pending.request.url, module: pending.moduleIndex)
+        return candidate(pending, identity(of: pending), depth: depth, isInScope)
     }
 
     private func candidate(
-        _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int
+        _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int, _ isInScope: Bool
     ) -> FrontierCandidate<PendingRequest> {
-        let module = context.modules[pending.moduleIndex]
+        let module = pending.moduleIndex
         let (pending, depth) =
             identity != nil && isStreamedSeed(pending) ? (seed(for: pending), 0) : (pending, depth)
-        let isInScope =
-            module.scope.allows(pending.request.url.host)
-            || context.seedScope?.allows(pending.request.url, module: pending.moduleIndex) == true
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
-            priority: Self.sum(pending.request.priority, module.priority),
-            scope: isInScope ? .any : module.scope,
-            obeysRobots: context.obeysRobots(pending.moduleIndex), parent: pending.parent, payload: pending)
+            priority: Self.sum(pending.request.priority, context.modules[module].priority),
+            scope: isInScope ? .any : context.modules[module].scope, obeysRobots: context.obeysRobots(module),
+            parent: pending.parent, payload: pending)
         // A list of pages, as a sitemap is, is none itself.
-        let isList = module.nodes[pending.nodeIndex].bodyBytesMax != nil
+        let isList = context.modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
         candidate.isLink = pending.parent != nil && !isList
         return candidate
     }

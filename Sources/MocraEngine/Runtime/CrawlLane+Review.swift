@@ -15,14 +15,14 @@ extension CrawlLane {
         if context.sessions?.isUsed[module] != true { context.review.removeSessionIDs(&output, of: response) }
         let hasData =
             !context.modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
-        if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, requests: output.requests) {
+        if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {
             case .javaScript: output.warn(.needsJavaScript(response.url))
             case .cookies:
                 if context.sessions?.isUsed[module] != true { output.warn(.cookieGate(response.url)) }
             }
         }
-        guard response.parent == nil, context.modules[module].listsPages, !output.requests.isEmpty,
+        guard response.parent == nil, context.modules[module].listsPages, output.hasRequests,
             let refresh = response.page.links.first(where: { $0.kind == .metaRefresh })
         else { return }
         followSeed(response.redirectChain.first ?? response.url, to: refresh.url, module: module)

@@ -93,7 +93,7 @@ extension CrawlLane {
                 add(dispatch, .input(ordinal, of: page), from: entry, to: &onward)
             }
         }
-        if module.hasFollowers, pending.fallsBackFor == 0, output.dispatches.isEmpty, output.requests.isEmpty,
+        if module.hasFollowers, pending.fallsBackFor == 0, output.dispatches.isEmpty, !output.hasRequests,
             !isRedirected,
             record.error == nil
         {

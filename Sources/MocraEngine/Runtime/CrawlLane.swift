@@ -156,7 +156,7 @@ actor CrawlLane<Lane: DownloadLane> {
         answers = context.answers
         meter = LaneMeter(context)
         windows = FrontierWindowMachine(budget: context.heldMax)
-        links = SeenCache(entries: context.durable == nil ? 1 : 1 << 16)
+        links = SeenCache(bytesMax: context.seenCacheBytes)
         let slots = RunContext.leaseSlots
         leases = context.board.map { ModuleLeases($0, slots: index * slots..<(index + 1) * slots) }
     }
@@ -303,8 +303,11 @@ actor CrawlLane<Lane: DownloadLane> {
             }
             if isClosing { break }
             working -= 1
-            unsafe await withUnsafeContinuation {
-                unsafe parked.append(ParkedWorker(continuation: unsafe $0))
+            // Without a preference the worker would resume by way of the global pool.
+            await withTaskExecutorPreference(lane.taskExecutor) {
+                unsafe await withUnsafeContinuation {
+                    unsafe parked.append(ParkedWorker(continuation: unsafe $0))
+                }
             }
             working += 1
         }

@@ -345,7 +345,7 @@ final class DurableRun: Sendable {
             if let log = Self.log(completion, .retried, in: frontier, &batch) {
                 candidate.payload.place?.lastLog = log
             }
-            frontier.update(candidate, completion.tries, notBefore: notBefore, &batch)
+            try frontier.update(candidate, completion.tries, notBefore: notBefore, &batch)
             if let (name, row) = completion.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
             frontier.count(completion.delta, &batch)
         }
@@ -447,8 +447,9 @@ final class DurableRun: Sendable {
                 completion.candidate, kind, completion.record, tries: completion.tries, &batch)
         }
         let log = log(completion, end, in: frontier, &batch) ?? frontier.lastLog(place)
-        frontier.settle(
-            place, identity: completion.candidate.identity, depth: completion.candidate.depth,
+        try frontier.settle(
+            completion.candidate.payload.request, at: place, identity: completion.candidate.identity,
+            depth: completion.candidate.depth,
             completion.settlement, log: log, &batch)
         if let (name, row) = completion.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
         if end != .filtered, completion.tries.starts > 0 { frontier.counts.fetched += 1 }

@@ -30,8 +30,7 @@ package final class FrontierMeter: @unchecked Sendable {
         do throws(StoreError) {
             var system = SystemRandomNumberGenerator()
             opening = try RunOpening(store, modules, newRun: RunIdentifier(using: &system))
-            frontier = FrontierStore(
-                store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: nil)
+            frontier = FrontierStore(opening, maxDepth: nil)
             writer = StoreWriter(store, syncMode: syncMode)
             try await opening.prepare(writer, frontier, modules, startsAgain: false)
         } catch {

@@ -34,6 +34,8 @@ struct RunContext: Sendable {
     let seed: UInt64
     /// Queued URLs that a lane of a durable run has in memory, about.
     let heldMax: Int
+    /// The limit of each lane's `SeenCache`.
+    let seenCacheBytes: Int
     /// What workflows remember in a run that keeps nothing.
     let workflow = WorkflowKeeper()
     /// Where the run is kept; nil when it lives and ends with the process.
@@ -86,6 +88,9 @@ struct RunContext: Sendable {
         guard let module else { return proxies ?? modules.lazy.compactMap(\.proxyPool).first }
         return modules[module].proxyPool ?? proxies
     }
+
+    /// How the store names hosts.
+    var keyLayout: KeyLayout { durable?.frontier.layout ?? .sharded }
 
     /// Whether lanes are to begin nothing for now: the disk is nearly full.
     var isPaused: Bool { durable?.intake?.isPaused ?? false }

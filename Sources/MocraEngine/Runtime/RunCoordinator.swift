@@ -33,7 +33,7 @@ final class RunCoordinator: Sendable {
         var waiter: CheckedContinuation<End, Never>?
         var stopCause: StopCause?
         var startOrigins: [Set<String>]
-        /// The hosts of all start origins, as hashed by `FrontierKey.host`.
+        /// The hosts of all start origins, as hashed by `KeyLayout.hash`.
         var seedHosts: Set<UInt64> = []
         /// Modules whose seeds are being streamed.
         var seedFeeds: Set<Int> = []
@@ -250,7 +250,7 @@ final class RunCoordinator: Sendable {
     // MARK: Origins that a module's credentials are for
 
     func addStartOrigins(_ origins: Set<String>, module: Int) {
-        let hosts = origins.compactMap { origin in (try? WebURL(origin)).map { FrontierKey.host($0.host) } }
+        let hosts = origins.compactMap { origin in (try? WebURL(origin)).map { KeyLayout.hash($0.host) } }
         gate.withLock { gate in
             gate.startOrigins[module].formUnion(origins)
             gate.seedHosts.formUnion(hosts)
@@ -259,7 +259,7 @@ final class RunCoordinator: Sendable {
 
     func isSeedHost(_ host: Substring) -> Bool {
         if seedIndexes.contains(where: { $0?.contains(host: host) == true }) { return true }
-        let key = FrontierKey.host(host)
+        let key = KeyLayout.hash(host)
         return gate.withLock { $0.seedHosts.contains(key) }
     }
 

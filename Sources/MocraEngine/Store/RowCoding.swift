@@ -48,6 +48,11 @@ struct RowWriter: Sendable {
         bytes += value
     }
 
+    /// Bytes without their length.
+    mutating func append(_ value: RawSpan) {
+        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+    }
+
     mutating func text(_ value: some StringProtocol) {
         number(value.utf8.count)
         bytes += value.utf8
@@ -55,16 +60,12 @@ struct RowWriter: Sendable {
 
     /// Eight bytes, the highest first: as part of a key it sorts by its value.
     mutating func sortable(_ value: UInt64) {
-        for shift in stride(from: 56, through: 0, by: -8) {
-            bytes.append(UInt8(truncatingIfNeeded: value >> UInt64(shift)))
-        }
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 
     /// Four bytes, the highest first.
     mutating func sortable(_ value: UInt32) {
-        for shift in stride(from: 24, through: 0, by: -8) {
-            bytes.append(UInt8(truncatingIfNeeded: value >> UInt32(shift)))
-        }
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 }
 
@@ -139,9 +140,7 @@ struct RowReader: ~Escapable {
 
     @_lifetime(self: copy self)
     mutating func sortable64() throws(RowError) -> UInt64 {
-        var value: UInt64 = 0
-        for _ in 0..<8 { value = value << 8 | UInt64(try byte()) }
-        return value
+        unsafe UInt64(bigEndian: try part(8).unsafeLoadUnaligned(as: UInt64.self))
     }
 
     @_lifetime(self: copy self)
@@ -153,7 +152,7 @@ struct RowReader: ~Escapable {
 
     @_lifetime(copy self)
     @_lifetime(self: copy self)
-    private mutating func part(_ count: Int) throws(RowError) -> RawSpan {
+    mutating func part(_ count: Int) throws(RowError) -> RawSpan {
         guard count <= bytes.byteCount - offset else { throw short() }
         defer { offset += count }
         return bytes.extracting(offset..<offset + count)

@@ -25,6 +25,8 @@ package struct StoreBatch: Sendable {
     private var bytes: [UInt8] = []
     /// How many changes there are.
     package private(set) var count = 0
+    /// Changes whenever the batch is emptied, which the writer does once it has written it.
+    package private(set) var generation: UInt64 = 0
 
     private static let headerBytes = 12
     private static let tables = StoreTable.allCases
@@ -74,6 +76,7 @@ package struct StoreBatch: Sendable {
     package mutating func removeAll() {
         bytes.removeAll(keepingCapacity: true)
         count = 0
+        generation &+= 1
     }
 
     /// Visits the changes in order. Of a range the key is its lower end, the value its upper one.

@@ -1,0 +1,158 @@
+import MocraFastPath
+
+/// The value of a frontier row that holds up to 32 queued URLs of one host, which one page linked to.
+///
+/// ```
+/// format (1 byte, 2) | template (bytes) | members, by ascending index
+///   template: a `FrontierRow` with a fingerprint, or empty
+///   member:   index (1 byte) | URL bytes shared with the template | rest of the URL | fingerprint (16 bytes)
+///         or: index + 128 (1 byte) | a `FrontierRow` of its own (bytes)
+/// ```
+/// The row's key is that of index 0, and a member's sequence is the row's plus its index. A `FrontierRow`
+/// under such a key counts as a segment with that one member.
+struct FrontierSegment {
+    static let membersMax = 32
+
+    private static let format: UInt8 = 2
+    private static let ownRow: UInt8 = 128
+
+    private let template: [UInt8]
+    private let templateURL: String
+    private var members = RowWriter(capacity: 256)
+    private(set) var count = 0
+
+    // MARK: Building
+
+    /// Begins with the URL of `first`, whose other fields hold for all members.
+    init(_ first: FrontierRow) {
+        var writer = RowWriter(capacity: 192)
+        first.write(to: &writer)
+        (template, templateURL) = (writer.bytes, first.request.url.href)
+        guard let identity = first.identity else { preconditionFailure("a template without a fingerprint") }
+        append(first.request.url, identity)
+    }
+
+    mutating func append(_ url: WebURL, _ identity: URLFingerprint) {
+        precondition(count < Self.membersMax, "a frontier segment is full")
+        let (text, known) = (url.href.utf8, templateURL.utf8)
+        let (bytes, knownBytes) = (text.span, known.span)
+        var shared = 0
+        while shared < min(bytes.count, knownBytes.count), bytes[shared] == knownBytes[shared] { shared += 1 }
+        members.byte(UInt8(count))
+        members.number(shared)
+        members.number(bytes.count - shared)
+        unsafe members.append(bytes.extracting(droppingFirst: shared).bytes)
+        members.sortable(identity.high)
+        members.sortable(identity.low)
+        count += 1
+    }
+
+    var value: [UInt8] {
+        guard count > 1 else { return template }
+        var writer = RowWriter(capacity: template.count + members.bytes.count + 4)
+        writer.byte(Self.format)
+        writer.blob(template)
+        unsafe writer.append(members.bytes.span.bytes)
+        return writer.bytes
+    }
+
+    // MARK: Stored values
+
+    /// Calls `visit` with the index and the `FrontierRow` bytes of each member from index `first` on, until
+    /// it returns false. Returns whether it never did.
+    ///
+    /// Errors: `RowError` for a malformed segment, and those of `visit`.
+    static func forEach(
+        in value: RawSpan, from first: Int = 0, _ visit: (Int, RawSpan) throws -> Bool
+    ) throws -> Bool {
+        var reader = RowReader(value)
+        guard try reader.byte() == format else { return try first > 0 || visit(0, value) }
+        let template = try reader.part(try reader.count())
+        var row = RowWriter()
+        var previous = -1
+        while !reader.isAtEnd {
+            let member = try Member(&reader, after: &previous)
+            guard member.index >= first else { continue }
+            guard let shared = member.sharedCount else {
+                guard try visit(member.index, value.extracting(member.rest)) else { return false }
+                continue
+            }
+            let url = try FrontierRow.urlField(in: template)
+            guard shared <= url.text.count else {
+                throw RowError(reason: "a URL prefix out of range", offset: member.rest.lowerBound)
+            }
+            row.removeAll()
+            row.append(template.extracting(first: url.start))
+            row.number(shared + member.rest.count - 16)
+            row.append(template.extracting(url.text).extracting(first: shared))
+            row.append(value.extracting(member.rest))
+            row.append(template.extracting(droppingFirst: url.text.upperBound + 16))
+            let bytes = row.bytes
+            guard unsafe try visit(member.index, bytes.span.bytes) else { return false }
+        }
+        return true
+    }
+
+    /// `value` with the member at `index` replaced by a `FrontierRow`, or removed if `row` is nil. An empty
+    /// value stands for no row.
+    static func replacing(_ index: Int, with row: [UInt8]?, in value: RawSpan) throws(RowError) -> [UInt8] {
+        var before = RowWriter(capacity: value.byteCount + (row?.count ?? 0) + 8)
+        var after = value.byteCount..<value.byteCount
+        var hasOthers = false
+        var reader = RowReader(value)
+        before.byte(format)
+        let first = value.isEmpty ? nil : try reader.byte()
+        if first == format {
+            _ = try reader.part(try reader.count())
+            var (end, previous) = (reader.offset, -1)
+            while !reader.isAtEnd {
+                let start = reader.offset
+                let member = try Member(&reader, after: &previous)
+                if member.index != index { hasOthers = true }
+                if member.index < index { end = reader.offset }
+                guard member.index > index else { continue }
+                after = start..<value.byteCount
+                break
+            }
+            before.append(value.extracting(1..<end))
+        } else {
+            before.number(0)
+            hasOthers = !value.isEmpty && index > 0
+            if hasOthers { write(0, value, to: &before) }
+        }
+        if !hasOthers, index == 0 || row == nil { return row ?? [] }
+        if let row { unsafe write(index, row.span.bytes, to: &before) }
+        before.append(value.extracting(after))
+        return before.bytes
+    }
+
+    private static func write(_ index: Int, _ row: RawSpan, to writer: inout RowWriter) {
+        writer.byte(UInt8(index) | ownRow)
+        writer.number(row.byteCount)
+        writer.append(row)
+    }
+
+    private struct Member {
+        let index: Int
+        /// Nil for a member with a row of its own.
+        let sharedCount: Int?
+        /// Where its own row is, or the rest of its URL with its fingerprint.
+        let rest: Range<Int>
+
+        @_lifetime(reader: copy reader)
+        init(_ reader: inout RowReader, after previous: inout Int) throws(RowError) {
+            let first = try reader.byte()
+            index = Int(first & ~ownRow)
+            guard index > previous, index < membersMax else {
+                throw RowError(reason: "a segment member out of order", offset: reader.offset - 1)
+            }
+            previous = index
+            sharedCount = first & ownRow == 0 ? try reader.count() : nil
+            let count = try reader.count()
+            let start = reader.offset
+            _ = try reader.part(count)
+            if sharedCount != nil { _ = try reader.part(16) }
+            rest = start..<reader.offset
+        }
+    }
+}

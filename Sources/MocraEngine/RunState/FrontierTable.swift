@@ -1,0 +1,172 @@
+import MocraFastPath
+
+/// Reads and writes table `frontier`, one queued URL at a time, whichever way its rows group them.
+///
+/// Reads of a single URL include the batch that is not written yet; scans do not.
+struct FrontierTable {
+    /// A segment that more URLs may join, and what they must have in common with its first.
+    private struct Open {
+        let key: FrontierKey
+        let first: FrontierRow
+        var segment: FrontierSegment
+
+        func accepts(_ row: borrowing FrontierRow) -> Bool {
+            segment.count < FrontierSegment.membersMax && row.node == first.node && row.depth == first.depth
+                && row.priority == first.priority && row.parentLog == first.parentLog
+                && row.laps == first.laps && row.parent == first.parent
+        }
+    }
+
+    /// Written rows stay in `recent` until about this much was written, which saves a site crawl most
+    /// reads. Units: bytes.
+    private static let recentBytesMax = 1 << 20
+
+    private let store: any Store
+    private let layout: KeyLayout
+    /// By host key.
+    private var open: [UInt64: Open] = [:]
+    /// The last values of rows by their sequences, among them all of the current batch. Empty: deleted.
+    private var recent: [UInt64: [UInt8]] = [:]
+    private var recentBytes = 0
+    private var generation: UInt64 = 0
+
+    init(_ store: any Store, _ layout: KeyLayout) {
+        self.store = store
+        self.layout = layout
+    }
+
+    // MARK: Writing
+
+    /// Queues a new URL, and returns its key. `flush` must follow before any other use of the table.
+    ///
+    /// - Parameters:
+    ///   - depth: The depth in the key; nil where depth does not decide the order.
+    ///   - counter: The last number that the run gave to a row.
+    mutating func add(
+        _ row: FrontierRow, host: UInt64, depth: Int?, counter: inout UInt64, _ batch: inout StoreBatch
+    ) -> FrontierKey {
+        let identity = layout == .sharded && row.isBare ? row.identity : nil
+        if let index = open.index(forKey: host) {
+            if let identity, open.values[index].accepts(row) {
+                var key = open.values[index].key
+                key.sequence += UInt64(open.values[index].segment.count)
+                open.values[index].segment.append(row.request.url, identity)
+                return key
+            }
+            // Later URLs of the host must sort after this one.
+            let closed = open.remove(at: index).value
+            write(closed.key, closed.segment.value, &batch)
+        }
+        counter += 1
+        let sequence = layout == .sharded ? counter * UInt64(FrontierSegment.membersMax) : counter
+        let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
+        if identity != nil {
+            open[host] = Open(key: key, first: row, segment: FrontierSegment(row))
+        } else {
+            write(key, Self.bytes(of: row), &batch)
+        }
+        return key
+    }
+
+    /// Adds the segments that `add` began to the batch.
+    mutating func flush(_ batch: inout StoreBatch) {
+        guard !open.isEmpty else { return }
+        for closed in open.values { write(closed.key, closed.segment.value, &batch) }
+        open.removeAll(keepingCapacity: open.capacity < 64)
+    }
+
+    /// Sets the row of a URL under a key that `add` gave out, or removes it if `row` is nil.
+    mutating func set(_ key: FrontierKey, _ row: FrontierRow?, _ batch: inout StoreBatch) throws(StoreError) {
+        let bytes = row.map(Self.bytes)
+        guard layout == .sharded else { return write(key, bytes ?? [], &batch) }
+        let (rowKey, index) = locate(key)
+        let old = try value(rowKey)
+        do throws(RowError) {
+            write(
+                rowKey, unsafe try FrontierSegment.replacing(index, with: bytes, in: old.span.bytes), &batch)
+        } catch {
+            throw corrupt(error)
+        }
+    }
+
+    // MARK: Reading
+
+    /// A queued URL as it was last written; nil where there is none.
+    func row(_ key: FrontierKey) throws(StoreError) -> FrontierRow? {
+        let (rowKey, wanted) = locate(key)
+        let value = try value(rowKey)
+        guard !value.isEmpty else { return nil }
+        var row: FrontierRow?
+        do {
+            _ = unsafe try FrontierSegment.forEach(in: value.span.bytes, from: wanted) { index, bytes in
+                if index == wanted { row = try FrontierRow(bytes) }
+                return false
+            }
+        } catch {
+            throw corrupt(error)
+        }
+        return row
+    }
+
+    /// Visits the key and the `FrontierRow` bytes of each queued URL from `start` on, until `visit` returns
+    /// false.
+    func scan(
+        from start: FrontierKey, _ visit: (FrontierKey, RawSpan) throws(StoreError) -> Bool
+    ) throws(StoreError) {
+        let (firstKey, firstIndex) = locate(start)
+        try store.scan(.frontier, from: firstKey.bytes, below: nil, reversed: false) {
+            keyBytes, value throws(StoreError) in
+            do {
+                let rowKey = try FrontierKey(keyBytes)
+                return try FrontierSegment.forEach(in: value, from: rowKey == firstKey ? firstIndex : 0) {
+                    var key = rowKey
+                    key.sequence &+= UInt64($0)
+                    return try visit(key, $1)
+                }
+            } catch {
+                throw error as? StoreError ?? corrupt(error)
+            }
+        }
+    }
+
+    // MARK: Helpers
+
+    /// The key of the row that has a URL, and the URL's index in it.
+    private func locate(_ key: FrontierKey) -> (rowKey: FrontierKey, index: Int) {
+        guard layout == .sharded else { return (key, 0) }
+        let index = key.sequence % UInt64(FrontierSegment.membersMax)
+        var rowKey = key
+        rowKey.sequence -= index
+        return (rowKey, Int(index))
+    }
+
+    private func value(_ rowKey: FrontierKey) throws(StoreError) -> [UInt8] {
+        precondition(open.isEmpty, "the frontier table is read before a flush")
+        if let value = recent[rowKey.sequence] { return value }
+        return try store.value(.frontier, rowKey.bytes) ?? []
+    }
+
+    private mutating func write(_ rowKey: FrontierKey, _ value: [UInt8], _ batch: inout StoreBatch) {
+        if batch.generation != generation {
+            if recentBytes > Self.recentBytesMax { (recent, recentBytes) = ([:], 0) }
+            generation = batch.generation
+        }
+        recent[rowKey.sequence] = value
+        recentBytes += value.count + 64
+        if value.isEmpty {
+            batch.delete(.frontier, rowKey.bytes)
+        } else {
+            batch.put(.frontier, rowKey.bytes, value)
+        }
+    }
+
+    private static func bytes(of row: FrontierRow) -> [UInt8] {
+        var writer = RowWriter(capacity: 192)
+        row.write(to: &writer)
+        return writer.bytes
+    }
+
+    private func corrupt(_ error: any Error) -> StoreError {
+        .corrupt(path: store.path, reason: "table frontier: \(error)")
+    }
+}

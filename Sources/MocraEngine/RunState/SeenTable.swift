@@ -1,0 +1,82 @@
+import MocraFastPath
+
+/// Reads and writes table `seen`, including the rows of the batch that is not written yet.
+///
+/// ```
+/// key: host key (8 bytes; absent in the flat layout) | fingerprint (16 bytes, the upper half first)
+/// ```
+/// The host key keeps a page's links together, which makes inserts and lookups cheaper.
+struct SeenTable {
+    struct Key: Sendable {
+        fileprivate let host: UInt64
+        let identity: URLFingerprint
+
+        /// - Parameter host: The host key of the request's URL.
+        init(_ identity: URLFingerprint, of request: borrowing Request, host: UInt64) {
+            // An idempotency key names the same request on every host.
+            self.host = request.idempotencyKey == nil ? host : identity.low
+            self.identity = identity
+        }
+    }
+
+    private let store: any Store
+    private let layout: KeyLayout
+    private var unwritten: [URLFingerprint: SeenRow] = [:]
+    private var generation: UInt64 = 0
+    private var keyBytes = RowWriter()
+    private var valueBytes = RowWriter()
+
+    init(_ store: any Store, _ layout: KeyLayout) {
+        self.store = store
+        self.layout = layout
+    }
+
+    /// What is known of a URL; nil when it was never found.
+    func row(_ key: Key) throws(StoreError) -> SeenRow? {
+        if let row = unwrittenRow(key) { return row }
+        return try writtenRows([key])[0]
+    }
+
+    /// A row that may be newer than the store's.
+    func unwrittenRow(_ key: Key) -> SeenRow? { unwritten[key.identity] }
+
+    /// The store's rows for the keys, read together.
+    func writtenRows(_ keys: [Key]) throws(StoreError) -> [SeenRow?] {
+        guard !keys.isEmpty else { return [] }
+        var bytes = RowWriter(capacity: keys.count * 24)
+        for key in keys { Self.write(key, layout, to: &bytes) }
+        var rows = [SeenRow?](repeating: nil, count: keys.count)
+        var failure: StoreError?
+        let all = bytes.bytes
+        unsafe try store.read(.seen, keys: all.span.bytes, keyBytes: all.count / keys.count) { index, value in
+            guard let value else { return }
+            do {
+                rows[index] = try SeenRow(value)
+            } catch {
+                failure = .corrupt(path: store.path, reason: "seen row \(keys[index].identity): \(error)")
+            }
+        }
+        if let failure { throw failure }
+        return rows
+    }
+
+    mutating func put(_ key: Key, _ row: SeenRow, _ batch: inout StoreBatch) {
+        if batch.generation != generation {
+            // A large table would make every later clearing slow.
+            unwritten.removeAll(keepingCapacity: unwritten.capacity < 4_096)
+            generation = batch.generation
+        }
+        unwritten[key.identity] = row
+        keyBytes.removeAll()
+        Self.write(key, layout, to: &keyBytes)
+        valueBytes.removeAll()
+        row.write(to: &valueBytes)
+        batch.put(.seen, keyBytes.bytes, valueBytes.bytes)
+    }
+
+    private static func write(_ key: Key, _ layout: KeyLayout, to writer: inout RowWriter) {
+        if layout == .sharded { writer.sortable(key.host) }
+        writer.sortable(key.identity.high)
+        writer.sortable(key.identity.low)
+    }
+}

@@ -1,0 +1,36 @@
+import MocraFastPath
+
+/// What the requests of one page or one step input have in common.
+struct RequestSource {
+    var module: Int
+    /// The step that gets the responses, unless a request names another.
+    var node: Int
+    var depth = 0
+    /// The depth of requests that are no step deeper than their page.
+    var stayDepth = 0
+    var parent: WebURL?
+    var laps: UInt16 = 0
+
+    /// Of seed URLs.
+    init(module: Int, node: Int) {
+        (self.module, self.node) = (module, node)
+    }
+
+    init(_ page: RequestEntry<PendingRequest>) {
+        let pending = page.payload
+        (module, node, laps) = (pending.moduleIndex, pending.nodeIndex, pending.laps)
+        (depth, stayDepth, parent) = (page.depth + 1, page.depth, pending.request.url)
+    }
+
+    init<Lane>(_ input: CrawlLane<Lane>.Generation) {
+        (module, node, laps) = (input.moduleIndex, input.nodeIndex, UInt16(clamping: input.laps))
+        (depth, stayDepth, parent) = (input.depth, input.depth, input.parent)
+    }
+}
+
+/// Requests after a lane has dropped those that it knows to be duplicates.
+struct FoundRequests {
+    var found: [FrontierCandidate<PendingRequest>] = []
+    /// How many were dropped.
+    var known = 0
+}

@@ -1,0 +1,63 @@
+import MocraFastPath
+import Testing
+
+@testable import MocraEngine
+
+@Suite struct PageLinksTests {
+    private static let bases = [
+        "http://a.test/", "https://a.test/x/y/z.html", "http://a.test:81/x/?q=/1/#top", "http://a.test//x//",
+        "http://user:secret@a.test/%7e/x?", "https://[::1]/a/b",
+    ]
+    private static let pieces = [
+        "/", "/", "../", "../", "./", ".", "..", "a", "page.html", "#", "?", "%2e", "%7e", ":", " ", "\\",
+        "@",
+        "é", "http://a.test", "https://a.test/", "http://a.test:81", "https://[::1]", "\t",
+    ]
+
+    private func links(_ text: [UInt8], base: WebURL) -> PageLinks {
+        var links = PageLinks(base: base, arena: text)
+        _ = links.append(text.indices, kind: .a, nofollow: false)
+        return links
+    }
+
+    /// Returns whether the reference was plain.
+    private func compareWithParser(_ text: [UInt8], base: WebURL) -> Bool {
+        let links = links(text, base: base)
+        let expected = try? WebURL(utf8: text.span, base: base)
+        let name: Comment = "\(String(decoding: text, as: UTF8.self)) on \(base)"
+        #expect(links.map(\.url) == (expected.map { [$0] } ?? []), name)
+        var scratch: [UInt8] = []
+        guard let expected, let fingerprint = links.plainFingerprint(at: 0, &scratch) else { return false }
+        let canonical = expected.withoutCredentials.canonicalized()
+        #expect(fingerprint == canonical.fingerprint && expected.host == base.host, name)
+        #expect(links.target(at: 0).withoutCredentials.canonicalized() == canonical, name)
+        return true
+    }
+
+    @Test(arguments: bases)
+    func `a plain reference has the fingerprint of its parsed URL`(base: String) throws {
+        let base = try WebURL(base)
+        var random = RandomSource(seed: 23)
+        var plain = 0
+        for _ in 0..<3_000 {
+            let text = (0..<random.next() % 6).map { _ in Self.pieces[Int(random.next() % 23)] }.joined()
+            if compareWithParser(Array(text.utf8), base: base) { plain += 1 }
+        }
+        for byte in UInt8.min...UInt8.max { _ = compareWithParser([0x61, byte, 0x62], base: base) }
+        #expect(plain > 500)
+    }
+
+    @Test(arguments: ["a.html", "../../b/c.html#x(y)", "/d", "#top", "", "./e", "https://a.test/f"])
+    func `usual links are plain`(text: String) throws {
+        #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
+    }
+
+    @Test func `the seen cache keeps its entries while it grows, and the smallest depth`() {
+        var cache = SeenCache(bytesMax: 1 << 20)
+        let identities = (0..<5_000).map { URLFingerprint(Array("\($0)".utf8).span) }
+        #expect(identities.allSatisfy { cache.record($0, depth: 7) == nil })
+        #expect(identities.count { cache.record($0, depth: 9) == 7 } > 4_750)
+        let deep = URLFingerprint(high: 0, low: 0)
+        #expect([300, 400, 3, 5].map { cache.record(deep, depth: $0) } == [nil, .max, .max, 3])
+    }
+}
