@@ -1,5 +1,5 @@
 // folder: CMocraHTML
-// sources: tokenizer.c reader.c skip.c elements.c text.c references_table.c
+// sources: tokenizer.c reader.c skip.c path.c elements.c text.c references_table.c
 // libFuzzer entry for HTML. Checks what must hold for any bytes: tokens and attributes in order and inside
 // the document, an end after as many tokens as there are bytes at most, and texts that decode within their
 // bound. Skipping to anchors must find the same links as reading every token.
@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "mocra_html_path.h"
 #include "mocra_html_reader.h"
 
 #define REQUIRE(condition) require((condition), #condition, __LINE__)
@@ -108,6 +109,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size) {
             decode(data, token.content, token.kind == MOCRA_HTML_TEXT ? token.form : MOCRA_HTML_FORM_RAW);
         }
     }
+    // Fewer than 16 readable bytes take the scalar path.
+    size_t plain = mocra_html_plain_path_length(data, size, size);
+    if (size > 15) REQUIRE(mocra_html_plain_path_length(data, 15, 15) == (plain < 15 ? plain : 15));
     bool is_xml = size % 4 == 0;
     REQUIRE(links_hash(data, size, is_xml, true) == links_hash(data, size, is_xml, false));
     free(data);

@@ -15,7 +15,9 @@ import Testing
     ]
 
     private func links(_ text: [UInt8], base: WebURL) -> PageLinks {
-        var links = PageLinks(base: base, arena: text)
+        // Every other reference is followed by enough bytes for the vector code.
+        let padding = [UInt8](repeating: UInt8(ascii: "p"), count: text.count % 2 * 20)
+        var links = PageLinks(base: base, arena: text + padding)
         _ = links.append(text.indices, kind: .a, nofollow: false)
         return links
     }
@@ -43,7 +45,13 @@ import Testing
             let text = (0..<random.next() % 6).map { _ in Self.pieces[Int(random.next() % 23)] }.joined()
             if compareWithParser(Array(text.utf8), base: base) { plain += 1 }
         }
-        for byte in UInt8.min...UInt8.max { _ = compareWithParser([0x61, byte, 0x62], base: base) }
+        for byte in UInt8.min...UInt8.max {
+            for text in [[0x61, byte, 0x62], [0x61, byte]] { _ = compareWithParser(text, base: base) }
+        }
+        for count in 10..<20 {
+            #expect(
+                !compareWithParser(Array((String(repeating: "a", count: count) + "/../b").utf8), base: base))
+        }
         #expect(plain > 500)
     }
 

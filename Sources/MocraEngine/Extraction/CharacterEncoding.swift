@@ -17,6 +17,11 @@ package enum CharacterEncoding: Sendable, Equatable {
     /// The encoding that a label names, letter case and white space around it ignored; nil for an unknown
     /// label.
     package init?(label: String) {
+        // Nearly every page has one of these.
+        if label == "utf-8" || label == "UTF-8" {
+            self = .utf8
+            return
+        }
         guard let query = URLQueryEncoding(label: label) else { return nil }
         switch query {
         case .utf8:

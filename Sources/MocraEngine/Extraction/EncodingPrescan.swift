@@ -73,23 +73,19 @@ package struct EncodingPrescan: ~Escapable {
         var hasPragma = false
         var needsPragma: Bool?
         var label: String?
-        var seen: Set<String> = []
+        var seen = (httpEquiv: false, content: false, charset: false)
         while let attribute = nextAttribute() {
-            guard seen.insert(attribute.name).inserted else { continue }
-            switch attribute.name {
-            case "http-equiv":
-                hasPragma = hasPragma || attribute.value == "content-type"
-            case "content" where needsPragma == nil:
-                let value = Array(attribute.value.utf8)
-                if let found = Self.charset(inContent: value.span) {
-                    label = found
-                    needsPragma = true
-                }
-            case "charset":
-                label = attribute.value
-                needsPragma = false
-            default:
-                break
+            let (name, value) = (bytes.extracting(attribute.name), bytes.extracting(attribute.value))
+            if !seen.httpEquiv, name.equals(ignoringCase: "http-equiv") {
+                seen.httpEquiv = true
+                hasPragma = value.equals(ignoringCase: "content-type")
+            } else if !seen.content, name.equals(ignoringCase: "content") {
+                seen.content = true
+                guard needsPragma == nil, let found = Self.charset(inContent: value) else { continue }
+                (label, needsPragma) = (found, true)
+            } else if !seen.charset, name.equals(ignoringCase: "charset") {
+                seen.charset = true
+                (label, needsPragma) = (Self.unquoted(value), false)
             }
         }
         // A tag that the bytes end in is not a declaration.
@@ -139,42 +135,33 @@ package struct EncodingPrescan: ~Escapable {
         return encoding == .utf16LittleEndian || encoding == .utf16BigEndian ? .utf8 : encoding
     }
 
-    /// "Get an attribute", section 13.2.3.2: names and values in lower case; nil at the tag's end.
-    private mutating func nextAttribute() -> (name: String, value: String)? {
+    /// "Get an attribute", section 13.2.3.2: where its name and value are; nil at the tag's end.
+    private mutating func nextAttribute() -> (name: Range<Int>, value: Range<Int>)? {
         while let byte = byte(at: position), ASCII.isWhitespace(byte) || byte == slash { position += 1 }
         guard let first = byte(at: position), first != greaterThan else { return nil }
-        var name: [UInt8] = []
+        let start = position
         while let byte = byte(at: position) {
-            if byte == equals, !name.isEmpty { break }
+            if byte == equals, position > start { break }
             if ASCII.isWhitespace(byte) || byte == slash || byte == greaterThan { break }
-            name.append(ASCII.lowercased(byte))
             position += 1
         }
-        let nameText = String(decoding: name, as: UTF8.self)
+        let name = start..<position
         let afterName = bytes.skippingWhitespace(from: position)
-        guard byte(at: afterName) == equals else {
-            return (nameText, "")
-        }
+        guard byte(at: afterName) == equals else { return (name, position..<position) }
         position = bytes.skippingWhitespace(from: afterName + 1)
-        return (nameText, attributeValue())
+        return (name, attributeValue())
     }
 
-    private mutating func attributeValue() -> String {
-        var value: [UInt8] = []
+    private mutating func attributeValue() -> Range<Int> {
+        let start = position
         if let quote = byte(at: position), quote == doubleQuote || quote == singleQuote {
             position += 1
-            while let byte = byte(at: position), byte != quote {
-                value.append(ASCII.lowercased(byte))
-                position += 1
-            }
+            while let byte = byte(at: position), byte != quote { position += 1 }
             position += 1
-        } else {
-            while let byte = byte(at: position), !ASCII.isWhitespace(byte), byte != greaterThan {
-                value.append(ASCII.lowercased(byte))
-                position += 1
-            }
+            return start + 1..<position - 1
         }
-        return String(decoding: value, as: UTF8.self)
+        while let byte = byte(at: position), !ASCII.isWhitespace(byte), byte != greaterThan { position += 1 }
+        return start..<position
     }
 
     private func byte(at index: Int) -> UInt8? { index < bytes.count ? bytes[index] : nil }

@@ -40,7 +40,7 @@ struct PageLinks: Sendable, RandomAccessCollection {
     /// Adds the reference at `range` of the arena. Returns about the length of its URL, or nil, adding
     /// nothing, if it is no http or https URL.
     mutating func append(_ range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
-        let plain = PlainReference(arena.span.extracting(range), base: plainBase)
+        let plain = PlainReference(range, in: arena.span, base: plainBase)
         if let plain, range.upperBound <= UInt32.max {
             let target = Target.plain(plain, start: UInt32(range.lowerBound), end: UInt32(range.upperBound))
             entries.append(Entry(target: target, kind: kind, nofollow: nofollow))

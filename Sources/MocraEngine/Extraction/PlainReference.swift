@@ -1,3 +1,4 @@
+internal import CMocraHTML
 import MocraFastPath
 
 /// A reference that resolves to a prefix of the base URL followed by some of its own bytes.
@@ -32,20 +33,16 @@ struct PlainReference: Sendable {
     let start: UInt16
     let end: UInt16
 
-    /// Nil if `text` needs the URL parser.
-    init?(_ text: Span<UInt8>, base: borrowing Base) {
+    /// Nil if the reference at `range` needs the URL parser.
+    init?(_ range: Range<Int>, in arena: Span<UInt8>, base: borrowing Base) {
+        let text = arena.extracting(range)
         guard text.count <= Self.bytesMax, base.bytes.count <= Self.bytesMax else { return nil }
         guard let (prefixCount, start) = Self.prefix(of: text, base) else { return nil }
-        // A dot at the start of a segment may begin a dot segment.
-        var previous = UInt8(ascii: "/")
-        var end = start
-        while end < text.count {
-            let byte = text[end]
-            guard Self.isKept(byte) else { break }
-            if byte == UInt8(ascii: "."), previous == UInt8(ascii: "/") { return nil }
-            previous = byte
-            end += 1
+        let length = unsafe arena.extracting(droppingFirst: range.lowerBound + start).withUnsafeBufferPointer
+        {
+            unsafe mocra_html_plain_path_length($0.baseAddress, range.count - start, $0.count)
         }
+        let end = start + length
         guard end == text.count || text[end] == UInt8(ascii: "#") else { return nil }
         self.prefixCount = UInt16(prefixCount)
         self.start = UInt16(start)
@@ -74,13 +71,5 @@ struct PlainReference: Sendable {
             repeat { count -= 1 } while base.bytes[count - 1] != slash
         }
         return (count, start)
-    }
-
-    /// Whether a path keeps the byte as it is, and it has no other meaning: letters, digits and
-    /// `!$()*+,-./;@_~`.
-    @inline(__always)
-    private static func isKept(_ byte: UInt8) -> Bool {
-        let mask: UInt64 = byte < 64 ? 0x0BFF_FF12_0000_0000 : 0x47FF_FFFE_87FF_FFFF
-        return byte < 128 && mask &>> UInt64(byte) & 1 == 1
     }
 }

@@ -123,10 +123,10 @@ private struct TextWord {
             // No multiplication here: this is done for nearly each byte of a page's text.
             hash = (hash << 5 | hash >> 59) ^ UInt64(byte >= 0x80 ? byte : byte | 0x20)
             letterBits |= byte
-            letters += 1
+            letters &+= 1
         } else if ASCII.isDigit(byte) {
             number = number &* 10 &+ UInt64(byte - 0x30)
-            digits += 1
+            digits &+= 1
         } else {
             return false
         }
@@ -195,7 +195,6 @@ private struct TextScan {
     private(set) var words = 0
     private(set) var figures: UInt64 = 0
     private let leftOut: WordSet
-    private var word = TextWord()
     private var piece = TextPiece()
 
     init(leavingOut leftOut: WordSet) { self.leftOut = leftOut }
@@ -203,20 +202,17 @@ private struct TextScan {
     mutating func read(_ body: Span<UInt8>) {
         var index = 0
         while index < body.count {
-            let byte = body[index]
-            if word.take(byte) {
-                index += 1
-                continue
-            }
-            endWord()
-            if byte == UInt8(ascii: "<"), index + 1 < body.count, Self.beginsTag(body[index + 1]) {
+            // In a local, the word stays in registers.
+            var word = TextWord()
+            while index < body.count, word.take(body[index]) { index += 1 }
+            if !word.isEmpty { take(word.end()) }
+            if index + 1 < body.count, body[index] == UInt8(ascii: "<"), Self.beginsTag(body[index + 1]) {
                 endPiece()
                 index = skipTag(body, from: index + 1)
             } else {
                 index += 1
             }
         }
-        endWord()
         endPiece()
     }
 
@@ -225,9 +221,8 @@ private struct TextScan {
             || byte == UInt8(ascii: "?")
     }
 
-    private mutating func endWord() {
-        guard !word.isEmpty else { return }
-        let hashes = word.end()
+    @inline(__always)
+    private mutating func take(_ hashes: TextWord.Hashes) {
         if let figure = hashes.figure, !leftOut.contains(figure) {
             figures = TextWord.joined(figures, figure)
         }
@@ -249,7 +244,9 @@ private struct TextScan {
             let found = unsafe memchr(base + start, Int32(UInt8(ascii: ">")), bytes.count - start)
             return unsafe found.map { unsafe UnsafeRawPointer($0) - base } ?? bytes.count
         }
-        if body.hasPrefix(ignoringCase: "img", at: start) { takePicture(body, start..<end) }
+        if body[start] | 0x20 == UInt8(ascii: "i"), body.hasPrefix(ignoringCase: "img", at: start) {
+            takePicture(body, start..<end)
+        }
         return min(end + 1, body.count)
     }
 

@@ -139,7 +139,9 @@ extension URLShape {
     /// Complexity: O(length of the path); it allocates only for paths that are deep.
     static func isEndless(_ url: WebURL) -> Bool {
         let path = url.path
-        let slashes = path.utf8.count { $0 == UInt8(ascii: "/") }
+        let text = path.utf8
+        let bytes = text.span
+        let slashes = bytes.indices.count { bytes[$0] == UInt8(ascii: "/") }
         guard slashes >= repeatsMax else { return false }
         guard slashes <= segmentsMax else { return true }
         let segments = path.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)

@@ -305,9 +305,7 @@ actor CrawlLane<Lane: DownloadLane> {
             working -= 1
             // Without a preference the worker would resume by way of the global pool.
             await withTaskExecutorPreference(lane.taskExecutor) {
-                unsafe await withUnsafeContinuation {
-                    unsafe parked.append(ParkedWorker(continuation: unsafe $0))
-                }
+                unsafe await withUnsafeContinuation { unsafe parked.append(.init(continuation: unsafe $0)) }
             }
             working += 1
         }

@@ -72,8 +72,8 @@ private enum Order: Sendable {
 
 /// The thread's side.
 private actor Writer {
-    /// How long items gather after a write. A fortieth of what a person sees as a delay.
-    private static let gatherUs: UInt32 = 2_500
+    /// How long items gather after a write. A twentieth of what a person sees as a delay.
+    private static let gatherUs: UInt32 = 5_000
     /// A queue with room for fewer batches would be full before that is over.
     static let gatherCapacity = 256
 
