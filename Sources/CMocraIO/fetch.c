@@ -370,6 +370,24 @@ static int phase_error(mocra_loop *loop, fetch *item) {
     return proxy_error(item, MOCRA_ERR_CONNECT_TIMEOUT);
 }
 
+// What the fetch spent its time waiting for, if that was this process and not the server; otherwise NULL.
+static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
+    if (item->state == FETCH_WAITING) return "no free connection";
+    if (item->state == FETCH_ACTIVE) {
+        const connection *carrier = connection_at(loop, item->connection);
+        if (carrier->handshakes == &loop->handshakes_waiting) return "too many TLS handshakes";
+        if (carrier->starved) return "no free receive buffer";
+    }
+    if (error != MOCRA_ERR_TOTAL_TIMEOUT) return NULL;
+    // Resolving, connecting and the handshake get a connect timeout each at most. The rest was queueing.
+    uint64_t started = item->response.started_ns;
+    uint64_t requested = item->response.requested_ns != 0 ? item->response.requested_ns : loop->now;
+    uint64_t before_request = requested - started;
+    bool was_queued =
+        before_request / 3 > item->connect_ns && before_request > (item->total_deadline - started) / 2;
+    return was_queued ? "no free connection" : NULL;
+}
+
 void fetch_deadline(mocra_loop *loop, fetch *item) {
     // A stream that never became one; see http2_submit.
     if (item->state == FETCH_ACTIVE && item->stream == 0 && item->stream_error != MOCRA_OK &&
@@ -390,6 +408,10 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     int error = phase_over ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
     if (item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index))
         error = MOCRA_ERR_DESCRIPTORS;
+    // The engine looks for this prefix, and does not count such a timeout against the site.
+    const char *cause = error != MOCRA_ERR_DESCRIPTORS ? local_wait(loop, item, error) : NULL;
+    if (cause != NULL)
+        snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
     end(loop, item, MOCRA_EVENT_DEADLINE, error);
 }
 

@@ -35,10 +35,15 @@ static void start(mocra_loop *loop, connection *item) {
 }
 
 void handshakes_begin(mocra_loop *loop, connection *item) {
-    if (loop->handshakes_waiting.count == 0 && loop->handshakes_young.count < HANDSHAKES_MAX)
+    if (loop->handshakes_waiting.count == 0 && loop->handshakes_young.count < HANDSHAKES_MAX) {
         start(loop, item);
-    else
-        append(&loop->handshakes_waiting, item);
+        return;
+    }
+    append(&loop->handshakes_waiting, item);
+    // The wait is not the server's doing, so the connect timeout is suspended until the handshake starts.
+    fetch *owner = fetch_at(loop, item->fetch);
+    owner->phase_deadline = MOCRA_NEVER;
+    mocra_timers_set(&loop->timers, owner->index, owner->total_deadline);
 }
 
 void handshakes_continue(mocra_loop *loop) {
@@ -49,6 +54,7 @@ void handshakes_continue(mocra_loop *loop) {
     while (loop->handshakes_waiting.count > 0 && loop->handshakes_young.count < HANDSHAKES_MAX) {
         connection *item = loop->handshakes_waiting.first;
         handshakes_leave(item);
+        fetch_set_phase(loop, fetch_at(loop, item->fetch), PHASE_CONNECT);
         start(loop, item);
     }
 }

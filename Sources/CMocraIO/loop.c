@@ -291,10 +291,25 @@ static void histogram_add(mocra_histogram *histogram, uint64_t value) {
     histogram->sum += value;
 }
 
+// A connection takes several turns, so a turn that uses a quarter of the connect timeout can cause a timeout
+// by itself. The engine looks for the reason's prefix, and does not count such a timeout against the site.
+static void expire_fetches(mocra_loop *loop, uint64_t busy_ns) {
+    const uint64_t stall_ns = 1000000000u;
+    for (;;) {
+        uint32_t expired = mocra_timers_expire(&loop->timers, loop->now);
+        if (expired == MOCRA_NONE) return;
+        fetch *item = fetch_at(loop, expired);
+        fetch_deadline(loop, item);
+        if (item->state == FETCH_FINISHED && busy_ns >= stall_ns && busy_ns >= item->connect_ns / 4)
+            snprintf(item->response.reason, sizeof(item->response.reason), "local overload: a stalled loop");
+    }
+}
+
 unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion *completions, unsigned max) {
     // Buffers may have come back since the last turn.
     if (mocra_driver_buffers_free(loop->driver) > 0) connection_rearm_starved(loop);
-    if (loop->woke_ns != 0) histogram_add(&loop->turn_us, (clock_now() - loop->woke_ns + 500) / 1000);
+    uint64_t busy_ns = loop->woke_ns != 0 ? clock_now() - loop->woke_ns : 0;
+    if (loop->woke_ns != 0) histogram_add(&loop->turn_us, (busy_ns + 500) / 1000);
     wait_for_events(loop, timeout_ns);
     loop_read_clock(loop);
     loop->woke_ns = loop->now;
@@ -303,11 +318,7 @@ unsigned mocra_loop_turn(mocra_loop *loop, uint64_t timeout_ns, mocra_completion
     // After a wait for a batch that brought nothing the next wait is for a single event.
     loop->eager_wait = handled == 0;
     mocra_resolver_dispatch(loop->resolver, loop->now, fetch_resolved, loop);
-    for (;;) {
-        uint32_t expired = mocra_timers_expire(&loop->timers, loop->now);
-        if (expired == MOCRA_NONE) break;
-        fetch_deadline(loop, fetch_at(loop, expired));
-    }
+    expire_fetches(loop, busy_ns);
     expire_idle(loop);
     descriptors_give(loop);
     keep_expire(loop);

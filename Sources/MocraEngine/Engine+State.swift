@@ -52,8 +52,11 @@ struct RunState: Sendable {
 }
 
 extension Engine {
+    /// Connections per loop.
+    func poolSize(loops: Int) -> Int { configuration.download.poolSize ?? PoolSize.automatic(loops: loops) }
+
     /// What the frontiers of a run's lanes go by.
-    func frontierLimits(obeysRobots: Bool, workersMax: Int) -> FrontierLimits {
+    func frontierLimits(obeysRobots: Bool, workersMax: Int, poolSize: Int) -> FrontierLimits {
         let (frontier, politeness) = (configuration.frontier, configuration.politeness)
         return FrontierLimits(
             maxDepth: frontier.maxDepth, maxPagesPerHost: frontier.maxPagesPerHost,
@@ -65,7 +68,7 @@ extension Engine {
             robotsFetchesMax: max(1, workersMax / 4),
             robotsTimeoutMs: min(RobotsErrandMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             guardsTraps: frontier.trapGuard,
-            filter: URLFilter(include: frontier.include, exclude: frontier.exclude))
+            filter: URLFilter(include: frontier.include, exclude: frontier.exclude), poolSize: poolSize)
     }
 
     /// Opens the state that the configuration names, and takes the sinks back to their commit points; nil for
@@ -222,8 +225,7 @@ extension Engine {
 
     /// Hands what an earlier process left to the lanes. One outstanding piece of work stands for this.
     ///
-    /// On the writer's thread: the first lanes crawl while the last hosts are read, and what they change must
-    /// not be read as it was before.
+    /// On the writer's thread: what the lanes change must not be read as it was before.
     func beginRestore<Lane>(_ state: RunState, to lanes: [CrawlLane<Lane>], _ context: RunContext) {
         state.writer.perform { self.restore(state, to: lanes, context) }
     }
@@ -235,7 +237,7 @@ extension Engine {
                 context.coordinator.addStartOrigins(
                     try state.frontier.origins(module: index), module: index)
             }
-            try restoreHosts(opening, to: lanes)
+            if let domains = context.domains { try state.frontier.restore(domains) }
             var items: [(sequence: UInt64, items: ItemBatch)] = []
             try opening.forEachItem { items.append(($0, $1)) }
             context.durable?.outbox.restore(items)
@@ -251,47 +253,14 @@ extension Engine {
             if context.coordinator.isByteBudgetUsed, state.ledger.queued + tasks.count > 0 {
                 return stop(.maxBytes)
             }
-            try restoreRequests(state, to: lanes)
+            if state.ledger.queued <= Self.rowsCounted {
+                try state.frontier.checkRowCount(state.ledger.queued)
+            }
+            if state.ledger.queued > 0 { for lane in lanes { lane.post(.resumed) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
             context.coordinator.removeOutstanding(1)
         } catch {
             context.coordinator.end(.failed(.store(error)))
-        }
-    }
-
-    private func restoreHosts<Lane>(
-        _ opening: RunOpening, to lanes: [CrawlLane<Lane>]
-    ) throws(StoreError) {
-        var hosts: [[String: StoredHost]] = Array(repeating: [:], count: lanes.count)
-        for (name, host) in opening.hosts {
-            hosts[RunContext.lane(ofHost: name[...], count: lanes.count)][name] = host
-        }
-        for (lane, hosts) in zip(lanes, hosts) where !hosts.isEmpty { lane.post(.remembered(hosts)) }
-    }
-
-    /// Hands each lane the first rows of its hosts, while it has room for them. Each other row is read when
-    /// its turn comes near.
-    private func restoreRequests<Lane>(
-        _ state: RunState, to lanes: [CrawlLane<Lane>]
-    ) throws(StoreError) {
-        var room = lanes.map(\.context.heldMax)
-        var batches: [[FrontierStore.Rows]] = Array(repeating: [], count: lanes.count)
-        let queued = state.ledger.queued
-        try state.frontier.forEachHost(
-            countMax: FrontierWindowMachine.countMin, expecting: queued <= Self.rowsCounted ? queued : nil
-        ) { rows, countMax throws(StoreError) in
-            let lane = RunContext.lane(of: rows.queued[0].candidate.url, count: lanes.count)
-            batches[lane].append(room[lane] > 0 ? rows : rows.unread)
-            room[lane] -= rows.queued.count
-            // One tells which lane a host has.
-            if room.allSatisfy({ $0 <= 0 }) { countMax = 1 }
-            if batches[lane].count >= 100 {
-                lanes[lane].post(.delivery(.rows(batches[lane])))
-                batches[lane] = []
-            }
-        }
-        for (lane, batch) in zip(lanes, batches) where !batch.isEmpty {
-            lane.post(.delivery(.rows(batch)))
         }
     }
 

@@ -167,7 +167,9 @@ public final class Engine: Sendable {
         do {
             var fetch = configuration.download.fetch
             fetch.userAgent = userAgent
-            downloader = try RingDownloader(fetch, loops: Self.threads(configuration.node.ioThreads))
+            let loops = Self.threads(configuration.node.ioThreads)
+            fetch.poolSize = poolSize(loops: loops)
+            downloader = try RingDownloader(fetch, loops: loops)
         } catch {
             // Whoever listens would wait for ever.
             bus.close()
@@ -379,13 +381,15 @@ public final class Engine: Sendable {
                 obeysDirectives: (module.robots ?? politeness.robots) == .obey, productToken: productToken)
         }
         let proxies = self.state.withLock { $0.proxies }
-        let workersMax = min(fetch.poolSize, RunContext.workersLimit)
+        let poolSize = poolSize(loops: laneCount)
+        let workersMax = min(poolSize, RunContext.workersLimit)
         let sessions =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         return RunContext(
             run: state?.opening.run ?? options.run ?? RunIdentifier(using: &system), modules: modules,
             frontierLimits: frontierLimits(
-                obeysRobots: pageRobots.contains { $0.obeysDirectives }, workersMax: workersMax),
+                obeysRobots: pageRobots.contains { $0.obeysDirectives }, workersMax: workersMax,
+                poolSize: poolSize),
             // A host that is asked so often at a time is meant to be, whatever its address.
             addressPlaces: AddressPlaces(
                 fetchesMax: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),

@@ -44,13 +44,6 @@ struct BackupCommand: ParsableCommand {
         }
 
         func open(_ raft: RaftReport?) throws(Ending) -> DirectorySnapshot {
-            // All files of a store are open at once, so that they stay while they are copied.
-            var limit = rlimit()
-            let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
-            if unsafe getrlimit(resource, &limit) == 0 {
-                limit.rlim_cur = limit.rlim_max
-                unsafe setrlimit(resource, &limit)
-            }
             do throws(StoreError) {
                 return try DirectorySnapshot(
                     dataDir, raft: raft.map { .init(path: $0.path, record: $0.json) })

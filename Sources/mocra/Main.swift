@@ -57,6 +57,7 @@ enum Main {
     static func main() async {
         // A reader that goes away is an error to report, not a signal to die of.
         signal(SIGPIPE, SIG_IGN)
+        raiseDescriptorLimit()
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
         do {
             var command = try Mocra.parseAsRoot()
@@ -68,6 +69,17 @@ enum Main {
         } catch {
             end(error)
         }
+    }
+
+    /// A broad crawl needs thousands of connections, and a backup opens all files of a store at once. The
+    /// usual soft limit of 1,024 exists only for programs that use select(2).
+    private static func raiseDescriptorLimit() {
+        var limit = rlimit()
+        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        guard unsafe getrlimit(resource, &limit) == 0 else { return }
+        limit.rlim_cur = limit.rlim_max
+        // If this fails, the pool is sized for the limit as it is.
+        unsafe setrlimit(resource, &limit)
     }
 
     /// Says what went wrong in one line, and ends with the code that belongs to it.

@@ -14,7 +14,7 @@ struct ConfigurationTests {
             ("download_config.timeout", "30", "s"),
             ("download_config.connect_timeout_ms", "5000", "ms"),
             ("download_config.first_byte_timeout_ms", "15000", "ms"),
-            ("download_config.idle_timeout_ms", "10000", "ms"), ("download_config.pool_size", "1024", nil),
+            ("download_config.idle_timeout_ms", "10000", "ms"), ("download_config.pool_size", "-", nil),
             ("download_config.pool_per_host", "8", nil), ("download_config.pool_idle_ms", "60000", "ms"),
             ("download_config.max_response_size", "10485760", "bytes"),
             ("download_config.max_header_size", "65536", "bytes"),

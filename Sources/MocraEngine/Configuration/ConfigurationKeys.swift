@@ -40,8 +40,8 @@ extension EngineConfiguration {
             .number(\.download.fetch.idleTimeoutMs, timeoutRange, .milliseconds),
             "Timeout between two reads of a response."),
         ConfigurationKey(
-            "download_config.pool_size", .number(\.download.fetch.poolSize, 1...100_000, .count),
-            "Maximum connections per I/O loop."),
+            "download_config.pool_size", .optionalNumber(\.download.poolSize, 1...100_000, .count),
+            "Maximum connections per I/O loop. If unset, 1024 to 8192, depending on ulimit -n and memory."),
         ConfigurationKey(
             "download_config.pool_per_host", .number(\.download.fetch.poolPerHost, 1...100_000, .count),
             "Maximum connections to one host per I/O loop."),

@@ -58,6 +58,20 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var rateLimit: Int?
     /// Whether the rates of modules count, their own and the one above.
     public var enableRateLimit = true
+    /// Distinguishes a configured pool size from the default of `fetch.poolSize` when the two are equal.
+    private var pinsDefaultPoolSize = false
+
+    /// Connections per I/O loop; nil derives them from the descriptor limit and memory. Changing
+    /// `fetch.poolSize` sets this too.
+    public var poolSize: Int? {
+        get { pinsDefaultPoolSize || fetch.poolSize != Self.defaultPoolSize ? fetch.poolSize : nil }
+        set {
+            fetch.poolSize = newValue ?? Self.defaultPoolSize
+            pinsDefaultPoolSize = newValue == Self.defaultPoolSize
+        }
+    }
+
+    private static let defaultPoolSize = FetchConfiguration().poolSize
 
     public init() {
         fetch = FetchConfiguration()

@@ -12,7 +12,28 @@ final class AddressPlaces: Sendable {
     let fetchesMax: Int
     private let delayMs: Int
     private let restartedAt: LoopInstant?
-    private let addresses = Mutex<[InternetAddress: AddressPlace]>([:])
+    private let state = Mutex(State())
+
+    private struct State {
+        var addresses: [InternetAddress: AddressPlace] = [:]
+        var sweepAt = 1_024
+
+        /// Drops the addresses that no host refers to and whose delay has passed.
+        mutating func sweep(at now: LoopInstant) {
+            var unused: [InternetAddress] = []
+            var index = addresses.startIndex
+            while index != addresses.endIndex {
+                if isKnownUniquelyReferenced(&addresses.values[index]),
+                    addresses.values[index].isRested(at: now)
+                {
+                    unused.append(addresses.keys[index])
+                }
+                addresses.formIndex(after: &index)
+            }
+            for address in unused { addresses[address] = nil }
+            sweepAt = max(1_024, addresses.count * 2)
+        }
+    }
 
     /// - Parameters:
     ///   - delayMs: Between the begins of two fetches at an address.
@@ -24,14 +45,15 @@ final class AddressPlaces: Sendable {
         self.restartedAt = restartedAt
     }
 
-    /// The same object for the same address.
-    func place(at address: InternetAddress) -> AddressPlace {
-        addresses.withLock { addresses in
-            if let known = addresses[address] { return known }
+    /// The same object for the same address, for as long as any host refers to it.
+    func place(at address: InternetAddress, now: LoopInstant) -> AddressPlace {
+        state.withLock { state in
+            if let known = state.addresses[address] { return known }
+            if state.addresses.count >= state.sweepAt { state.sweep(at: now) }
             let place = AddressPlace(
                 address, fetchesMax: fetchesMax,
                 turns: AddressTurnMachine(delayMs: delayMs, restartedAt: restartedAt))
-            addresses[address] = place
+            state.addresses[address] = place
             return place
         }
     }
@@ -74,6 +96,9 @@ final class AddressPlace: Sendable {
         guard isPaced else { return nil }
         return state.withLock { $0.turns.take(turn, at: now) }
     }
+
+    /// Whether the delay after its last fetch has passed.
+    func isRested(at now: LoopInstant) -> Bool { !isPaced || state.withLock { $0.turns.mayBeginAt <= now } }
 
     /// The fetch that began at `instant` did not after all.
     func giveTurnBack(_ instant: LoopInstant) {

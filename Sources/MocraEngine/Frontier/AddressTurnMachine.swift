@@ -10,7 +10,7 @@ import MocraFastPath
 struct AddressTurnMachine: Sendable {
     let delayMs: Int
     private var nextTurn = LoopInstant(nanoseconds: 0)
-    private var mayBeginAt = LoopInstant(nanoseconds: 0)
+    private(set) var mayBeginAt = LoopInstant(nanoseconds: 0)
     private var mightHaveBegunAt = LoopInstant(nanoseconds: 0)
 
     /// - Parameter restartedAt: When the process began, if another one may have asked the address before.

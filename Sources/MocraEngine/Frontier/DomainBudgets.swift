@@ -18,14 +18,24 @@ final class DomainBudgets: Sendable {
 
     /// The same object for all hosts of a domain. A host without one, such as an address, is its own.
     func budget(ofHost host: Substring) -> DomainBudget {
-        // Hosts come out of URLs, so they make one again.
-        let domain = (try? WebURL("http://\(host)/"))?.registrableDomain.map { String($0) } ?? String(host)
+        let domain = Self.domain(ofHost: host)
         return domains.withLock { domains in
             if let known = domains[domain] { return known }
             let budget = DomainBudget(pagesMax: pagesMax)
             domains[domain] = budget
             return budget
         }
+    }
+
+    /// Whether the host's domain has used its budget. Adds no entry for a domain that is only linked to.
+    func isUsed(byHost host: Substring) -> Bool {
+        let domain = Self.domain(ofHost: host)
+        return domains.withLock { $0[domain] }?.isUsed ?? (pagesMax <= 0)
+    }
+
+    private static func domain(ofHost host: Substring) -> String {
+        // Hosts come out of URLs, so they make one again.
+        (try? WebURL("http://\(host)/"))?.registrableDomain.map { String($0) } ?? String(host)
     }
 }
 

@@ -22,6 +22,8 @@ struct FrontierLimits: Sendable, Equatable {
     var robotsTimeoutMs = RobotsErrandMachine.timeoutMs
     var guardsTraps = true
     var filter = URLFilter()
+    /// The lane's connections, which size its working set; nil schedules all hosts round robin.
+    var poolSize: Int?
 
     /// How long it is believed at first that a robots.txt cannot be had, if that is less than `robotsTtlMs`.
     static let robotsFailureTtlMs = 600_000

@@ -122,7 +122,7 @@ extension FrontierMachine {
 
     /// A request that is not leased is left where it is.
     mutating func leave(_ id: RequestID) {
-        let entry = table.remove(id)
+        let entry = remove(id)
         if seenElsewhere {
             // The store has it, and counts it.
             if let identity = entry.identity { seen[identity] = nil }
@@ -132,5 +132,36 @@ extension FrontierMachine {
             if let identity = entry.identity { seen[identity] = Seen.settled }
             setAsideCount += 1
         }
+    }
+
+    private mutating func unlease(_ id: RequestID) {
+        precondition(
+            table[id].isLeased && table[id].startedAt == nil, "a request was put back while it is fetched")
+        table[id].isLeased = false
+        workingSet.released(table[id].host)
+        ledger.leased -= 1
+        ledger.queued += 1
+    }
+
+    private mutating func settleLeased(_ id: RequestID) -> RequestEntry<Payload> {
+        precondition(
+            table[id].isLeased && table[id].startedAt == nil, "a request was settled while it is fetched")
+        ledger.leased -= 1
+        return settle(id)
+    }
+
+    /// Takes a request out, leaving its mark in the seen-set.
+    mutating func settle(_ id: RequestID) -> RequestEntry<Payload> {
+        let entry = remove(id)
+        if let identity = entry.identity { seen[identity] = seenElsewhere ? nil : Seen.settled }
+        return entry
+    }
+
+    /// The one place that takes a request out of `table`.
+    mutating func remove(_ id: RequestID) -> RequestEntry<Payload> {
+        let entry = table.remove(id)
+        workingSet.removed(from: entry.host, wasLeased: entry.isLeased, at: latest)
+        cacheIfIdle(entry.host)
+        return entry
     }
 }

@@ -15,6 +15,8 @@ extension FrontierMachine {
         orders[name[...]] = order == FrontierOrder() ? nil : order
         guard let host = hostIndices[name[...]] else { return }
         hosts[host].heed(order)
+        // Refusing its URLs takes no connection.
+        if order.isDropped { workingSet.expedite(host) }
         reschedule(host)
     }
 
@@ -30,5 +32,13 @@ extension FrontierMachine {
         look.isBlocked = politeness.isBlocked(at: now)
         look.isDropped = hosts[host].isDropped
         return look
+    }
+
+    /// What waits first for a host, at any of its origins; nil: nothing that could go does.
+    mutating func firstPayload(ofHost host: Int) -> Payload? {
+        for index in hosts[host].origins.indices {
+            if let first = hosts[host].firstRecord(ofOrigin: index, table) { return table[first.id].payload }
+        }
+        return nil
     }
 }

@@ -62,13 +62,24 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// here. `seen` holds queued URLs alone, and only where a smaller depth matters.
     let seenElsewhere: Bool
     /// When the process began, where another one crawled before: no host is asked before its delay is over.
-    private let restartedAt: LoopInstant?
+    let restartedAt: LoopInstant?
     /// Changed here and in FrontierMachine+Leased alone, like `hosts` and `table`.
     var ledger = LedgerCounts()
     /// How many URLs were refused, by reason. The sum is the ledger's `filtered`.
     private(set) var skips: [SkipReason: Int] = [:]
     var hosts: [HostMachine] = []
-    private(set) var hostIndices: [Substring: Int] = [:]
+    var hostIndices: [Substring: Int] = [:]
+    /// Indices in `hosts` whose hosts were evicted.
+    var vacantHosts: [Int] = []
+    /// Hosts created so far. One that returns after its eviction counts again.
+    var hostsSeen = 0
+    /// Whether the store may know hosts that are not in memory. A new host is then listed in `hostsToLoad`,
+    /// and waits for `remember`.
+    var hasStoredHosts = false
+    var hostsToLoad: [String] = []
+    /// Only its members may fetch pages.
+    var workingSet: WorkingSetMachine
+    var idleHosts: IdleHostsMachine
     var table = RequestTable<Payload>()
     private var ready = ReadyHosts()
     /// Hosts that want a robots.txt have a queue of their own.
@@ -85,7 +96,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Nil where fetches at an address are not limited.
     private let places: AddressPlaces?
     /// Nil where domains have no budget.
-    private let domains: DomainBudgets?
+    let domains: DomainBudgets?
     private let lane: Int
     /// What operators want of hosts, also of those that are yet to be found.
     /// Changed by FrontierMachine+Operation alone.
@@ -94,14 +105,15 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private var served: [Int] = []
     private var servedElsewhere: [AddressPlace.Host] = []
     /// The latest moment that is known.
-    private var latest = LoopInstant(nanoseconds: 0)
+    private(set) var latest = LoopInstant(nanoseconds: 0)
 
     /// - Parameters:
     ///   - places, domains: Shared with the frontiers of the other lanes.
     ///   - lane: This lane's number.
+    ///   - idleBytesMax: Memory for hosts without requests, if `seenElsewhere`.
     init(
         _ limits: FrontierLimits, seenElsewhere: Bool = false, restartedAt: LoopInstant? = nil,
-        places: AddressPlaces? = nil, domains: DomainBudgets? = nil, lane: Int = 0
+        places: AddressPlaces? = nil, domains: DomainBudgets? = nil, lane: Int = 0, idleBytesMax: Int = .max
     ) {
         self.places = places
         self.domains = domains
@@ -110,6 +122,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.seenElsewhere = seenElsewhere
         self.restartedAt = restartedAt
         errands = RobotsErrandMachine(runningMax: limits.robotsFetchesMax)
+        workingSet = WorkingSetMachine(poolSize: limits.poolSize)
+        idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)
     }
 
     // MARK: Finding URLs
@@ -151,9 +165,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             guard !table[known].isLeased, table[known].starts == 0, candidate.depth < table[known].depth
             else { return }
             if shorten(known, candidate) { return }
-            _ = table.remove(known)
-            ledger.queued -= 1
-            ledger.discovered -= 1
+            return replace(known, with: candidate, tries: tries, notBefore: notBefore)
         }
         ledger.discovered += 1
         enqueue(candidate, tries: tries, notBefore: notBefore)
@@ -175,12 +187,21 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 // A shorter way: depth limits and the order of the queue are to follow the shortest known
                 // one.
                 if shorten(id, candidate) { return .duplicate }
-                _ = table.remove(id)
-                ledger.queued -= 1
-                enqueue(candidate, notBefore: notBefore)
+                replace(id, with: candidate, notBefore: notBefore)
             }
         }
         return .duplicate
+    }
+
+    /// Queues the new request first, so that its host keeps its place in the working set.
+    private mutating func replace(
+        _ id: RequestID, with candidate: FrontierCandidate<Payload>, tries: RequestTries = RequestTries(),
+        notBefore: LoopInstant?
+    ) {
+        enqueue(candidate, tries: tries, notBefore: notBefore)
+        let host = remove(id).host
+        ledger.queued -= 1
+        reschedule(host)
     }
 
     /// Where depth does not decide the order, a queued URL keeps its place when a shorter way is found.
@@ -212,7 +233,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
         if candidate.isLink, !limits.filter.isEmpty, !limits.filter.allows(candidate.url) { return .filter }
         if candidate.url.href.utf8.count > limits.maxURLLength { return .trap }
-        if let domains, domains.budget(ofHost: candidate.url.host).isUsed { return .budget }
+        if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
         return closedFor
     }
 
@@ -228,6 +249,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             seen[identity] = id.slot
         }
         ledger.queued += 1
+        let needsRobots = hosts[host].waitsForRobots(origin)
+        if workingSet.added(to: host, needsRobots: needsRobots, at: latest) {
+            idleHosts.remove(host)
+            if hosts[host].isDropped { workingSet.expedite(host) }
+        }
         if let notBefore {
             hosts[host].enqueue(record(id), origin: origin, notBefore: notBefore)
         } else {
@@ -248,14 +274,19 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         -> FrontierAction
     {
         var sentAway = 0
+        latest = now
+        expireVisits(at: now)
         while true {
-            latest = now
             while let host = served.popLast() {
                 hosts[host].address.receivePlace()
                 reschedule(host)
             }
             if let action = nextRobots(at: now) { return action }
             guard let (host, at) = ready.first, at <= now else {
+                if let host = workingSet.admit(at: now, canFetchRobots: errands.hasRoom) {
+                    reschedule(host)
+                    continue
+                }
                 return readyAt.map { .wait(until: $0) } ?? .idle
             }
             switch beginAtAddress(host) {
@@ -270,7 +301,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 if sentAway == Self.sentAwayMax { return .wait(until: now.advanced(byMs: 1)) }
                 continue
             }
-            if case .fetch = step {} else if places != nil { hosts[host].address.keepPlace() }
+            if case .fetch = step {
+                workingSet.fetched(host, at: now)
+            } else if places != nil {
+                hosts[host].address.keepPlace()
+            }
             reschedule(host)
             ready.yield(host)
             switch step {
@@ -327,14 +362,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         return sentAway
     }
 
-    /// What waits first for a host, at any of its origins; nil: nothing that could go does.
-    mutating func firstPayload(ofHost host: Int) -> Payload? {
-        for index in hosts[host].origins.indices {
-            if let first = hosts[host].firstRecord(ofOrigin: index, table) { return table[first.id].payload }
-        }
-        return nil
-    }
-
     private mutating func nextRobots(at now: LoopInstant) -> FrontierAction? {
         while let host = errands.next(at: now) {
             if let id = hosts[host].nextOverBudget(at: now, table) {
@@ -362,8 +389,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// When `next` has something to do; nil when only an event can bring it. Complexity: O(1).
     var readyAt: LoopInstant? {
         if !served.isEmpty { return LoopInstant(nanoseconds: 0) }
-        guard let page = ready.first?.at else { return errands.readyAt }
-        return errands.readyAt.map { min($0, page) } ?? page
+        var earliest = workingSet.readyAt(canFetchRobots: errands.hasRoom)
+        if let page = ready.first?.at { earliest = min(earliest ?? page, page) }
+        if let robots = errands.readyAt { earliest = min(earliest ?? robots, robots) }
+        return earliest
     }
 
     // MARK: Hosts
@@ -371,18 +400,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Nothing of the URL's host starts before `instant` (Retry-After).
     mutating func block(hostOf url: WebURL, until instant: LoopInstant) {
         let host = hostIndex(of: url)
-        hosts[host].politeness.block(until: instant)
-        reschedule(host)
-    }
-
-    /// What an earlier process knew of a host. Nothing of it starts before `instant`.
-    mutating func remember(_ name: Substring, _ known: StoredHost, blockedUntil instant: LoopInstant) {
-        let host = hostIndex(named: name)
-        hosts[host].traps?.close(known.closedShapes)
-        hosts[host].traps?.suspect(known.suspects)
-        hosts[host].budget.restore(known)
-        hosts[host].politeness.crawlDelay(ms: min(known.crawlDelayMs, limits.crawlDelayMaxMs))
-        hosts[host].politeness.restore(penaltyMs: known.penaltyMs)
         hosts[host].politeness.block(until: instant)
         reschedule(host)
     }
@@ -474,7 +491,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             hosts[host].address.isErrand = false
             errands.ended()
         }
-        hosts[host].address.found(at: address, in: places)
+        hosts[host].address.found(at: address, in: places, now: latest)
         if wasHeld { reschedule(host) }
     }
 
@@ -504,37 +521,16 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Requests held, counted by looking: must be the ledger's `queued` + `leased`.
     var requestsHeld: Int { table.count + setAsideCount }
 
-    /// The index under which the URL's host is kept; made when it is new.
-    mutating func hostIndex(of url: WebURL) -> Int { hostIndex(named: url.host) }
-
-    private mutating func hostIndex(named host: Substring) -> Int {
-        if let known = hostIndices[host] { return known }
-        let name = String(host)
-        hosts.append(
-            HostMachine(
-                name: name,
-                politeness: HostPoliteness(
-                    delayMs: limits.delayMs, concurrency: limits.perHostConcurrency,
-                    adaptiveMsMax: limits.adaptsDelay ? limits.crawlDelayMaxMs : nil),
-                budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
-                guardsTraps: limits.guardsTraps))
-        hostIndices[name[...]] = hosts.count - 1
-        if let order = orders[name[...]] { hosts[hosts.count - 1].heed(order) }
-        if let restartedAt {
-            let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)
-            hosts[hosts.count - 1].politeness.block(until: restartedAt.advanced(byMs: delayMs))
-        }
-        return hosts.count - 1
-    }
-
     // MARK: Helpers
 
     mutating func reschedule(_ host: Int) {
-        let isHeld = hosts[host].address.isHeld
+        let isHeld = hosts[host].address.isHeld || hosts[host].isLoading
+        let isMember = workingSet.contains(host)
         let turnAt = hosts[host].address.turnAt ?? LoopInstant(nanoseconds: 0)
-        let page = isHeld ? nil : hosts[host].readyAt(table).map { max($0, turnAt) }
-        let robots =
-            isHeld || !limits.obeysRobots ? nil : hosts[host].robotsReadyAt(table).map { max($0, turnAt) }
+        let page = isHeld || !isMember ? nil : hosts[host].readyAt(table).map { max($0, turnAt) }
+        // A member may be waiting for a robots.txt that redirects to a host outside the working set.
+        let mayFetchRobots = limits.obeysRobots && !isHeld && (isMember || !hosts[host].tickets.isEmpty)
+        let robots = mayFetchRobots ? hosts[host].robotsReadyAt(table).map { max($0, turnAt) } : nil
         ready.set(host, at: page)
         if limits.obeysRobots { errands.want(host, at: robots) }
         // A place at an address is for a host that can use it now.
@@ -555,30 +551,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     private mutating func lease(_ id: RequestID) {
         table[id].isLeased = true
+        workingSet.leased(table[id].host)
         ledger.queued -= 1
         ledger.leased += 1
-    }
-
-    mutating func unlease(_ id: RequestID) {
-        precondition(
-            table[id].isLeased && table[id].startedAt == nil, "a request was put back while it is fetched")
-        table[id].isLeased = false
-        ledger.leased -= 1
-        ledger.queued += 1
-    }
-
-    mutating func settleLeased(_ id: RequestID) -> RequestEntry<Payload> {
-        precondition(
-            table[id].isLeased && table[id].startedAt == nil, "a request was settled while it is fetched")
-        ledger.leased -= 1
-        return settle(id)
-    }
-
-    /// Takes a request out, leaving its mark in the seen-set.
-    mutating func settle(_ id: RequestID) -> RequestEntry<Payload> {
-        let entry = table.remove(id)
-        if let identity = entry.identity { seen[identity] = seenElsewhere ? nil : Seen.settled }
-        return entry
     }
 
     mutating func countSkip(_ reason: SkipReason) {

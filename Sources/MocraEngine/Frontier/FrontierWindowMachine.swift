@@ -7,8 +7,9 @@
 /// memory. When the window is full a new URL moves the tail, or lies behind it; when half of what it had is
 /// dealt with, the next rows are read.
 ///
-/// Where there are more hosts than room, some are cold: all their rows are on the disk. They wait in a row
-/// for room, behind which a host goes that has used up what it had in memory, so that all have their turns.
+/// A host is *warm* while it has URLs in memory. A *cold* host has all its rows on disk and waits in a queue,
+/// until there is memory and the working set is short of candidates. Hosts that do not fit that queue have no
+/// window at all: `HostCursorMachine` finds them in the store.
 ///
 /// What the store's writer did arrives here in the order in which it was done. So rows that were committed
 /// before a reading are told before its result, and belong to it; later ones follow it.
@@ -38,6 +39,8 @@ struct FrontierWindowMachine: Sendable {
         var settled: Set<UInt64> = []
         /// Whether the host stands in `cold`.
         var isCold = false
+        /// Whether the reading in flight is its first since it was cold.
+        var isWarming = false
 
         /// Those that take the places of others.
         var going: Int { count - waiting }
@@ -47,6 +50,8 @@ struct FrontierWindowMachine: Sendable {
     static let countMin = 16
     /// Nor larger: more at a time makes reading no cheaper.
     private static let countMax = 4_096
+    /// Warm hosts that wait for a visit.
+    static let standbyMax = 1_024
 
     /// URLs that windows are made for; half as many again may be in memory while rows are read.
     private let budget: Int
@@ -61,22 +66,49 @@ struct FrontierWindowMachine: Sendable {
     private var awaited = 0
     /// Hosts without a URL in memory, in the order of their turns.
     private var cold = FirstInFirstOut<UInt64>()
+    /// Windows that are cold. `cold` also has stale entries, of hosts that were expedited.
+    private var coldCount = 0
+    /// The most warm hosts, and the most cold ones.
+    private let hostsMax: Int
+    private var cursor = HostCursorMachine()
+    /// How many more hosts may become warm before the next `promote`.
+    private var demand = Int.max
+    private var warmingCount = 0
 
+    /// - Parameter budget: URLs. The number of hosts follows from it.
     init(budget: Int) {
         self.budget = budget
         shareMax = min(max(budget / 16, Self.countMin), Self.countMax)
+        hostsMax = max(budget / 8, 256)
     }
 
-    /// How many URLs a host may have in memory now.
+    /// How many URLs a host may have in memory now. In a broad crawl each host is slow, and needs only a few.
     var countMax: Int {
-        min(max(budget / max(windows.count - cold.count, 1), Self.countMin), shareMax)
+        guard warmCount <= Self.standbyMax else { return Self.countMin }
+        return min(max(budget / max(warmCount, 1), Self.countMin), shareMax)
     }
 
     /// Whether URLs of the host are on the disk alone.
     func hasMore(_ host: UInt64) -> Bool { windows[host].map { $0.tail != nil || $0.isCold } ?? false }
 
+    func isReading(_ host: UInt64) -> Bool { windows[host]?.readingFrom != nil }
+
+    /// Whether any host may be waiting to become warm.
+    var hasWaitingHosts: Bool { coldCount > 0 || cursor.isActive }
+
     /// How many URLs are in memory.
     var heldCount: Int { held.count }
+
+    /// How many hosts have a window.
+    var hostCount: Int { windows.count }
+
+    private var warmCount: Int { hostCount - coldCount }
+    private var canWarmHost: Bool { demand > 0 && warmCount < hostsMax && !isCrowded }
+    private var scanCount: Int { min(hostsMax / 4, 1_024) }
+
+    /// While the cursor runs, the queue takes other hosts only below the level that starts a scan. They can
+    /// therefore never keep the cursor from advancing.
+    private var canQueueHost: Bool { coldCount < (cursor.isActive ? scanCount / 2 : hostsMax) }
 
     /// Whether there is no room for another host.
     private var isCrowded: Bool {
@@ -85,7 +117,7 @@ struct FrontierWindowMachine: Sendable {
 
     /// A URL was committed as new. Whether it is to be taken into memory.
     mutating func found(_ key: FrontierKey) -> Bool {
-        var window = windows[key.host] ?? Window()
+        guard var window = windows[key.host] ?? newWindow(for: key) else { return false }
         if let tail = window.tail, tail <= key { return false }
         let isTaken = !window.isCold && window.going < countMax && !isCrowded
         if isTaken {
@@ -98,6 +130,22 @@ struct FrontierWindowMachine: Sendable {
         windows[key.host] = window
         if !isTaken, window.going == 0, window.readingFrom == nil { chill(key.host) }
         return isTaken
+    }
+
+    /// The window of a host that had none; nil if the host has to wait.
+    private mutating func newWindow(for key: FrontierKey) -> Window? {
+        if !hasWaitingHosts, canWarmHost {
+            demand -= 1
+            return Window()
+        }
+        if canQueueHost {
+            // While the cursor runs, the host may have earlier rows.
+            windows[key.host] = Window(tail: cursor.isActive ? Self.start(key.host) : key)
+            enqueue(key.host)
+        } else {
+            cursor.leftHost()
+        }
+        return nil
     }
 
     /// A URL in memory waits for a moment of its own, perhaps for days: it takes no place of one that could
@@ -138,19 +186,92 @@ struct FrontierWindowMachine: Sendable {
         window.awaited = 0
         window.readingFrom = nil
         window.settled = []
+        if window.isWarming { warmingCount -= 1 }
+        window.isWarming = false
         windows[host] = window
         return isNew
     }
 
     /// What is to be read now: after `read`, since all of that may have been known.
     mutating func more(_ host: UInt64) -> [Reading] {
-        var readings: [Reading] = []
+        var readings = promote()
         if let own = reading(host, isItsTurn: false) { readings.append(own) }
-        while !isCrowded, let next = cold.popFirst() {
-            windows[next]?.isCold = false
-            if let reading = reading(next, isItsTurn: true) { readings.append(reading) }
+        return readings
+    }
+
+    // MARK: Hosts
+
+    /// Warms cold hosts until the working set has enough candidates, of which it has `standby` now.
+    mutating func promote(standby: Int) -> [Reading] {
+        demand = Self.standbyMax - standby - warmingCount
+        return promote()
+    }
+
+    /// Warms a waiting host ahead of the others.
+    mutating func expedite(_ host: UInt64) -> [Reading] {
+        if windows[host] == nil, cursor.isActive {
+            windows[host] = Window(tail: Self.start(host))
+            enqueue(host)
+        }
+        return warm(host).map { [$0] } ?? []
+    }
+
+    /// A host's visit is over, and these URLs of it were dropped from memory. Not while `isReading`.
+    mutating func unload(_ host: UInt64, _ keys: [FrontierKey]) {
+        guard var window = windows[host] else { return }
+        precondition(window.readingFrom == nil, "a host was unloaded while its rows are being read")
+        for key in keys where held.remove(key.sequence) != nil {
+            window.count -= 1
+            if waiting.remove(key.sequence) != nil { window.waiting -= 1 }
+            window.tail = min(window.tail ?? key, key)
+        }
+        windows[host] = window
+        if window.going == 0 { chill(host) }
+    }
+
+    /// The store has rows from an earlier process.
+    mutating func resume() {
+        cursor.leftHost()
+        for host in Array(windows.keys) { windows[host]?.tail = Self.start(host) }
+    }
+
+    /// The scan that refills the queue of cold hosts, if one is due.
+    mutating func scan() -> HostCursorMachine.Scan? {
+        coldCount < scanCount ? cursor.scan(count: scanCount) : nil
+    }
+
+    /// A scan found these hosts of the lane. `promote` follows.
+    mutating func scanned(_ hosts: [UInt64], next: UInt64?) {
+        for host in hosts where windows[host] == nil {
+            windows[host] = Window(tail: Self.start(host))
+            enqueue(host)
+        }
+        cursor.scanned(next: next)
+    }
+
+    // MARK: Helpers
+
+    private static func start(_ host: UInt64) -> FrontierKey {
+        FrontierKey(host: host, order: 0, depth: 0, sequence: 0)
+    }
+
+    private mutating func promote() -> [Reading] {
+        var readings: [Reading] = []
+        while coldCount > 0, canWarmHost, let next = cold.popFirst() {
+            if let reading = warm(next) { readings.append(reading) }
         }
         return readings
+    }
+
+    private mutating func warm(_ host: UInt64) -> Reading? {
+        guard windows[host]?.isCold == true else { return nil }
+        windows[host]?.isCold = false
+        coldCount -= 1
+        guard let reading = reading(host, isItsTurn: true) else { return nil }
+        windows[host]?.isWarming = true
+        warmingCount += 1
+        demand -= 1
+        return reading
     }
 
     private mutating func reading(_ host: UInt64, isItsTurn: Bool) -> Reading? {
@@ -160,7 +281,7 @@ struct FrontierWindowMachine: Sendable {
             return nil
         }
         guard window.going <= min(window.filled, countMax) / 2 else { return nil }
-        guard isItsTurn || (cold.isEmpty && !isCrowded) else {
+        guard isItsTurn || !isCrowded else {
             if window.going == 0 { chill(host) }
             return nil
         }
@@ -172,9 +293,17 @@ struct FrontierWindowMachine: Sendable {
         return Reading(host: host, from: tail, count: count)
     }
 
+    /// Sends a host behind those that wait.
     private mutating func chill(_ host: UInt64) {
-        guard windows[host]?.isCold == false else { return }
+        guard let window = windows[host], !window.isCold else { return }
+        if window.count > 0 || canQueueHost { return enqueue(host) }
+        windows[host] = nil
+        cursor.leftHost()
+    }
+
+    private mutating func enqueue(_ host: UInt64) {
         windows[host]?.isCold = true
         cold.append(host)
+        coldCount += 1
     }
 }

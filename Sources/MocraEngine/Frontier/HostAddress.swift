@@ -42,6 +42,9 @@ struct HostAddress: Sendable {
         return isWaiting
     }
 
+    /// Whether the address counts the host, or will call it.
+    var isInUse: Bool { isHeld || hasPlace || running > 0 }
+
     /// A fetch of `host` wants to begin.
     mutating func begin(for host: AddressPlace.Host, at now: LoopInstant) -> Answer {
         switch knowledge {
@@ -100,9 +103,9 @@ struct HostAddress: Sendable {
 
     /// The host was found, or heard, at `address`; nil: nowhere. What runs there already stays counted where
     /// it began, so a host that has moved is believed once nothing of it runs.
-    mutating func found(at address: InternetAddress?, in places: AddressPlaces) {
+    mutating func found(at address: InternetAddress?, in places: AddressPlaces, now: LoopInstant) {
         if case .known(let place) = knowledge, place.address == address || address == nil { return }
         guard running == 0, !isWaiting, !hasPlace else { return }
-        knowledge = address.map { .known(places.place(at: $0)) } ?? .none
+        knowledge = address.map { .known(places.place(at: $0, now: now)) } ?? .none
     }
 }

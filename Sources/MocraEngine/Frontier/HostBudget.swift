@@ -43,10 +43,9 @@ struct HostBudget: Sendable {
         earlierMs + (beganAt.map { max(0, $0.milliseconds(to: now)) } ?? 0)
     }
 
-    /// So much was taken in an earlier process.
+    /// Restores what the host took before it was last in memory. Its domain's budget still counts that.
     mutating func restore(_ known: StoredHost) {
         pages += known.pages
-        domain?.began(known.pages)
         earlierMs += known.timeMs
         received(bytes: known.bytes)
     }

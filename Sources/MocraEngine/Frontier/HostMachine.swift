@@ -33,6 +33,8 @@ struct HostMachine: Sendable {
     var traps: TrapGuardMachine?
     /// An operator wants nothing of the host.
     var isDropped = false
+    /// Its stored state has not arrived yet, so nothing may be fetched.
+    var isLoading = false
 
     init(
         name: String, politeness: HostPoliteness, budget: HostBudget, guardsTraps: Bool = false
@@ -156,7 +158,41 @@ struct HostMachine: Sendable {
         if isFirst { budget.takeBack() }
     }
 
+    /// Empties its queues. Some of the identifiers may be stale.
+    mutating func removeAll() -> [RequestID] {
+        var ids: [RequestID] = []
+        while let next = delayed.removeLast() { ids.append(next.record.id) }
+        delayed = MinHeap()
+        for index in origins.indices {
+            while let record = origins[index].queue.removeLast() { ids.append(record.id) }
+            origins[index].queue = MinHeap()
+        }
+        return ids
+    }
+
     // MARK: Queries
+
+    /// Whether a lookup, a fetch, an address or another host depends on it, so that it must stay in memory.
+    var isBusy: Bool {
+        isLoading || !tickets.isEmpty || politeness.active > 0 || address.isInUse
+            || origins.contains { if case .fetching = $0.robots { true } else { false } }
+    }
+
+    /// Its memory without its requests, and with its entries in the lane's tables.
+    var estimatedBytes: Int {
+        var bytes = 1_024 + (traps?.estimatedBytes ?? 0)
+        for index in origins.indices {
+            bytes += 512
+            guard case .rules(let rules) = origins[index].robotsMemory.known else { continue }
+            bytes += rules.patterns.count + 16 * rules.rules.count + 128 * rules.sitemaps.count
+        }
+        return bytes
+    }
+
+    /// Whether any of its requests waits for nothing but the host.
+    func hasDueRequest(at now: LoopInstant) -> Bool {
+        origins.contains { $0.queue.count > 0 } || delayed.first.map { $0.notBefore <= now } == true
+    }
 
     /// One of its URLs, or where a robots.txt would be; nil when nothing waits for it.
     var anyURL: WebURL? {

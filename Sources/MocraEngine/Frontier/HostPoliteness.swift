@@ -51,11 +51,16 @@ struct HostPoliteness: Sendable, Equatable {
     var isPaced: Bool { distanceMs > 0 }
 
     /// The earliest moment at which a fetch may start, if the host is not full.
-    var nextStart: LoopInstant {
-        let blockedUntil = max(blockedUntil, heldUntil)
+    var nextStart: LoopInstant { max(owedUntil, heldUntil) }
+
+    /// As `nextStart`, without an operator's block, which is stored with the operator's order.
+    var owedUntil: LoopInstant {
         guard let lastStart else { return blockedUntil }
         return max(lastStart.advanced(byMs: distanceMs), blockedUntil)
     }
+
+    /// Whether its last request ended in a backoff, or it was abandoned.
+    var isTroubled: Bool { breaker.isTrying || breaker.isLost || lastStart.map { blockedUntil > $0 } == true }
 
     /// Whether more than its delay holds it up: Retry-After, its breaker, or an operator.
     func isBlocked(at now: LoopInstant) -> Bool { now < max(blockedUntil, heldUntil) }

@@ -186,6 +186,13 @@ struct TrapGuardMachine: Sendable {
     /// Shapes that are counted.
     var crowdCount: Int { crowds.count }
 
+    /// Whether any shape is on its way to being closed.
+    var isSuspicious: Bool { crowds.values.contains { $0.generates } }
+
+    var estimatedBytes: Int {
+        32 * crowds.capacity + 12 * closed.capacity + 6 * (pieces.capacity + olderPieces.capacity)
+    }
+
     /// Whether a trap generated this URL, which was found on `parent`.
     func refuses(_ url: WebURL, parent: WebURL?) -> Bool {
         if URLShape.isEndless(url) { return true }

@@ -19,5 +19,11 @@ public struct FetchFailure: Error, Sendable, Equatable {
 
     public init(_ error: FetchError) {
         self.init(kind: ErrorKind(error.kind), message: error.message, isRetryable: error.isRetryable)
+        switch kind {
+        case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .dns:
+            // The fetch core marks a timeout that the site did not cause (`fetch.c`, `loop.c`).
+            if message.contains("local overload: ") { kind = .internal }
+        default: break
+        }
     }
 }

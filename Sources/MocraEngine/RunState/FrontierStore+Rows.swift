@@ -26,13 +26,47 @@ extension FrontierStore {
         var queued: [Queued] = []
         /// The first row of the host behind them; nil when there is none.
         var next: FrontierKey?
+    }
 
-        /// The same with all rows left where they are.
-        var unread: Rows { Rows(host: host, next: queued.first?.key ?? next) }
+    /// What a lane needs from the store.
+    struct Query: Sendable {
+        var readings: [FrontierWindowMachine.Reading] = []
+        /// Names whose rows of the table `hosts` are wanted.
+        var hosts: [String] = []
+        var scan: HostCursorMachine.Scan?
+
+        var isEmpty: Bool { readings.isEmpty && hosts.isEmpty && scan == nil }
+    }
+
+    /// The response to a `Query`, part for part.
+    struct QueryResult: Sendable {
+        var rows: [Rows] = []
+        var hosts: [(name: String, row: StoredHost?)] = []
+        var page: HostPage?
+    }
+
+    /// Hosts that have queued URLs, as keys have them.
+    struct HostPage: Sendable {
+        var hosts: [UInt64] = []
+        /// Where the next scan starts; nil at the end of the table.
+        var next: UInt64?
+    }
+
+    /// - Parameter isOwn: Whether a URL belongs to the asking lane; nil if there is only one lane.
+    func run(_ query: Query, isOwn: ((WebURL) -> Bool)?) throws(StoreError) -> QueryResult {
+        var result = QueryResult()
+        for reading in query.readings { result.rows.append(try rows(reading)) }
+        for name in query.hosts {
+            let value = try store.value(.hosts, Array(name.utf8))
+            result.hosts.append(
+                (name, try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }))
+        }
+        if let scan = query.scan { result.page = try hosts(scan, isOwn: isOwn) }
+        return result
     }
 
     /// Reads rows of a host, in the order in which they go.
-    func rows(_ reading: FrontierWindowMachine.Reading) throws(StoreError) -> Rows {
+    private func rows(_ reading: FrontierWindowMachine.Reading) throws(StoreError) -> Rows {
         var rows = Rows(host: reading.host)
         try scanRows(from: reading.from) { key, value throws(StoreError) in
             guard key.host == reading.host else { return false }
@@ -46,45 +80,65 @@ extension FrontierStore {
         return rows
     }
 
-    /// Visits the first rows of every host, `countMax` of each, which `visit` may change for those to come.
-    ///
-    /// - Parameter expecting: how many rows there are in all, which is then checked; nil: rows behind the
-    ///   first are passed over unread.
-    /// - Errors: `corrupt` when their number is another.
-    func forEachHost(
-        countMax: Int, expecting expected: Int?, _ visit: (Rows, inout Int) throws(StoreError) -> Void
-    ) throws(StoreError) {
-        var countMax = countMax
-        var start: FrontierKey? = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
-        var rows: Rows?
-        var count = 0
-        while let from = start {
-            start = nil
-            try scanRows(from: from) { key, value throws(StoreError) in
-                count += 1
-                if let known = rows, known.host != key.host {
-                    try visit(known, &countMax)
-                    rows = nil
+    /// Rows of one host that a scan steps over before it seeks to the next host instead.
+    private static var stepsPerSeek: Int { 16 }
+
+    private func hosts(_ scan: HostCursorMachine.Scan, isOwn: ((WebURL) -> Bool)?) throws(StoreError)
+        -> HostPage
+    {
+        var page = HostPage()
+        var start: UInt64? = scan.from
+        var current: UInt64?
+        var (hosts, steps) = (0, 0)
+        while let from = start.take() {
+            try scanRows(from: FrontierKey(host: from, order: 0, depth: 0, sequence: 0)) {
+                key, value throws(StoreError) in
+                if key.host == current {
+                    steps += 1
+                    guard steps >= Self.stepsPerSeek else { return true }
+                    if key.host < .max { start = key.host + 1 }
+                    return false
                 }
-                if rows == nil { rows = Rows(host: key.host) }
-                if let known = rows, known.queued.count < countMax {
-                    rows?.queued.append(try queued(key, value))
-                    return true
+                guard hosts < scan.count else {
+                    page.next = key.host
+                    return false
                 }
-                if rows?.next == nil { rows?.next = key }
-                guard expected == nil else { return true }
-                // On to the next host, by a search instead of a walk.
-                if key.host < .max {
-                    start = FrontierKey(host: key.host + 1, order: 0, depth: 0, sequence: 0)
-                }
-                return false
+                (current, hosts, steps) = (key.host, hosts + 1, 0)
+                if let isOwn, !isOwn(try queued(key, value).candidate.url) { return true }
+                page.hosts.append(key.host)
+                return true
             }
         }
-        if let rows { try visit(rows, &countMax) }
-        if let expected, count != expected {
-            throw .corrupt(
-                path: store.path,
-                reason: "the ledger counts \(expected) queued URLs, the frontier holds \(count)")
+        return page
+    }
+
+    /// Errors: `corrupt` unless the frontier has exactly `expected` rows.
+    func checkRowCount(_ expected: Int) throws(StoreError) {
+        var count = 0
+        try scanRows(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { _, _ in
+            count += 1
+            return true
+        }
+        guard count != expected else { return }
+        throw .corrupt(
+            path: store.path, reason: "the ledger counts \(expected) queued URLs, the frontier holds \(count)"
+        )
+    }
+
+    /// Charges the pages that hosts have taken in earlier processes to their domains.
+    func restore(_ domains: DomainBudgets) throws(StoreError) {
+        try store.scan(.hosts, from: [], below: nil, reversed: false) { key, value throws(StoreError) in
+            let name = unsafe key.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
+            domains.budget(ofHost: name[...]).began(try host(value).pages)
+            return true
+        }
+    }
+
+    private func host(_ value: RawSpan) throws(StoreError) -> StoredHost {
+        do throws(RowError) {
+            return try StoredHost(value)
+        } catch {
+            throw .corrupt(path: store.path, reason: "table hosts: \(error)")
         }
     }
 

@@ -16,8 +16,6 @@ struct RunOpening {
     let modules: ModuleNumbers
     /// How far the sinks are.
     let outbox: Outbox.Position
-    /// Hosts of which something is known beyond a process.
-    let hosts: [String: StoredHost]
     /// Registered modules that the store has never seen: they begin at their first node.
     private let newModules: [Int]
     /// The process whose marks were counted last.
@@ -87,7 +85,6 @@ struct RunOpening {
             }
         }
         self.outbox = outbox
-        hosts = try Self.hosts(store)
         countedEpoch =
             try Self.row(store, Self.epochKey, "epoch") { bytes throws(RowError) in
                 var reader = RowReader(bytes)
@@ -180,20 +177,6 @@ struct RunOpening {
             try visit(pair.0, pair.1)
             return true
         }
-    }
-
-    private static func hosts(_ store: any Store) throws(StoreError) -> [String: StoredHost] {
-        var hosts: [String: StoredHost] = [:]
-        try store.scan(.hosts, from: [], below: nil, reversed: false) { key, value throws(StoreError) in
-            do throws(RowError) {
-                let name = unsafe key.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
-                hosts[name] = try StoredHost(value)
-            } catch {
-                throw .corrupt(path: store.path, reason: "table hosts: \(error)")
-            }
-            return true
-        }
-        return hosts
     }
 
     private static func row<Value>(

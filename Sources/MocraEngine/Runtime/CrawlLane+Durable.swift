@@ -55,7 +55,7 @@ extension CrawlLane {
         }
         if record.status == 403 { committedForbidden(entry, record) }
         frontier.finish(id)
-        forget(pending, in: durable)
+        forget(pending)
         context.coordinator.removeOutstanding(1)
         // The page is safe; only its lane waits while the sinks are slow.
         if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
@@ -77,7 +77,7 @@ extension CrawlLane {
             frontier.bury(id)
             meter.count(.deadLetter(module: context.modules[entry.payload.moduleIndex].name, kind))
         }
-        forget(entry.payload, in: durable)
+        forget(entry.payload)
     }
 
     /// Notes that a leased page will be tried again.
@@ -169,115 +169,6 @@ extension CrawlLane {
         _ candidate: FrontierCandidate<PendingRequest>
     ) -> (candidate: FrontierCandidate<PendingRequest>, refusal: SkipReason?) {
         (candidate, frontier.refusal(of: candidate))
-    }
-
-    /// Takes what an earlier process knew of hosts.
-    func remember(_ hosts: [String: StoredHost]) {
-        let (instant, moment) = (LoopInstant.now(), WallClockInstant.now())
-        hostNotes = hosts
-        for (name, host) in hosts {
-            let waitMs = host.blockedUntil.map { $0.milliseconds - moment.milliseconds } ?? 0
-            // A clock that was set back must not hold a host for longer than a server may ask.
-            let blockMs = min(max(0, Int(waitMs)), RetryAfter.waitMsMax)
-            if waitMs > Int64(blockMs) {
-                // Nor is the next start to wait as long again.
-                let until = WallClockInstant(milliseconds: moment.milliseconds + Int64(blockMs))
-                noteHost(name) { $0.blockedUntil = until }
-            }
-            frontier.remember(
-                name[...], host,
-                blockedUntil: max(
-                    instant.advanced(byMs: blockMs),
-                    (context.restartedAt ?? instant).advanced(byMs: max(host.crawlDelayMs, host.penaltyMs))))
-        }
-    }
-
-    // MARK: What is in memory
-
-    /// Takes queue rows of the store. They count as outstanding already.
-    func take(_ delivery: DurableRun.Delivery) {
-        guard let durable = context.durable else { preconditionFailure("queue rows without a store") }
-        switch delivery {
-        case .queued(let queued):
-            for queued in queued {
-                // One that moved may be dealt with by now.
-                let isTaken = queued.isMoved ? windows.holds(queued.key) : windows.found(queued.key)
-                guard isTaken else { continue }
-                if !queued.isMoved, context.errorWatch.isHeld(queued.candidate.payload.moduleIndex) {
-                    left(queued.candidate.payload)
-                } else {
-                    restore(queued)
-                }
-            }
-        case .rows(let all):
-            for rows in all {
-                let isNew = windows.read(rows.queued.map(\.key), host: rows.host, next: rows.next)
-                for (queued, isNew) in zip(rows.queued, isNew) where isNew {
-                    if setAsideRows.contains(queued.key.sequence) {
-                        for reading in windows.settled(queued.key) { durable.read(reading, for: index) }
-                    } else if context.errorWatch.isHeld(queued.candidate.payload.moduleIndex) {
-                        left(queued.candidate.payload)
-                    } else {
-                        restore(queued)
-                    }
-                }
-                for reading in windows.more(rows.host) { durable.read(reading, for: index) }
-            }
-        }
-    }
-
-    private func restore(_ queued: FrontierStore.Queued) {
-        var notBefore = queued.notBefore.flatMap(Self.loopInstant)
-        // A clock that was set back must not hold a URL for longer than a server may ask. Where its module
-        // asked nobody has tried yet.
-        if queued.tries != RequestTries() {
-            notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
-        }
-        var candidate = queued.candidate
-        candidate.obeysRobots = context.obeysRobots(candidate.payload.moduleIndex)
-        frontier.restore(candidate, tries: queued.tries, notBefore: notBefore)
-        guard notBefore != nil, queued.tries == RequestTries(), let durable = context.durable else { return }
-        for reading in windows.waits(queued.key) { durable.read(reading, for: index) }
-    }
-
-    /// Leaves a leased page of a module that was put aside where it is.
-    func setAside(_ id: RequestID) {
-        let pending = frontier.entry(id).payload
-        frontier.setAside(id)
-        left(pending)
-    }
-
-    /// Leaves everything of modules that were put aside, so that the run does not wait for the turns of their
-    /// hosts.
-    func setAsideHeld() {
-        for pending in frontier.setAside(where: { context.errorWatch.isHeld($0.moduleIndex) }) {
-            left(pending)
-        }
-        pump()
-    }
-
-    func left(_ pending: PendingRequest) {
-        if let durable = context.durable, let place = pending.place {
-            // Its row stays, and may be read again.
-            setAsideRows.insert(place.key.sequence)
-            forget(pending, in: durable)
-        }
-        context.coordinator.removeOutstanding(1)
-    }
-
-    /// URLs that wait for their module's turn take no place of those that could go.
-    func noteSentAway() {
-        guard let durable = context.durable else { return }
-        for pending in frontier.takeSentAway() {
-            guard let place = pending.place, windows.holds(place.key) else { continue }
-            for reading in windows.waits(place.key) { durable.read(reading, for: index) }
-        }
-    }
-
-    /// A request is dealt with: others of its host may come into memory.
-    private func forget(_ pending: PendingRequest, in durable: DurableRun) {
-        guard let place = pending.place else { preconditionFailure("a request without a place in the store") }
-        for reading in windows.settled(place.key) { durable.read(reading, for: index) }
     }
 }
 

@@ -7,7 +7,7 @@ extension CrawlLane {
     func hosts(_ query: HostQuery) -> [HostLook] {
         if let name = query.name { return frontier.hostIndices[name[...]].map { [look(at: $0)] } ?? [] }
         var looks: [HostLook] = []
-        for index in frontier.hosts.indices {
+        for index in frontier.hostIndices.values {
             looks.append(look(at: index))
             // Cut now and then, so that the list stays short whatever the number of hosts.
             if looks.count > query.limit * 4 + 64 { looks = query.rank.first(query.limit, of: looks) }
@@ -19,13 +19,11 @@ extension CrawlLane {
         let now = LoopInstant.now()
         var look = frontier.look(at: index, now)
         look.hasMore = context.durable != nil && windows.hasMore(context.keyLayout.hostKey(look.host[...]))
-        if index < hostFetches.count, hostFetches[index].count > 0 {
-            look.fetches = hostFetches[index].count
-            look.meanMs = hostFetches[index].totalMs / look.fetches
-            look.maxMs = hostFetches[index].maxMs
+        let fetches = hostTimings[index]
+        (look.fetches, look.meanMs, look.maxMs) = (fetches.count, fetches.meanMs, fetches.maxMs)
+        if look.queued > 0 || look.hasMore {
+            look.ageMs = (fetches.answeredAt ?? startedAt).milliseconds(to: now)
         }
-        let answeredAt = index < hostFetches.count ? hostFetches[index].answeredAt : nil
-        if look.queued > 0 || look.hasMore { look.ageMs = (answeredAt ?? startedAt).milliseconds(to: now) }
         return look
     }
 
@@ -40,6 +38,7 @@ extension CrawlLane {
                     delayMs: order.delayMs,
                     blockedUntil: waitMs > 0 ? now.advanced(byMs: Int(waitMs)) : nil,
                     isDropped: order.droppedFor != nil), host: name)
+            if order.droppedFor != nil { read(windows.expedite(context.keyLayout.hostKey(name[...]))) }
         }
     }
 

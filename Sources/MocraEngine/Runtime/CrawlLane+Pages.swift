@@ -75,7 +75,7 @@ extension CrawlLane {
         if !context.coordinator.takeBytes(download.wireBytes) { stopRun(.maxBytes) }
         pump()
         let fetchMs = fetchMs(download.timing, startedAt: startedAt, at: now)
-        countHost(entry.host, fetchMs: fetchMs, at: now)
+        hostTimings.record(entry.host, fetchMs: fetchMs, at: now)
         meter.fetched(download.timing)
         let response = Response(
             download, pending: pending, depth: entry.depth, fetchMs: fetchMs, fetchedAt: .now(),

@@ -17,11 +17,10 @@ extension CrawlLane {
             return try await fetchAlone(request, for: page, of: module, requested: requested)
         }
         let host = String(request.url.host)
-        let index = frontier.hostIndex(of: request.url)
         // A login waits in its module's time otherwise.
         let work = turns.ended(worker: LaneWorker.number)
         let answer = await seat.hosts.begin(
-            host, for: seat.run, delayMs: frontier.hosts[index].politeness.distanceMs,
+            host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
             waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
         if let work { beginTurn(work) }
         switch answer {
@@ -37,9 +36,10 @@ extension CrawlLane {
                 message: "the host told another run to back off", isRetryable: true)
         }
         defer {
-            seat.hosts.ended(host, delayMs: frontier.hosts[index].politeness.distanceMs)
+            seat.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs)
         }
         // An operator may have spoken while a page waited. Rules and logins go on: other hosts wait for them.
+        let index = frontier.hostIndex(of: request.url)
         let isHeld = frontier.hosts[index].isDropped || frontier.hosts[index].politeness.isHeld(at: .now())
         guard page == nil || !isHeld else {
             throw FetchError(
@@ -47,6 +47,12 @@ extension CrawlLane {
             )
         }
         return try await fetchAlone(request, for: page, of: module, requested: requested)
+    }
+
+    /// Looks the host up each time, because that of a login can be evicted while the login waits.
+    private func politeness(of url: WebURL) -> HostPoliteness {
+        let index = frontier.hostIndex(of: url)
+        return frontier.hosts[index].politeness
     }
 
     /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.

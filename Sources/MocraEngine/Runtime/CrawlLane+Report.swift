@@ -2,14 +2,6 @@
 
 import MocraFastPath
 
-/// What is kept about the answers of one host.
-struct HostFetches: Sendable {
-    var count = 0
-    var totalMs = 0
-    var maxMs = 0
-    var answeredAt: LoopInstant?
-}
-
 extension CrawlLane {
     /// The lane's part of the run's progress. Complexity: O(hosts).
     func report() -> RunProgress {
@@ -22,23 +14,13 @@ extension CrawlLane {
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
         progress.trouble = trouble
         progress.outOfScope = outOfScope
-        progress.hosts = frontier.hosts.count
+        progress.hosts = frontier.hostsSeen
         surveyHosts()
         progress.longestHostMs = survey.longestMs
         progress.blocked = min(survey.blocked, progress.ledger.queued)
         progress.notices = notices
         progress.noticesLeftOut = noticesLeftOut
-        for (host, fetches) in hostFetches.enumerated() where fetches.count > 0 {
-            let timing = HostTiming(
-                host: frontier.hosts[host].name, fetches: fetches.count,
-                meanMs: fetches.totalMs / fetches.count, maxMs: fetches.maxMs)
-            progress.slowestHosts.append(timing)
-            // Cut now and then, so that the list stays short whatever the number of hosts.
-            if progress.slowestHosts.count > 64 {
-                progress.slowestHosts = RunProgress.slowest(progress.slowestHosts)
-            }
-        }
-        progress.slowestHosts = RunProgress.slowest(progress.slowestHosts)
+        progress.slowestHosts = hostTimings.slowest { frontier.hosts[$0].name }
         return progress
     }
 
@@ -67,14 +49,6 @@ extension CrawlLane {
         let module = context.modules[module]
         let place = NodePlace(module: module.name, node: module.nodes[node].key.name)
         meter.count(.moduleError(place, kind))
-    }
-
-    func countHost(_ host: Int, fetchMs: Int, at now: LoopInstant) {
-        while hostFetches.count <= host { hostFetches.append(HostFetches()) }
-        hostFetches[host].count += 1
-        hostFetches[host].answeredAt = now
-        hostFetches[host].totalMs += fetchMs
-        hostFetches[host].maxMs = max(hostFetches[host].maxMs, fetchMs)
     }
 
     /// A page was answered for good.

@@ -152,6 +152,8 @@ extension CrawlLane {
         var host = hostNotes[name, default: StoredHost()]
         change(&host)
         guard hostNotes.updateValue(host, forKey: name) != host else { return }
+        // Writing now would replace the row that is being read. `remember` merges the two.
+        if let index = frontier.hostIndices[name[...]], frontier.hosts[index].isLoading { return }
         durable.note(name, host)
     }
 

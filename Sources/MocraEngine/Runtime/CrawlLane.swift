@@ -9,47 +9,6 @@ import MocraFastPath
 /// A worker is a task that lives as long as the run: it takes what is next, does it, and parks when there is
 /// nothing. There is no task a request and no lock; other lanes send messages.
 actor CrawlLane<Lane: DownloadLane> {
-    /// What another lane has for this one.
-    enum Message: Sendable {
-        case candidates([FrontierCandidate<PendingRequest>])
-        case ticket(RobotsTicket, notBefore: LoopInstant)
-        case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?)
-        case delivery(DurableRun.Delivery)
-        case remembered([String: StoredHost])
-        case generation(Generation)
-        /// This host has got a place at its address.
-        case served(Int)
-        case orders([String: HostOrder])
-    }
-
-    /// What a worker does next.
-    enum Job {
-        case generate(Generation)
-        /// With the moment at which its module's rate lets it begin, if that has one.
-        case page(RequestID, LoopInstant?)
-        case fail(RequestID, FetchFailure, wasTried: Bool)
-        case robots(RobotsTicket)
-        case lookup(WebURL, host: Int)
-    }
-
-    /// An input for a node, to be turned into requests.
-    struct Generation: Sendable {
-        var moduleIndex: Int
-        var nodeIndex: Int
-        var input: any Codable & Sendable
-        var depth: Int
-        var parent: WebURL?
-        var retries = 0
-        /// How often the work that led here came back to a node.
-        var laps = 0
-        var lineage = Lineage.root
-        /// The page that it came from, its depth, and when that was, in a run that keeps nothing: a kept one
-        /// has it in its row.
-        var origin: (page: PendingRequest, depth: Int, at: LoopInstant)?
-        /// Its row in the store of a durable run.
-        var task: StoredTask.Place?
-    }
-
     private struct StreamingPlace: Hashable {
         var module: Int
         var node: Int
@@ -57,17 +16,6 @@ actor CrawlLane<Lane: DownloadLane> {
         init(_ generation: Generation) {
             (module, node) = (generation.moduleIndex, generation.nodeIndex)
         }
-    }
-
-    /// What a module has of this lane, with its mark for the case that the process ends.
-    enum ModuleWork: Sendable {
-        /// A page, which may have to wait for a parser's thread.
-        case page(RequestID, FetchRecord, mark: Int?, turn: ParserTurn?)
-        /// The failure that a URL ended with.
-        case failure(RequestID, FetchRecord, mark: Int?)
-        case input(Generation, mark: Int?)
-        /// The page that waits for the module's login.
-        case login(RequestID)
     }
 
     @safe struct ParkedWorker {
@@ -97,14 +45,16 @@ actor CrawlLane<Lane: DownloadLane> {
     var forbidden: [Int: HostBlockMachine<ForbiddenPage>] = [:]
     /// As `RunProgress.trouble`.
     var trouble: String?
-    /// Answers by the frontier's host index.
-    var hostFetches: [HostFetches] = []
+    var hostTimings = HostTimings()
     /// What the last walk over all hosts found, and until when that is believed.
     var survey = (longestMs: 0, blocked: 0, until: LoopInstant(nanoseconds: 0))
-    /// What is known of hosts beyond this process, as a durable run has it.
+    /// The stored rows of the hosts in memory, in a persistent run.
     var hostNotes: [String: StoredHost] = [:]
     /// Which queued URLs are in memory, in a durable run.
     var windows: FrontierWindowMachine
+    /// What to ask the store next, once no query is in flight.
+    var query = FrontierStore.Query()
+    var isQuerying = false
     /// Queued URLs of modules that were put aside, by the sequences of their keys, in a durable run.
     var setAsideRows: Set<UInt64> = []
     /// URLs that were handed to the store, in a durable run.
@@ -151,7 +101,9 @@ actor CrawlLane<Lane: DownloadLane> {
         self.context = context
         frontier = FrontierMachine(
             context.frontierLimits, seenElsewhere: context.durable != nil, restartedAt: context.restartedAt,
-            places: context.addressPlaces, domains: context.domains, lane: index)
+            places: context.addressPlaces, domains: context.domains, lane: index,
+            idleBytesMax: context.heldMax * RunContext.heldBytes / 8)
+        frontier.hasStoredHosts = context.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
         answers = context.answers
         meter = LaneMeter(context)
@@ -256,6 +208,7 @@ actor CrawlLane<Lane: DownloadLane> {
 
     /// Wakes a worker if there is something to do. After every event that may have brought work.
     func pump() {
+        pageHosts()
         tellServed()
         guard !isStopping, !context.isPaused, hasWork() else { return }
         if let worker = parked.popLast() {
@@ -395,6 +348,7 @@ actor CrawlLane<Lane: DownloadLane> {
     private func nextJob() -> Job? {
         guard !isStopping, !context.isPaused else { return nil }
         let job = chooseJob()
+        if job == nil { pageHosts() }
         tellServed()
         if job != nil { context.coordinator.began() }
         // Not before the last page counts as active, or the run would seem drained.
@@ -563,7 +517,7 @@ actor CrawlLane<Lane: DownloadLane> {
         case .robotsKnown(let outcome, let home, let freshMs):
             learn(outcome, of: home, freshMs: freshMs)
         case .delivery(let delivery): take(delivery)
-        case .remembered(let hosts): remember(hosts)
+        case .resumed: windows.resume()
         case .generation(let generation): take(generation)
         case .served(let host): frontier.served(host)
         case .orders(let orders): heed(orders)

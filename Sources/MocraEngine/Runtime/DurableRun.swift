@@ -15,8 +15,8 @@ final class DurableRun: Sendable {
     enum Delivery: Sendable {
         /// Committed as new, or under a smaller depth from now on.
         case queued([FrontierStore.Queued])
-        /// Read, after a start or because a window has room.
-        case rows([FrontierStore.Rows])
+        /// The response to the lane's query.
+        case result(FrontierStore.QueryResult)
     }
 
     /// What a page came to, all of which is committed together.
@@ -85,13 +85,14 @@ final class DurableRun: Sendable {
         self.lanes.withLock { $0 = lanes }
     }
 
-    /// Reads rows for the lane that has their host.
-    func read(_ reading: FrontierWindowMachine.Reading, for lane: Int) {
+    /// Runs a lane's query after the changes that were submitted before it.
+    func read(_ query: FrontierStore.Query, for lane: Int) {
         writer.perform { [self] in
+            let lanes = lanes.withLock { $0 }
+            guard lane < lanes.count else { return }
+            let isOwn = { (url: WebURL) in RunContext.lane(of: url, count: lanes.count) == lane }
             do throws(StoreError) {
-                let rows = try frontier.rows(reading)
-                let lanes = lanes.withLock { $0 }
-                if lane < lanes.count { lanes[lane](.rows([rows])) }
+                lanes[lane](.result(try frontier.run(query, isOwn: lanes.count > 1 ? isOwn : nil)))
             } catch {
                 coordinator.end(.failed(.store(error)))
             }

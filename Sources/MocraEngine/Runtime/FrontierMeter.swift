@@ -82,11 +82,18 @@ package final class FrontierMeter: @unchecked Sendable {
         return count.value
     }
 
-    /// Reads the first URLs of every host into a lane's frontier, as a start does; says how many there are,
-    /// and calls `done` while they are in memory.
+    /// Reads the first URLs of the first hosts into a lane's frontier, as a resume does; says how many there
+    /// are, and calls `done` while they are in memory.
     package func load(_ done: () -> Void) throws(StoreError) -> Int {
         var lane = FrontierMachine<PendingRequest>(FrontierLimits(), seenElsewhere: true)
-        try frontier.forEachHost(countMax: FrontierWindowMachine.countMin, expecting: nil) { rows, _ in
+        var windows = FrontierWindowMachine(
+            budget: (FrontierConfiguration().memoryBudgetMb << 20) / RunContext.heldBytes)
+        windows.resume()
+        if let page = try frontier.run(FrontierStore.Query(scan: windows.scan()), isOwn: nil).page {
+            windows.scanned(page.hosts, next: page.next)
+        }
+        let query = FrontierStore.Query(readings: windows.promote(standby: 0))
+        for rows in try frontier.run(query, isOwn: nil).rows {
             for queued in rows.queued { lane.restore(queued.candidate, tries: queued.tries) }
         }
         done()

@@ -120,9 +120,9 @@ struct RunContext: Sendable {
         }
     }
 
-    /// A worker costs a task of a few hundred bytes; more than this many fetches at a time gain a lane
-    /// nothing.
-    static let workersLimit = 1_024
+    /// A worker holds a page from its request to its commit. This many serve 6,000 pages/s at 250 ms each;
+    /// more would only lengthen the queues of a saturated lane.
+    static let workersLimit = 1_536
     /// What a queued URL takes in memory, with its place in the queue. Units: bytes.
     static let heldBytes = 1_024
     /// Retries of a lane beside its pages. Far more than a crawl needs that goes well: hosts are spared by

@@ -128,7 +128,8 @@ public struct RunProgress: Sendable, Equatable {
     public var trouble: String?
     /// Inputs of nodes that wait for a person.
     public var suspended = 0
-    /// Hosts that were seen within the scope.
+    /// Hosts that were seen within the scope. A persistent run counts a host when it loads it into memory,
+    /// which in a broad crawl can be later, or more than once.
     public var hosts = 0
     /// What waits for one host takes at least so long at that host's delay: the longest of all hosts.
     /// Units: milliseconds.

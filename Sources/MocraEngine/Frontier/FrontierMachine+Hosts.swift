@@ -1,0 +1,113 @@
+// Which hosts a frontier has in memory: creation, state from the store, unloading and eviction. Pure.
+
+import MocraFastPath
+
+/// A host that left memory. Its index will be reused.
+struct EvictedHost: Sendable, Equatable {
+    var index: Int
+    var name: String
+    var penaltyMs: Int
+    /// No request may start before this time, which the caller must persist.
+    var blockedUntil: LoopInstant?
+}
+
+extension FrontierMachine {
+    /// Eviction waits for a delay that ends within this time, and persists a longer one.
+    private static var evictionWaitMs: Int { 2_000 }
+
+    /// The index of the URL's host, which is created if it is not in memory. In a persistent run, the index
+    /// is stable only while the host has requests or a robots.txt fetch.
+    mutating func hostIndex(of url: WebURL) -> Int { hostIndex(named: url.host) }
+
+    private mutating func hostIndex(named host: Substring) -> Int {
+        if let known = hostIndices[host] { return known }
+        let name = String(host)
+        var machine = HostMachine(
+            name: name,
+            politeness: HostPoliteness(
+                delayMs: limits.delayMs, concurrency: limits.perHostConcurrency,
+                adaptiveMsMax: limits.adaptsDelay ? limits.crawlDelayMaxMs : nil),
+            budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
+            guardsTraps: limits.guardsTraps)
+        if let order = orders[name[...]] { machine.heed(order) }
+        if let restartedAt {
+            let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)
+            machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
+        }
+        if hasStoredHosts {
+            machine.isLoading = true
+            hostsToLoad.append(name)
+        }
+        let index = vacantHosts.popLast() ?? hosts.count
+        if index == hosts.count { hosts.append(machine) } else { hosts[index] = machine }
+        hostIndices[name[...]] = index
+        hostsSeen += 1
+        workingSet.register(index)
+        cacheIfIdle(index)
+        return index
+    }
+
+    /// Restores what the store has about a host. No request to it starts before `instant`.
+    mutating func remember(_ name: Substring, _ known: StoredHost, blockedUntil instant: LoopInstant) {
+        let host = hostIndex(named: name)
+        hosts[host].isLoading = false
+        hosts[host].traps?.close(known.closedShapes)
+        hosts[host].traps?.suspect(known.suspects)
+        hosts[host].budget.restore(known)
+        hosts[host].politeness.crawlDelay(ms: min(known.crawlDelayMs, limits.crawlDelayMaxMs))
+        hosts[host].politeness.restore(penaltyMs: known.penaltyMs)
+        hosts[host].politeness.block(until: instant)
+        reschedule(host)
+    }
+
+    /// Removes the requests of a host in `workingSet.finished` and returns them. Their rows stay queued.
+    mutating func unload(_ host: Int) -> [(id: RequestID, payload: Payload)] {
+        let requests = hosts[host].removeAll().filter(table.contains).map { ($0, table[$0].payload) }
+        for (id, _) in requests { leave(id) }
+        workingSet.unloaded(host)
+        cacheIfIdle(host)
+        reschedule(host)
+        return requests
+    }
+
+    /// Ends the visits that have run out of time.
+    mutating func expireVisits(at now: LoopInstant) {
+        for (host, hasFetched) in workingSet.overdueMembers(at: now) {
+            // A host that waits only for its first turn keeps it, or it might never get one.
+            let isStalled = hosts[host].politeness.isBlocked(at: now) || !hosts[host].hasDueRequest(at: now)
+            guard hasFetched || isStalled else { continue }
+            workingSet.expire(host)
+            reschedule(host)
+        }
+    }
+
+    /// Whether the idle hosts exceed their budget. Complexity: O(1).
+    var hasExcessHosts: Bool { idleHosts.excess != nil }
+
+    /// Evicts the least recently used idle host, if the budget requires it and the host can go now.
+    mutating func evictHost(at now: LoopInstant) -> EvictedHost? {
+        guard let host = idleHosts.excess else { return nil }
+        guard !hosts[host].isBusy else {
+            idleHosts.insert(host, bytes: hosts[host].estimatedBytes, isPreferred: false, at: now)
+            return nil
+        }
+        let owedUntil = hosts[host].politeness.owedUntil
+        guard owedUntil <= now || owedUntil > now.advanced(byMs: Self.evictionWaitMs) else { return nil }
+        let evicted = EvictedHost(
+            index: host, name: hosts[host].name, penaltyMs: hosts[host].politeness.penaltyMs,
+            blockedUntil: owedUntil > now ? owedUntil : nil)
+        hostIndices[evicted.name[...]] = nil
+        hosts[host] = HostMachine(
+            name: "", politeness: HostPoliteness(delayMs: 0, concurrency: 1), budget: HostBudget(limits))
+        idleHosts.remove(host)
+        vacantHosts.append(host)
+        reschedule(host)
+        return evicted
+    }
+
+    mutating func cacheIfIdle(_ host: Int) {
+        guard seenElsewhere, workingSet.isIdle(host) else { return }
+        let isPreferred = hosts[host].politeness.isTroubled || hosts[host].traps?.isSuspicious == true
+        idleHosts.insert(host, bytes: hosts[host].estimatedBytes, isPreferred: isPreferred, at: latest)
+    }
+}
