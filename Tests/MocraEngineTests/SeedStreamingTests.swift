@@ -204,8 +204,7 @@ struct SeedStreamingTests {
         let store = MemoryStore()
         let opening = try RunOpening(
             store, [try CompiledModule(SiteModule(starts: []))], newRun: RunIdentifier(high: 1, low: 1))
-        let frontier = FrontierStore(
-            store, run: opening.run, counts: opening.counts, modules: opening.modules, maxDepth: nil)
+        let frontier = FrontierStore(opening, maxDepth: nil)
         var (batch, row) = (StoreBatch(), RowWriter())
         row.number(1)
         row.text("http://old.test")
