@@ -56,13 +56,13 @@ struct SeedReadingTests {
         #expect(reader.warnings.map { $0.prefix(9) } == ["line 903 "])
     }
 
-    /// A trailing space takes a cell off the fast paths without changing its meaning.
+    /// Indentation takes a row off the fast path without changing its meaning.
     @Test(arguments: ["", "1,"]) func `the fast path agrees with the general one`(prefix: String) throws {
         var random = SeededRandom(seed: 23)
         let parts = [
             "http://", "HTTPS://", "a", "b", "A", "1", ".", ".", ".test", ".csv", "-", "_", ":", ":81", "/",
             "?",
-            "#", "@", "localhost", "url", "é", "[::1]",
+            "#", "@", "localhost", "url", "é", "[::1]", "\"", "\"a.test\"", ",",
         ]
         let cells = (0..<1_500).map { _ in
             (0..<Int.random(in: 1...4, using: &random)).map { _ in parts.randomElement(using: &random) ?? "" }
@@ -70,8 +70,8 @@ struct SeedReadingTests {
         }
         let head =
             (prefix.isEmpty ? "url\n" : "rank,url\n") + String(repeating: prefix + "a.test\n", count: 200)
-        let lists = try ["\n", " \n"].map { end in
-            SeedList(try TextFile(Array((head + cells.map { prefix + $0 + end }.joined()).utf8), name: "a"))
+        let lists = try ["\n", "\n "].map { gap in
+            SeedList(try TextFile(Array((head + cells.map { gap + prefix + $0 }.joined()).utf8), name: "a"))
         }
         #expect(lists[0].urls == lists[1].urls && lists[0].urls.count > 250)
         #expect(lists[0].problems == lists[1].problems && lists[0].warnings == lists[1].warnings)

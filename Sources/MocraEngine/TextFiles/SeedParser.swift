@@ -54,8 +54,8 @@ struct SeedParser {
         return url
     }
 
-    /// The fast path for a row without quotes whose URL cell is printable ASCII. Consumes nothing if the row
-    /// needs any other rule or a message.
+    /// The fast path for a one-line row whose URL cell is printable ASCII. Consumes nothing if the row needs
+    /// any other rule or a message.
     private mutating func parseSimpleRow() -> WebURL? {
         guard rows.lines.number > layout.headerLine, let (cell, end) = simpleCell(),
             layout.column >= layout.header.count || cell != layout.header[layout.column],
@@ -70,25 +70,34 @@ struct SeedParser {
         let (bytes, start) = (rows.lines.bytes, rows.lines.offset)
         guard start < bytes.count, (0x21...0x7E).contains(bytes[start]), bytes[start] != UInt8(ascii: "#")
         else { return nil }
-        // Decoded text has no NUL.
-        let (delimiter, urlColumn) = (layout.delimiter ?? 0, layout.column)
-        var (end, column, cellEnd, cellLength) = (start, 0, start, 0)
+        var (position, column, urlCell) = (start, 0, start..<start)
+        while true {
+            guard let (content, end) = cell(in: bytes, at: position) else { return nil }
+            if column == layout.column { urlCell = content }
+            position = end
+            if end == bytes.count || bytes[end] == 0x0A || bytes[end] == 0x0D { break }
+            guard bytes[end] == layout.delimiter else { return nil }
+            (position, column) = (end + 1, column + 1)
+        }
+        guard !urlCell.isEmpty, bytes[urlCell].allSatisfy({ $0 > 0x20 && $0 < 0x7F }),
+            layout.header.isEmpty || column < layout.header.count || wideLine != nil
+        else { return nil }
+        return (String(decoding: bytes[urlCell], as: UTF8.self), position)
+    }
+
+    /// Scans a cell up to its closing quote, or else to the first delimiter, quote or line ending.
+    private func cell(in bytes: [UInt8], at start: Int) -> (content: Range<Int>, end: Int)? {
+        let quote = UInt8(ascii: "\"")
+        let isQuoted = start < bytes.count && bytes[start] == quote
+        let (first, stop) = isQuoted ? (start + 1, quote) : (start, layout.delimiter ?? quote)
+        var end = first
         while end < bytes.count {
             let byte = bytes[end]
-            if byte == 0x0A || byte == 0x0D { break }
-            if byte == UInt8(ascii: "\"") { return nil }
+            if byte == stop || byte == quote || byte == 0x0A || byte == 0x0D { break }
             end += 1
-            if byte == delimiter {
-                column += 1
-            } else if column == urlColumn {
-                guard byte > 0x20, byte < 0x7F else { return nil }
-                (cellEnd, cellLength) = (end, cellLength + 1)
-            }
         }
-        guard cellLength > 0, layout.header.isEmpty || column < layout.header.count || wideLine != nil else {
-            return nil
-        }
-        return (String(decoding: bytes[(cellEnd - cellLength)..<cellEnd], as: UTF8.self), end)
+        guard isQuoted else { return (first..<end, end) }
+        return end < bytes.count && bytes[end] == quote ? (first..<end, end + 1) : nil
     }
 
     private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
