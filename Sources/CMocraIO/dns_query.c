@@ -18,6 +18,8 @@
 // c-ares 1.28 added queries that return parsed records, and deprecated the older calls.
 #define HAS_RECORD_API (ARES_VERSION >= 0x011c00)
 #define SOCKETS_MAX (2 * MOCRA_DNS_SERVERS_MAX)
+// How often the sockets are read without an event, while queries are in flight.
+#define CATCH_UP_NS 50000000u
 
 typedef struct query {
     dns_client *client;
@@ -60,6 +62,7 @@ struct dns_client {
     uint32_t attempts_max;
     uint32_t free_first;
     uint32_t free_count;
+    uint64_t caught_up_ns;
     list returned;  // an attempt is over
     list finished;  // for dns_client_take
     channel channels[MOCRA_DNS_SERVERS_MAX];
@@ -339,7 +342,20 @@ void dns_client_event(dns_client *client, const mocra_driver_event *event) {
     }
 }
 
+// A saturated loop gets its events seconds late. A query must not time out while its response is waiting.
+static void catch_up(dns_client *client, uint64_t now) {
+    if (now - client->caught_up_ns < CATCH_UP_NS) return;
+    client->caught_up_ns = now;
+    for (uint32_t i = 0; i < SOCKETS_MAX; i++) {
+        const polled *socket = &client->sockets[i];
+        struct pollfd entry = {.fd = socket->fd, .events = POLLIN};
+        if (socket->fd >= 0 && poll(&entry, 1, 0) > 0)
+            ares_process_fd(socket->owner->handle, entry.fd, ARES_SOCKET_BAD);
+    }
+}
+
 void dns_client_process(dns_client *client, uint64_t now) {
+    catch_up(client, now);
     for (uint32_t i = 0; i < client->servers.count; i++)
         if (client->channels[i].waiting > 0)
             ares_process_fd(client->channels[i].handle, ARES_SOCKET_BAD, ARES_SOCKET_BAD);

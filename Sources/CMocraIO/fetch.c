@@ -1,5 +1,6 @@
 // Fetch slots: from the written request to the completion. A fetch resolves its host, waits for a connection,
 // is served by it, and holds what it received until the caller releases it.
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +9,8 @@
 
 // Memory that a slot keeps for its next fetch, so that steady traffic allocates nothing.
 #define KEPT_BYTES_MAX (64u << 10)
+// When to check again on a fetch whose timeout found unread input.
+#define BACKLOG_NS 250000000u
 
 static uint64_t token_of(const fetch *item) {
     return (uint64_t)item->generation << 32 | item->index;
@@ -370,6 +373,26 @@ static int phase_error(mocra_loop *loop, fetch *item) {
     return proxy_error(item, MOCRA_ERR_CONNECT_TIMEOUT);
 }
 
+static bool is_ready(const connection *item, short events) {
+    struct pollfd entry = {.fd = item->fd, .events = events};
+    return poll(&entry, 1, 0) > 0;
+}
+
+// Whether the server has responded and this loop has not got to it yet. A saturated loop can be seconds
+// behind its sockets.
+static bool has_backlog(mocra_loop *loop, const fetch *item) {
+    if (item->state == FETCH_ACTIVE) {
+        const connection *carrier = connection_at(loop, item->connection);
+        return !carrier->is_paused && is_ready(carrier, POLLIN);
+    }
+    if (item->state != FETCH_CONNECTING) return false;
+    for (uint32_t place = 0; place < MOCRA_RACE_PLACES; place++) {
+        uint32_t attempt = item->attempts[place];
+        if (attempt != MOCRA_NONE && is_ready(connection_at(loop, attempt), POLLOUT)) return true;
+    }
+    return false;
+}
+
 // What the fetch spent its time waiting for, if that was this process and not the server; otherwise NULL.
 static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
     if (item->state == FETCH_WAITING) return "no free connection";
@@ -379,6 +402,7 @@ static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
         if (carrier->starved) return "no free receive buffer";
     }
     if (error != MOCRA_ERR_TOTAL_TIMEOUT) return NULL;
+    if (item->response.first_byte_ns == 0 && has_backlog(loop, item)) return "a saturated loop";
     // Resolving, connecting and the handshake get a connect timeout each at most. The rest was queueing.
     uint64_t started = item->response.started_ns;
     uint64_t requested = item->response.requested_ns != 0 ? item->response.requested_ns : loop->now;
@@ -403,6 +427,12 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     bool phase_over = item->phase_deadline <= loop->now && item->phase_deadline <= item->total_deadline;
     if (item->state == FETCH_CONNECTING && !phase_over && loop->now < item->total_deadline) {
         race_tick(loop, item);
+        return;
+    }
+    if (phase_over && loop->now < item->total_deadline && has_backlog(loop, item)) {
+        item->phase_deadline = loop->now + BACKLOG_NS;
+        bool is_last = item->total_deadline < item->phase_deadline;
+        mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);
         return;
     }
     int error = phase_over ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;

@@ -29,6 +29,8 @@ void handshakes_leave(connection *item) {
 }
 
 static void start(mocra_loop *loop, connection *item) {
+    // A busy loop may have learned late of the connection, so the handshake gets a timeout of its own.
+    fetch_set_phase(loop, fetch_at(loop, item->fetch), PHASE_CONNECT);
     item->handshake_ns = loop->now;
     append(&loop->handshakes_young, item);
     connection_handshake(loop, item);
@@ -54,7 +56,6 @@ void handshakes_continue(mocra_loop *loop) {
     while (loop->handshakes_waiting.count > 0 && loop->handshakes_young.count < HANDSHAKES_MAX) {
         connection *item = loop->handshakes_waiting.first;
         handshakes_leave(item);
-        fetch_set_phase(loop, fetch_at(loop, item->fetch), PHASE_CONNECT);
         start(loop, item);
     }
 }
