@@ -508,6 +508,15 @@ void connection_rearm_starved(mocra_loop *loop) {
         }
     }
     if (mocra_driver_buffers_free(loop->driver) == 0) return;
+    // The list has the newest first. The oldest must get a buffer first, or a lasting shortage starves it.
+    uint32_t oldest = MOCRA_NONE;
+    while (loop->starved_first != MOCRA_NONE) {
+        connection *item = loop->connections[loop->starved_first];
+        loop->starved_first = item->next_starved;
+        item->next_starved = oldest;
+        oldest = item->index;
+    }
+    loop->starved_first = oldest;
     while (loop->starved_first != MOCRA_NONE) {
         connection *item = loop->connections[loop->starved_first];
         loop->starved_first = item->next_starved;
