@@ -90,7 +90,7 @@ extension Engine {
                 freeBytes: freeBytes) : nil
         do throws(StoreError) {
             try intake?.check()
-            if let given { store = given } else { store = try openStore() }
+            if let given { store = given } else { store = try openStore(in: options.runtime?.store) }
         } catch {
             throw DescriptorLimit.cause(of: error)
         }
@@ -117,11 +117,9 @@ extension Engine {
         return state
     }
 
-    private func openStore() throws(StoreError) -> any Store {
-        var options = StoreOptions()
-        options.blockCacheBytes = configuration.store.blockCacheMb << 20
-        options.walBytesMax = configuration.store.walBytesMax
-        return try RocksDBStore(path: configuration.node.dataDirectory + "/store", options: options)
+    private func openStore(in shared: SharedStore?) throws(StoreError) -> any Store {
+        try RunDirectory(configuration.node.dataDirectory)
+            .openForWriting(in: shared, options: StoreOptions(configuration.store))
     }
 
     private func prepare(
@@ -177,7 +175,8 @@ extension Engine {
         let remains = try LeaseBoard.remains(path)
         try await opening.countDeaths(remains, writer, frontier)
         let board = try LeaseBoard(
-            path: path, slots: laneCount * RunContext.leaseSlots, epoch: max(1, remains.epoch &+ 1))
+            path: path, slots: laneCount * RunContext.leaseSlots,
+            epoch: max(1, max(remains.epoch, opening.countedEpoch) &+ 1))
         let now = WallClockInstant.now()
         board.beat(at: now)
         let goneMs = remains.aliveAt.map { now.milliseconds - $0.milliseconds - Self.aliveMs } ?? 0

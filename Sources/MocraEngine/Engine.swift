@@ -33,6 +33,8 @@ public final class Engine: Sendable {
         var cache: (kept: ResponseCache, isShared: Bool)?
         var proxies: ProxyPool?
         var downloaders: [String: FunctionDownloader.Answer] = [:]
+        /// Nil: the run starts its own.
+        var sharedParsers: ParserPool?
         var isBegun = false
         var running: Running?
         /// Sinks that take what a run left, once its lanes have ended.
@@ -162,14 +164,30 @@ public final class Engine: Sendable {
         // Before there is a downloader, whose end would close the cache of the run that goes on.
         if state.withLock({ $0.isBegun }) { throw .alreadyRun }
         await Self.openClock()
-        let downloader: RingDownloader
+        var fetch = configuration.download.fetch
+        fetch.userAgent = configuration.download.effectiveUserAgent
+        let loops = Self.threads(configuration.node.ioThreads)
+        fetch.poolSize = poolSize(loops: loops)
+        guard let pool = options.runtime?.loops else {
+            return try await run(options) { () throws(FetchError) in try RingDownloader(fetch, loops: loops) }
+        }
+        let settings = LoopPool.Settings(
+            fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
+        return try await run(options) { () throws(FetchError) in
+            let downloader = try pool.downloader(for: settings, isExclusive: options.needsOwnLoops)
+            state.withLock { $0.sharedParsers = downloader.parsers }
+            return downloader
+        }
+    }
+
+    /// Runs with the downloader that `make` returns, behind the response cache if there is one.
+    private func run<D: Downloader>(
+        _ options: RunOptions, _ make: () throws(FetchError) -> D
+    ) async throws(EngineError) -> RunSummary {
+        let downloader: D
         let userAgent = configuration.download.effectiveUserAgent
         do {
-            var fetch = configuration.download.fetch
-            fetch.userAgent = userAgent
-            let loops = Self.threads(configuration.node.ioThreads)
-            fetch.poolSize = poolSize(loops: loops)
-            downloader = try RingDownloader(fetch, loops: loops)
+            downloader = try make()
         } catch {
             // Whoever listens would wait for ever.
             bus.close()
@@ -249,8 +267,9 @@ public final class Engine: Sendable {
         self.state.withLock { $0.last = progress }
         await self.state.withLock({ $0.running?.gate })?.close()
         await state?.close()
+        if case .completed = end, options.runtime != nil, !isHeld { state?.board?.deleteFile() }
         if let notice = await downloader.notice() { progress.notices.insert(notice, at: 0) }
-        await Self.end(downloader, context, isHeld: isHeld)
+        await release(downloader, context, isHeld: isHeld)
         progress.inFlight = 0
         progress.nextMs = nil
         finish(progress)
@@ -292,7 +311,7 @@ public final class Engine: Sendable {
             bus.close()
             await cache.close()
             await state?.close()
-            await Self.end(downloader, context, isHeld: false)
+            await release(downloader, context, isHeld: false)
             throw error
         }
         return (context, state, sinks)
@@ -401,7 +420,8 @@ public final class Engine: Sendable {
             productToken: productToken, pageRobots: pageRobots, canonicalization: frontier.canonicalization,
             sinks: RunArchive.others(sinks),
             coordinator: coordinator, errorWatch: ErrorWatch(configuration.crawler, modules),
-            parserPool: ParserPool(threads: Self.threads(configuration.node.parserThreads)),
+            parserPool: self.state.withLock { $0.sharedParsers }
+                ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             moduleTurnMs: configuration.crawler.moduleTurnMs, fetchTimeoutMs: fetch.timeoutMs,
             workersMax: workersMax, seed: options.seed ?? system.next(),
             heldMax: (frontier.memoryBudgetMb << 20) / RunContext.heldBytes / laneCount,
@@ -485,10 +505,11 @@ public final class Engine: Sendable {
 
     /// Ends the threads that fetch and parse. `isHeld`: a module does not give its response back, which holds
     /// its loop, and must not hold the run.
-    private static func end<D: Downloader>(_ downloader: D, _ context: RunContext, isHeld: Bool) async {
+    private func release<D: Downloader>(_ downloader: D, _ context: RunContext, isHeld: Bool) async {
+        let ownsParsers = state.withLock { $0.sharedParsers == nil }
         let ending = Task {
             await downloader.shutdown()
-            context.parserPool.stop()
+            if ownsParsers { context.parserPool.stop() }
         }
         if !isHeld { await ending.value }
     }

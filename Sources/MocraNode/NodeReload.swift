@@ -14,7 +14,7 @@ public struct NodeReload: Sendable, Equatable {
         "node.data_dir", "api.bind", "api.port", "api.require_client_cert", "api.tls_client_ca",
         "scheduler.misfire_tolerance_secs", "telemetry.metrics_bind", "telemetry.otlp_endpoint",
         "telemetry.sample_ratio", "telemetry.service_name", "scheduler.concurrency",
-        "telemetry.metrics_enabled",
+        "telemetry.metrics_enabled", "store.block_cache_mb", "store.wal_bytes_max",
     ]
 
     /// Compares, and gives `new` back what it cannot change.

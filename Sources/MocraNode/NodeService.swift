@@ -142,13 +142,30 @@ public final class NodeService: Service {
         }
         defer { OwnedFile.unlockDirectory(lock) }
         try NodeLog.check(configuration.logger)
+        let runtime: CrawlRuntime
+        do throws(StoreError) {
+            // RocksDB accepts no write after a failed one, so only a new process can continue.
+            runtime = try CrawlRuntime(configuration) { [end] in end.yield(.failed(.store($0))) }
+        } catch {
+            throw NodeError.store(error)
+        }
+        do {
+            try await serve(on: runtime)
+        } catch {
+            await runtime.close()
+            throw error
+        }
+        await runtime.close()
+    }
+
+    private func serve(on runtime: CrawlRuntime) async throws {
         let logger = log.logger
-        let pulse = NodePulse(logger)
-        let files = NodeFiles(path: path)
+        let pulse = NodePulse(logger, loops: runtime.loops)
+        let files = NodeFiles(path: configuration.node.dataDirectory)
         let traces = try NodeTraces(setup, logger)
         let link = try ClusterLink(name: name, setup, logger) { [end] in end.yield(.failed($0)) }
         let office = try RunOffice(
-            setup, files, pulse, logger, middleware: middleware, tracer: traces.tracer,
+            setup, files, runtime, pulse, logger, middleware: middleware, tracer: traces.tracer,
             sharedCache: try link?.replicatedCache(configuration.cache) ?? localCache(files),
             grants: link.map { RunGrants(onChange: $0.wake) }
         ) { [end] in end.yield(.failed(.stuck($0))) }
@@ -195,6 +212,7 @@ public final class NodeService: Service {
         beat.cancel()
         await beat.value
         for listener in listeners { await listener.close() }
+        await office.records.flush()
         await traces.finish()
         if case .failed(let error) = reason { throw error }
     }

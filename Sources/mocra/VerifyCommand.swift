@@ -38,16 +38,39 @@ struct VerifyCommand: AsyncParsableCommand {
         }
     }
 
-    func run() async throws {
-        let faults = fileFaults()
+    mutating func run() async throws {
+        // Messages about damage name the shared store, which is checked with all of its runs.
+        let suffix = SharedStore.path(in: "")
+        if directory.hasSuffix(suffix) { directory.removeLast(suffix.count) }
+        var faults = fileFaults()
+        let shared = try sharedStore()
+        let runs = Self.runs(ofNode: directory, in: shared)
+        // The report of each run in the shared store repeats these.
+        if !runs.contains(where: { RunDirectory("\(directory)/runs/\($0)").isShared }),
+            let report = shared?.report
+        {
+            faults += report.faults.map { "\(report.path): \($0)" }
+        }
         if Self.isArchive(directory) {
             print(json ? filesJSON(faults) : faults.first.map { "error: \($0)" } ?? "intact")
         } else if let raft = raftDir ?? defaultRaftDirectory {
-            try verify(Self.runs(ofNode: directory), raft: raft, beside: faults)
+            try verify(runs, in: shared, raft: raft, beside: faults)
+        } else if !runs.isEmpty {
+            try verify(runs, in: shared, raft: nil, beside: faults)
         } else {
-            try verifyStores(beside: faults)
+            try verifyStore(isNode: shared != nil, beside: faults)
         }
         if !faults.isEmpty { throw Ending(Ending.disk) }
+    }
+
+    private func sharedStore() throws(Ending) -> SharedStoreVerification? {
+        let path = SharedStore.path(in: directory)
+        guard FileManager.default.fileExists(atPath: path) else { return nil }
+        do throws(StoreError) {
+            return try SharedStoreVerification(path: path)
+        } catch {
+            throw Ending(error.exitCode, error.description)
+        }
     }
 
     /// `raft` in the directory, or the directory itself if it is a live or restored Raft directory.
@@ -106,15 +129,13 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     /// The faults of other files come last, so that nobody takes "intact" for the verdict.
-    private func verifyStores(beside faults: [String]) throws {
-        let runs = Self.runs(ofNode: directory)
-        guard runs.isEmpty else { return try verify(runs, raft: nil, beside: faults) }
+    private func verifyStore(isNode: Bool, beside faults: [String]) throws {
         defer { for fault in faults where !json { print("error: \(fault)") } }
         // Messages about damage name the store itself, which lies in the crawl's directory.
         let isStore = !CrawlState.exists(directory) && directory.hasSuffix("/store")
         let isOne = isStore || FileManager.default.fileExists(atPath: directory + "/store")
-        // A node that has used its cache but has no run yet.
-        if !isOne, SharedCache.exists(dataDirectory: directory) {
+        // A node that has no run yet.
+        if !isOne, isNode || SharedCache.exists(dataDirectory: directory) {
             return print(json ? "[\(filesJSON(faults))]" : faults.isEmpty ? "intact (no runs)" : "damaged")
         }
         let directory = isOne ? directory : try StatePath.find(directory)
@@ -124,13 +145,15 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     /// Of a node, one after the other, whatever the ones before came to.
-    private func verify(_ runs: [String], raft: String?, beside faults: [String]) throws {
+    private func verify(
+        _ runs: [String], in shared: SharedStoreVerification?, raft: String?, beside faults: [String]
+    ) throws {
         defer { for fault in faults where !json { print("error: \(fault)") } }
         var (shown, isWhole) = ([String](), true)
         for run in runs {
             if !json { print("run \(run)") }
             do throws(Ending) {
-                let report = try Self.report("\(directory)/runs/\(run)")
+                let report = try Self.report("\(directory)/runs/\(run)", in: shared)
                 if json { shown.append(Self.json(report)) } else { Self.show(report) }
                 isWhole = isWhole && report.isWhole
             } catch {
@@ -164,9 +187,11 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     /// Those that have begun; empty where the directory is no node's.
-    private static func runs(ofNode directory: String) -> [String] {
+    private static func runs(ofNode directory: String, in shared: SharedStoreVerification?) -> [String] {
         let files = FileManager.default
         return ((try? files.contentsOfDirectory(atPath: directory + "/runs")) ?? []).filter { run in
+            let place = RunDirectory("\(directory)/runs/\(run)")
+            if let shared, place.isShared { return shared.hasStarted(place) }
             guard let record = files.contents(atPath: "\(directory)/runs/\(run)/run.json") else {
                 return false
             }
@@ -175,9 +200,11 @@ struct VerifyCommand: AsyncParsableCommand {
         }.sorted()
     }
 
-    private static func report(_ run: String) throws(Ending) -> StoreVerification.Report {
+    private static func report(_ run: String, in shared: SharedStoreVerification? = nil) throws(Ending)
+        -> StoreVerification.Report
+    {
         do throws(StoreError) {
-            return try KeptRun.verify(run)
+            return try KeptRun.verify(run, in: shared)
         } catch {
             throw Ending(error.exitCode, error.description)
         }

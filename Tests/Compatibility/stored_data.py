@@ -15,6 +15,7 @@ import http.server
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -136,12 +137,33 @@ def check_node(directory):
     mocra(f"verify {directory}")
 
 
+def check_migration():
+    mocra("restore backup.tar.zst --data-dir migrated")
+    (store,) = Path("migrated").glob("runs/*/store")
+    assert "runs to move: 1" in mocra("migrate migrated --dry-run")
+    assert not Path("migrated/shared").exists(), "the dry run changed the directory"
+    shutil.copytree(store, "own-store")
+    assert "runs moved: 1" in mocra("migrate migrated")
+    # As after a kill between the copy and the rename.
+    store.unlink()
+    shutil.copytree("own-store", store)
+    assert "runs moved: 1" in mocra("migrate migrated")
+    # As after a kill between the rename and the link.
+    store.unlink()
+    shutil.copytree("own-store", store.with_suffix(".dropped"))
+    assert "runs moved: 0" in mocra("migrate migrated")
+    assert store.is_symlink() and not store.with_suffix(".dropped").exists()
+    assert "200" in mocra(f"why {SITE}{FINISHED} --state {store.parent}")
+    check_node("migrated")
+
+
 def check(archive):
     subprocess.run(["tar", "--no-same-owner", "-xf", archive], check=True)
     check_crawl()
     check_node("node")
     mocra("restore backup.tar.zst --data-dir restored")
     check_node("restored")
+    check_migration()
 
 
 server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)

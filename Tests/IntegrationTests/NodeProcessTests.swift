@@ -66,6 +66,39 @@ struct NodeProcessTests {
         #expect(try await node.process.ended(withinMs: 30_000) == .exited(ExitCode.interrupted))
     }
 
+    @Test("killed among many small runs, it completes each accepted one with every item once")
+    func killedAmongRuns() async throws {
+        let origin = try ScriptedOrigin { request in
+            Script([.pause(ms: 30)] + Script.html("<h1>Page \(request.target)</h1><a href=/1>x</a>").steps)
+        }
+        let folder = try TemporaryDirectory(prefix: "mocra-node")
+        let file = try folder.write(
+            "mocra.toml", NodeProcess.file(data: folder.file("data"), NodeProcess.module(origin.url())))
+        let key = try folder.write("key", "lab-key\n")
+        var runs: [String] = []
+        for _ in 0..<3 {
+            let node = try await NodeProcess(file, key: key)
+            try await withThrowingTaskGroup(of: String.self) { group in
+                for _ in 0..<6 { group.addTask { try await node.dispatch("titles") } }
+                for try await run in group { runs.append(run) }
+            }
+            node.process.kill(SIGKILL)
+            _ = try await node.process.ended(withinMs: 10_000)
+        }
+        let node = try await NodeProcess(file, key: key)
+        for run in runs {
+            let directory = folder.file("data/runs/\(run)")
+            #expect(
+                try await eventually(withinMs: 60_000) {
+                    try readText(directory + "/run.json").contains("\"completed\"")
+                })
+            let items = try readText(directory + "/items.jsonl").split(separator: "\n")
+            #expect(items.count == 2 && Set(items).count == 2, "\(items)")
+        }
+        expectEnded(try await Mocra.run(["verify", folder.file("data")]), ExitCode.done)
+        try await node.stop()
+    }
+
     @Test("its dead letters are listed, queued again and removed from anywhere")
     func letters() async throws {
         let isBroken = Locked(true)

@@ -14,11 +14,11 @@ struct RestoredNodeTests {
         let origin = try ScriptedOrigin { _ in .html("<a href=/next></a>") }
         let node = try await TestNode(
             TestNode.titles(origin.url()), in: folder, environment: ["MOCRA_POLITENESS__DELAY_MS": "600000"])
-        let id = try await node.dispatch("{\"module\": \"titles\"}")
+        _ = try await node.dispatch("{\"module\": \"titles\"}")
         #expect(try await eventually { origin.requests.count == 1 })
         try await node.stop()
 
-        let (path, known) = (folder.file("data/runs/\(id)/store"), StoreFormat.current)
+        let (path, known) = (folder.file("data/shared/store"), StoreFormat.current)
         let store = try RocksDBStore(path: path)
         var batch = StoreBatch()
         batch.put(.meta, StoreFormat.key, StoreFormat.value(of: known + 1))

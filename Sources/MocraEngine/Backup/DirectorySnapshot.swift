@@ -1,12 +1,14 @@
 // A data directory as a process could find it after a crash, read while another process writes there.
 // Must not know where the files go.
 
+import Foundation
 import Glibc
 
 /// The files of a directory with crawls: a node's, or one crawl's.
 ///
 /// Whatever is read last is the newest, and a restart bears that in one order alone: first what says how far
-/// a run is, then its store, then its items, of which it drops those that the store does not know.
+/// a run is, then its store, then its items, of which it drops those that the store does not know. A node's
+/// shared store has the records too, so it comes before all runs.
 package struct DirectorySnapshot {
     /// A cluster member's Raft directory, which a backup always names `raft`.
     package struct Raft {
@@ -85,6 +87,12 @@ package struct DirectorySnapshot {
         }
         for name in names.sorted(by: { (Self.rank($0), $0) < (Self.rank($1), $1) })
         where !Self.isPassing(name) {
+            // The shared store has the run's rows and record, and a restore writes these two files from it.
+            if name == "store" || name == "run.json" && depth > 0, RunDirectory(path + "/" + folder).isShared
+            {
+                if depth == 0 { try visitExport(body) }
+                continue
+            }
             let isStore = name == "store"
             let name = folder.isEmpty ? name : folder + "/" + name
             var status = stat()
@@ -111,8 +119,9 @@ package struct DirectorySnapshot {
     private static func rank(_ name: String) -> Int {
         switch name {
         case "node.json", "run.json", "crawl.json", "schedules.json", "schedules": 0
-        case "store", "runs": 1
-        default: 2
+        case SharedStore.directoryName: 1
+        case "store", "runs": 2
+        default: 3
         }
     }
 
@@ -120,10 +129,28 @@ package struct DirectorySnapshot {
     /// and files that were being replaced. And the sums of a backup that somebody has unpacked by hand.
     private static func isPassing(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
-            || name == Raft.liveMarkerName || name.hasSuffix(".new")
+            || name == Raft.liveMarkerName || name == RunRecordWriter.trashName
+            || name.hasSuffix(".new")
     }
 
     // MARK: Stores
+
+    /// For a backup of one run of a node: its rows as a store of their own.
+    private func visitExport(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        let folder = FileManager.default.temporaryDirectory.path + "/mocra-run-\(UUID())"
+        guard unsafe mkdir(folder, 0o700) == 0 else {
+            throw StoreError(errno: errno, path: folder, what: "cannot be created")
+        }
+        // A leftover in the temporary directory does not spoil the backup.
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let source = try RunDirectory(path).openForReading(in: nil)
+        defer { source.close() }
+        let copy = try RocksDBStore(path: folder + "/store")
+        defer { copy.close() }
+        _ = try source.copyRows(to: copy)
+        copy.close()
+        try DirectorySnapshot(folder).visitStore("store", body)
+    }
 
     /// Open files keep their content when RocksDB removes them, so only the moment has to be right: between
     /// two looks at the directory nothing may have come or gone, nor RocksDB's journal of its files have

@@ -72,6 +72,11 @@ struct Restoring: ~Copyable {
             throw .format(path: "the backup", found: found, known: known)
         }
         unsafe unlink(partial + "/" + Backup.sumsName)
+        if runs.contains("/\(SharedStore.directoryName)") {
+            let shared = try SharedStore(reading: SharedStore.path(in: partial))
+            defer { shared.release() }
+            try RunDirectory.repairAll(in: partial, from: shared)
+        }
         keepOwner()
         let moves = isInside ? try StoreDirectory(partial).names().map { ("/" + $0, "/" + $0) } : [("", "")]
         for (from, to) in moves {

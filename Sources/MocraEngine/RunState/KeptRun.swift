@@ -9,7 +9,7 @@ internal import Synchronization
 ///
 /// Errors: `StoreError`; `foreign` where the directory holds no run.
 package final class KeptRun: Sendable {
-    private let store: RocksDBStore
+    private let store: any Store
     private let opening: RunOpening
     private let frontier: FrontierStore
     private let writer: StoreWriter?
@@ -19,21 +19,22 @@ package final class KeptRun: Sendable {
     /// Its dead letters.
     package var letters: DeadLetterStore { frontier.letters }
 
-    /// Opens the run in `directory` for reading, also beside the process that crawls; it shows that moment.
-    package convenience init(reading directory: String) throws(StoreError) {
-        try self.init(RocksDBStore.openReadOnly(path: directory + "/store"), directory, changes: false)
+    /// Opens the run in `directory` for reading, also beside the process that crawls. A node passes its open
+    /// `shared` store and sees later commits too; any other reader sees the moment of opening.
+    package convenience init(reading directory: String, in shared: SharedStore? = nil) throws(StoreError) {
+        try self.init(RunDirectory(directory).openForReading(in: shared), directory, changes: false)
     }
 
     /// Opens the run in `directory` to change it.
     ///
     /// Errors: `locked` while another process has it.
-    package convenience init(changing directory: String) throws(StoreError) {
+    package convenience init(changing directory: String, in shared: SharedStore? = nil) throws(StoreError) {
         // A directory that is none must not become one.
-        _ = try RocksDBStore.openReadOnly(path: directory + "/store").close()
-        try self.init(RocksDBStore(path: directory + "/store"), directory, changes: true)
+        try RunDirectory(directory).openForReading(in: shared).close()
+        try self.init(RunDirectory(directory).openForWriting(in: shared), directory, changes: true)
     }
 
-    private init(_ store: RocksDBStore, _ directory: String, changes: Bool) throws(StoreError) {
+    private init(_ store: any Store, _ directory: String, changes: Bool) throws(StoreError) {
         do throws(StoreError) {
             opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0))
             guard !opening.isNew else {
@@ -50,10 +51,10 @@ package final class KeptRun: Sendable {
 
     /// Whether the run in `directory` has begun to give items to a sink. True also where that cannot be read:
     /// opening the run says why.
-    package static func hasBegunOutput(_ directory: String) -> Bool {
+    package static func hasBegunOutput(_ directory: String, in shared: SharedStore? = nil) -> Bool {
         guard unsafe access(directory + "/store", F_OK) == 0 else { return false }
         do throws(StoreError) {
-            let store = try RocksDBStore.openReadOnly(path: directory + "/store")
+            let store = try RunDirectory(directory).openForReading(in: shared)
             defer { store.close() }
             return try store.value(.meta, Outbox.key) != nil
         } catch {
@@ -243,9 +244,13 @@ package final class KeptRun: Sendable {
 
     /// Looks at every byte of the store in a state directory, whether each row can be read, and whether the
     /// ledger counts as many queued URLs as there are.
-    package static func verify(_ directory: String) throws(StoreError) -> StoreVerification.Report {
+    ///
+    /// - Parameter shared: The node's store, for a caller that checks several of its runs.
+    package static func verify(
+        _ directory: String, in shared: SharedStoreVerification? = nil
+    ) throws(StoreError) -> StoreVerification.Report {
         let ledger = LedgerRow()
-        var report = try StoreVerification(checks: [
+        let verification = StoreVerification(checks: [
             .meta: { key, value in
                 guard unsafe key.withUnsafeBytes({ unsafe $0.elementsEqual(StoredCounts.key) }) else {
                     return nil
@@ -273,7 +278,16 @@ package final class KeptRun: Sendable {
             .cookies: { key, value in
                 fault { () throws(RowError) in _ = try CookieRow(key: key, value: value) }
             },
-        ]).verify(directory + "/store")
+        ])
+        let run = RunDirectory(directory)
+        var report: StoreVerification.Report
+        if let shared, run.isShared {
+            report = try shared.verify(run, with: verification)
+        } else if run.isShared {
+            report = try SharedStoreVerification(path: run.storePath).verify(run, with: verification)
+        } else {
+            report = try verification.verify(run.storePath)
+        }
         let rows = ledger.found.load(ordering: .relaxed)
         if report.isWhole, let queued = ledger.queued, queued != rows {
             report.add(.frontier, nil, "it holds \(rows) URLs, the ledger counts \(queued)")

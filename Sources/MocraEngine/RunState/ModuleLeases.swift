@@ -45,17 +45,13 @@ enum LeaseMark: Sendable, Hashable {
 /// The slots of one lane.
 struct ModuleLeases: Sendable {
     private let board: LeaseBoard
-    private var free: [Int]
+    private var free: [Int] = []
 
-    /// - Parameter slots: the lane's own.
-    init(_ board: LeaseBoard, slots: Range<Int>) {
-        self.board = board
-        free = slots.reversed()
-    }
+    init(_ board: LeaseBoard) { self.board = board }
 
     /// Marks work before a module gets it; nil when no slot is free, and its death would not be noticed.
     mutating func take(_ mark: LeaseMark) -> Int? {
-        guard let slot = free.popLast() else { return nil }
+        guard let slot = free.popLast() ?? board.newSlot() else { return nil }
         board.set(slot, mark.bytes)
         return slot
     }

@@ -28,6 +28,8 @@ final class Outbox: Sendable {
         var entries: [Entry] = []
         var progress = SinkProgress()
         var hasFailed = false
+        /// The drain's pause between commits, which `close` cuts short.
+        var pause: Task<Void, Never>?
         /// Its drain, while nothing is there.
         var drain: CheckedContinuation<Void, Never>?
 
@@ -48,6 +50,9 @@ final class Outbox: Sendable {
     private struct State {
         var lines: [Line]
         var position: Position
+        /// The first rows that this process has not deleted: of all, and of those that it added. Overlapping
+        /// range tombstones would cost every reader of the table quadratic time.
+        var undeleted: (all: UInt64, own: UInt64) = (0, 0)
         var isClosed = false
         /// Lanes begin nothing more, so they need not wait.
         var letsPass = false
@@ -170,6 +175,7 @@ final class Outbox: Sendable {
     func close() {
         let all = state.withLock { state in
             state.isClosed = true
+            for line in state.lines { line.pause?.cancel() }
             return state.takeWaiting() + state.lines.indices.compactMap { state.lines[$0].drain.take() }
         }
         for continuation in all { continuation.resume() }
@@ -262,13 +268,13 @@ final class Outbox: Sendable {
             let entries = takeEntries(index)
             if entries.isEmpty {
                 if last > 0, uncommitted < sink.commitBytes.lowerBound, mayWait(since: committedAt) {
-                    await gather()
+                    await gather(index)
                     continue
                 }
                 if last > 0 {
                     try await commit(last, index)
                     committedAt = .now()
-                    await gather()
+                    await gather(index)
                 }
                 last = 0
                 uncommitted = 0
@@ -306,10 +312,14 @@ final class Outbox: Sendable {
     }
 
     /// A commit waits for the disk, so those of a busy run are for many pages.
-    private func gather() async {
-        guard !state.withLock({ $0.isClosed }) else { return }
-        // A drain that was cancelled goes on at once, and ends where it would have ended.
-        try? await Task.sleep(for: .milliseconds(Self.gatherMs))
+    private func gather(_ index: Int) async {
+        let pause = state.withLock { state -> Task<Void, Never>? in
+            guard !state.isClosed, !Task.isCancelled else { return nil }
+            // A cancelled sleep only ends the pause.
+            state.lines[index].pause = Task { try? await Task.sleep(for: .milliseconds(Self.gatherMs)) }
+            return state.lines[index].pause
+        }
+        await pause?.value
     }
 
     private func takeEntries(_ index: Int) -> [Entry] {
@@ -349,19 +359,22 @@ final class Outbox: Sendable {
         do throws(StoreError) {
             try await writer.commit { [self] batch throws(StoreError) in
                 // In the writer's order, so that no row goes back behind another sink's.
-                let (position, taken) = state.withLock { state in
+                let (position, old, new) = state.withLock { state in
                     let before = state.position.sequence
                     state.position.sinks.merge(places) { $1 }
                     let present = names.map { state.position.sinks[$0]?.sequence ?? before }.min() ?? before
                     let all = state.position.sinks.values.map(\.sequence).min() ?? before
                     state.position.sequence = max(before, min(present, all))
-                    return (state.position, present)
+                    let old = state.undeleted
+                    state.undeleted = (state.position.sequence + 1, max(old.own, present + 1))
+                    return (state.position, old, state.undeleted)
                 }
                 batch.put(.meta, Self.key, position.bytes)
-                batch.deleteRange(.outbox, from: LogRow.key(0), below: LogRow.key(position.sequence + 1))
+                batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))
                 // What came since is for those that are there.
-                if taken > openedAt {
-                    batch.deleteRange(.outbox, from: LogRow.key(openedAt + 1), below: LogRow.key(taken + 1))
+                let first = max(openedAt + 1, old.own, new.all)
+                if first < new.own {
+                    batch.deleteRange(.outbox, from: LogRow.key(first), below: LogRow.key(new.own))
                 }
             }
         } catch {

@@ -19,7 +19,7 @@ struct RunOpening {
     /// Registered modules that the store has never seen: they begin at their first node.
     private let newModules: [Int]
     /// The process whose marks were counted last.
-    private let countedEpoch: UInt64
+    let countedEpoch: UInt64
     private let batch: StoreBatch
 
     private static let runKey = Array("run".utf8)
@@ -46,12 +46,10 @@ struct RunOpening {
         run = known ?? newRun
         let defaults = try store.value(.meta, Self.defaultsKey)
         hasLegacyDefaults = known != nil && defaults == nil
-        // An earlier version may open a format 2 store, even if this version began the run in it.
-        let isFormat2 = try store.value(.meta, StoreFormat.key).flatMap(StoreFormat.version) == 2
-        let isSharded = isNew ? !isFormat2 : try store.value(.meta, Self.layoutKey) != nil
+        let isSharded = isNew ? true : try store.value(.meta, Self.layoutKey) != nil
         layout = isSharded ? .sharded : .flat
         if isNew {
-            if layout == .sharded { batch.put(.meta, Self.layoutKey, [1]) }
+            batch.put(.meta, Self.layoutKey, [1])
             var writer = RowWriter()
             writer.sortable(run.high)
             writer.sortable(run.low)

@@ -297,8 +297,8 @@ struct StoredWorkflow {
     private let store: any Store
     /// Rows that may be in a batch still, where no reader finds them.
     private var unwritten: [[UInt8]: [UInt8]?] = [:]
-    /// How long the batch was behind the last of them.
-    private var unwrittenEnd = 0
+    /// The generation of the batch that has them.
+    private var unwrittenGeneration: UInt64 = 0
 
     init(_ store: any Store) { self.store = store }
 
@@ -306,8 +306,7 @@ struct StoredWorkflow {
     mutating func change<Result>(
         _ batch: inout StoreBatch, _ body: (inout View) throws(StoreError) -> Result
     ) throws(StoreError) -> Result {
-        // A shorter batch is another one: the one before is written.
-        if batch.byteCount < unwrittenEnd { unwritten.removeAll(keepingCapacity: true) }
+        if batch.generation != unwrittenGeneration { unwritten.removeAll(keepingCapacity: true) }
         var view = View(store: store, unwritten: unwritten)
         unwritten = [:]
         let result = try body(&view)
@@ -319,7 +318,7 @@ struct StoredWorkflow {
             }
         }
         unwritten = view.unwritten
-        unwrittenEnd = batch.byteCount
+        unwrittenGeneration = batch.generation
         return result
     }
 

@@ -109,8 +109,7 @@ actor CrawlLane<Lane: DownloadLane> {
         meter = LaneMeter(context)
         windows = FrontierWindowMachine(budget: context.heldMax)
         links = SeenCache(bytesMax: context.seenCacheBytes)
-        let slots = RunContext.leaseSlots
-        leases = context.board.map { ModuleLeases($0, slots: index * slots..<(index + 1) * slots) }
+        leases = context.board.map(ModuleLeases.init)
     }
 
     // MARK: Life cycle

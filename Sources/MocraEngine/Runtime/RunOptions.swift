@@ -30,6 +30,10 @@ public struct RunOptions: Sendable, Equatable {
     package var paces: ModulePaces?
     /// The cache behind `context.cache`, which the run does not close. Nil: a local one, opened at first use.
     package var cache: SharedCache?
+    /// What the runs of a node share. Nil: the run starts its own loops and opens its own store.
+    package var runtime: CrawlRuntime?
+    /// Whether the run has loops to itself, because its code could block them.
+    package var needsOwnLoops = true
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
     package var task: TaskInput?
 

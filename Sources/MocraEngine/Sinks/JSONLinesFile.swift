@@ -30,6 +30,8 @@ public final class JSONLinesFile: Sendable {
         var wholeBytes: off_t
         /// Nothing of what the file held before is left, or it is to be kept.
         var isReplaced: Bool
+        /// The file was empty when it was opened, and nothing has been written.
+        var isUntouched: Bool
         var failure: SinkError?
     }
 
@@ -85,7 +87,8 @@ public final class JSONLinesFile: Sendable {
         state = Mutex(
             State(
                 descriptor: descriptor, wholeBytes: isRegular ? status.st_size : 0,
-                isReplaced: appending || !isRegular))
+                isReplaced: appending || !isRegular || status.st_size == 0,
+                isUntouched: status.st_size == 0))
     }
 
     deinit {
@@ -129,7 +132,7 @@ public final class JSONLinesFile: Sendable {
             try replace(&state)
             try drain(&state)
             guard isRegular else { return nil }
-            guard fdatasync(state.descriptor) == 0 else {
+            guard state.isUntouched || fdatasync(state.descriptor) == 0 else {
                 let failure = Self.error(errno, path: path)
                 state.failure = failure
                 throw failure
@@ -199,6 +202,7 @@ public final class JSONLinesFile: Sendable {
         let total = state.pending.count
         guard total > 0 else { return }
         try replace(&state)
+        state.isUntouched = false
         var written = 0
         do throws(SinkError) {
             try writeAll(state.pending.span, to: state.descriptor, written: &written)

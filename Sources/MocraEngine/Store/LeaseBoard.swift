@@ -2,6 +2,7 @@
 // Must not know what the work is: a mark is 32 bytes of its owner's.
 
 import Glibc
+import Synchronization
 
 /// A mapped file of slots: marking and clearing cost some stores, and the kernel keeps them when the process
 /// is killed. A machine that loses power forgets marks, which then count for nothing.
@@ -12,13 +13,14 @@ import Glibc
 /// alive: when the process was seen last, in ms since 1970
 /// slot: | mark, 32 bytes | check, 8 bytes: a hash of the mark, never 0; 0: free | (free) |
 /// ```
-/// Isolation: a slot belongs to whoever took it; slots are handed out from ranges, one a lane.
+/// Isolation: a slot belongs to whoever took it; the file grows a page at a time as slots are taken.
 ///
 /// Guard of `@unchecked Sendable`: the mapping stays as long as the object; nobody touches another's slot.
 @safe final class LeaseBoard: @unchecked Sendable {
     static let markBytes = 32
     private static let slotBytes = 64
     private static let headerBytes = 64
+    private static let pageBytes = 4_096
 
     /// What a process left on its board.
     struct Remains: Sendable, Equatable {
@@ -30,25 +32,21 @@ import Glibc
     }
 
     let slotCount: Int
+    private let path: String
     private let memory: UnsafeMutableRawPointer
+    private let usage = Mutex((slots: 0, fileBytes: LeaseBoard.pageBytes))
 
     /// Maps the file anew, empty.
     ///
     /// - Parameter epoch: names this process; not 0, and not the one before's.
     init(path: String, slots: Int, epoch: UInt64) throws(StoreError) {
         slotCount = slots
+        self.path = path
         let count = Self.headerBytes + slots * Self.slotBytes
-        let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        let descriptor = unsafe open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Self.error(path) }
         defer { Glibc.close(descriptor) }
-        // Truncated to nought first: the slots are free again, and no byte of a larger board is left.
-        // Allocated, since a hole that the disk has no room for would end the process at a store.
-        guard ftruncate(descriptor, 0) == 0 else { throw Self.error(path) }
-        let failure = posix_fallocate(descriptor, 0, off_t(count))
-        guard failure == 0 else {
-            errno = failure
-            throw Self.error(path)
-        }
+        guard Self.addPage(to: descriptor, at: 0) else { throw Self.error(path) }
         let mapped = unsafe mmap(nil, count, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
         guard let mapped = unsafe mapped, unsafe mapped != MAP_FAILED else { throw Self.error(path) }
         unsafe memory = mapped
@@ -88,6 +86,33 @@ import Glibc
         }
         return remains
     }
+
+    /// A slot that nobody has had yet; nil if the board is full or its file cannot grow.
+    func newSlot() -> Int? {
+        usage.withLock { usage in
+            guard usage.slots < slotCount else { return nil }
+            if Self.headerBytes + (usage.slots + 1) * Self.slotBytes > usage.fileBytes {
+                let descriptor = unsafe open(path, O_WRONLY | O_CLOEXEC)
+                guard descriptor >= 0 else { return nil }
+                defer { Glibc.close(descriptor) }
+                guard Self.addPage(to: descriptor, at: usage.fileBytes) else { return nil }
+                usage.fileBytes += Self.pageBytes
+            }
+            usage.slots += 1
+            return usage.slots - 1
+        }
+    }
+
+    /// Writes zeros, because a store into a hole ends the process if the disk is full.
+    private static func addPage(to descriptor: Int32, at offset: Int) -> Bool {
+        // A short write sets no error number.
+        errno = ENOSPC
+        return unsafe pwrite(descriptor, [UInt8](repeating: 0, count: pageBytes), pageBytes, off_t(offset))
+            == pageBytes
+    }
+
+    /// Frees the disk block of a board that has no marks left.
+    func deleteFile() { unsafe unlink(path) }
 
     /// The process is alive. Costs a store.
     func beat(at now: WallClockInstant) {

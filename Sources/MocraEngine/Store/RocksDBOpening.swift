@@ -119,7 +119,7 @@ struct RocksDBOpening {
             throw .corrupt(
                 path: path, reason: "the format version row has an invalid size, \(row.count) bytes")
         }
-        guard version == StoreFormat.current else {
+        guard (StoreFormat.oldest...StoreFormat.current).contains(version) else {
             throw .format(path: path, found: version, known: StoreFormat.current)
         }
     }

@@ -206,10 +206,11 @@ import Synchronization
         if isClosed.load(ordering: .relaxed) { throw .closed(path: path) }
     }
 
-    /// Writes the format's row into a new store.
+    /// Writes the format's row into a new store, or one of an older format.
     private func adoptFormat() throws(StoreError) {
-        guard try value(.meta, StoreFormat.key) == nil else { return }
-        try checkEmpty()
+        let row = try value(.meta, StoreFormat.key)
+        if row == nil { try checkEmpty() }
+        guard row.flatMap(StoreFormat.version(in:)) != StoreFormat.current else { return }
         var batch = StoreBatch()
         batch.put(.meta, StoreFormat.key, StoreFormat.value(of: StoreFormat.current))
         try write(batch, durably: true)

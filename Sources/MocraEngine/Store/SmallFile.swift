@@ -32,23 +32,27 @@ enum SmallFile {
         }
     }
 
-    /// Puts new content in the place of the old at once; on return the disk has it. Readable by the owner
-    /// alone.
-    static func replace(_ path: String, _ bytes: [UInt8]) throws(Failure) {
+    /// Puts new content in the place of the old at once; if `durably`, the disk has it on return. Readable
+    /// by the owner alone.
+    static func replace(_ path: String, _ bytes: [UInt8], durably: Bool = true) throws(Failure) {
         let temporary = path + ".new"
         let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(code: errno) }
         do throws(Failure) {
-            try write(bytes, to: descriptor)
+            try write(bytes, to: descriptor, durably: durably)
         } catch {
             close(descriptor)
             unsafe unlink(temporary)
             throw error
         }
         guard close(descriptor) == 0, unsafe rename(temporary, path) == 0 else { throw Failure(code: errno) }
+        guard durably else { return }
         // The name has to survive a power cut as well.
-        let end = path.utf8.lastIndex(of: UInt8(ascii: "/"))
-        let folder = end.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
+        try syncDirectory(FilePaths.folder(of: path))
+    }
+
+    /// Makes the names in a directory durable.
+    static func syncDirectory(_ folder: String) throws(Failure) {
         let parent = unsafe open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard parent >= 0 else { throw Failure(code: errno) }
         defer { close(parent) }
@@ -60,10 +64,10 @@ enum SmallFile {
         let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(code: errno) }
         defer { close(descriptor) }
-        try write(bytes, to: descriptor)
+        try write(bytes, to: descriptor, durably: true)
     }
 
-    private static func write(_ bytes: [UInt8], to descriptor: Int32) throws(Failure) {
+    private static func write(_ bytes: [UInt8], to descriptor: Int32, durably: Bool) throws(Failure) {
         var written = 0
         while written < bytes.count {
             let count = unsafe bytes[written...].withUnsafeBytes {
@@ -73,6 +77,6 @@ enum SmallFile {
             guard count > 0 else { throw Failure(code: count < 0 ? errno : EIO) }
             written += count
         }
-        guard fsync(descriptor) == 0 else { throw Failure(code: errno) }
+        guard !durably || fsync(descriptor) == 0 else { throw Failure(code: errno) }
     }
 }

@@ -21,12 +21,16 @@ package struct StoreBatch: Sendable {
 
     /// Per change a header, the key, the value. The header, low bytes first:
     ///
-    ///     | kind, 1 byte | table, 1 byte | 0, 2 bytes | length of key, 4 bytes | length of value, 4 bytes |
+    ///     | kind, 1 byte | table, 1 byte | length of the key's prefix, 1 byte | 0, 1 byte |
+    ///     | length of key with prefix, 4 bytes | length of value, 4 bytes |
     private var bytes: [UInt8] = []
     /// How many changes there are.
     package private(set) var count = 0
-    /// Changes whenever the batch is emptied, which the writer does once it has written it.
+    /// Changes whenever the batch is emptied, which its writer does after writing it.
     package private(set) var generation: UInt64 = 0
+    /// The tables that were changed since `beginChanges`, as bits of `StoreTable.mask`.
+    private(set) var changedTables: UInt32 = 0
+    private var keyPrefix: KeyPrefix?
 
     private static let headerBytes = 12
     private static let tables = StoreTable.allCases
@@ -37,6 +41,17 @@ package struct StoreBatch: Sendable {
 
     /// What the batch takes in memory, and about what it adds to the log. Units: bytes.
     package var byteCount: Int { bytes.count }
+
+    /// Puts `prefix` before the keys of the changes that follow.
+    mutating func beginChanges(under prefix: KeyPrefix?) {
+        keyPrefix = prefix
+        changedTables = 0
+    }
+
+    /// Adds the changes of another batch.
+    mutating func append(contentsOf other: StoreBatch) {
+        other.forEach { kind, table, key, value in append(kind, table, key, value) }
+    }
 
     /// Sets the value under `key`.
     package mutating func put(_ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan) {
@@ -95,22 +110,28 @@ package struct StoreBatch: Sendable {
         _ places: inout [UInt128], _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
     ) throws(E) {
         places.removeAll(keepingCapacity: true)
-        var hasRange = false
+        var tablesWithRanges: UInt32 = 0
         var offset = 0
         while offset < bytes.count {
-            let start = offset
+            let (start, prefixBytes) = (offset, Int(bytes[offset + 2]))
             offset = change(at: offset) { kind, table, key, _ in
-                if kind == .deleteRange { hasRange = true }
-                // Table, the key's first eight bytes, where it is in the batch.
+                if kind == .deleteRange { tablesWithRanges |= table.mask }
+                // Table, the last two bytes of the prefix, eight bytes of the key, the offset in the batch.
+                let run = prefixBytes == 0 ? 0 : Self.prefix(key) >> 16 & 0xffff
+                let head = Self.prefix(key.extracting(droppingFirst: prefixBytes))
                 places.append(
-                    UInt128(table.index) << 112 | UInt128(Self.prefix(key)) << 48 | UInt128(start))
+                    UInt128(table.index) << 120 | UInt128(run) << 104 | UInt128(head) << 40 | UInt128(start))
             }
         }
-        // What a range removes depends on what is before it.
-        if hasRange { return try forEach(visit) }
+        // What a range removes depends on what is before it, so its table keeps the order of the batch.
+        if tablesWithRanges != 0 {
+            for index in places.indices where tablesWithRanges >> UInt32(places[index] >> 120) & 1 == 1 {
+                places[index] &= 0xff << 120 | (1 << 40 - 1)
+            }
+        }
         places.sort()
         for place in places {
-            _ = try change(at: Int(truncatingIfNeeded: place & (1 << 48 - 1)), visit)
+            _ = try change(at: Int(truncatingIfNeeded: place & (1 << 40 - 1)), visit)
         }
     }
 
@@ -146,17 +167,21 @@ package struct StoreBatch: Sendable {
     private mutating func append(
         _ kind: Kind, _ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan
     ) {
-        guard let keyBytes = UInt32(exactly: key.byteCount), let valueBytes = UInt32(exactly: value.byteCount)
+        let prefixBytes = keyPrefix == nil ? 0 : KeyPrefix.byteCount
+        guard let keyBytes = UInt32(exactly: prefixBytes + key.byteCount),
+            let valueBytes = UInt32(exactly: value.byteCount + (kind == .deleteRange ? prefixBytes : 0))
         else { preconditionFailure("keys and values must be under 4 GiB") }
         // One call for the whole header: byte by byte it cost more than key and value together.
-        let header = (
-            UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(keyBytes) << 32, valueBytes
-        )
+        let first = UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(prefixBytes) << 16
+        let header = (first | UInt64(keyBytes) << 32, valueBytes)
         unsafe withUnsafeBytes(of: header) { header in
             unsafe bytes.append(contentsOf: header.prefix(Self.headerBytes))
         }
+        keyPrefix?.append(to: &bytes)
         unsafe key.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        if kind == .deleteRange { keyPrefix?.append(to: &bytes) }
         unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        changedTables |= table.mask
         count += 1
     }
 }

@@ -9,8 +9,11 @@
 ///
 /// The row is the first thing that is written into a new directory, and is on the disk before anything else.
 package enum StoreFormat {
-    /// What this version writes, and the only one that it reads.
-    package static let current = 2
+    /// What this version writes.
+    package static let current = 3
+    /// The oldest format that this version reads. Opening such a store for writing raises only its version
+    /// row, so that an earlier version refuses the rows that are added from then on.
+    static let oldest = 2
 
     /// The row's key.
     package static let key = Array("format".utf8)

@@ -28,6 +28,9 @@ package enum StoreTable: String, Sendable, CaseIterable {
     /// One row an answer that a cache keeps.
     case responses
 
+    /// The table's bit in a set of tables.
+    var mask: UInt32 { 1 << UInt32(truncatingIfNeeded: index) }
+
     /// The table's place in `allCases`, without a search.
     var index: Int {
         switch self {

@@ -52,7 +52,7 @@ package struct StoreVerification: Sendable {
     /// What was found.
     package struct Report: Sendable {
         /// The directory.
-        package let path: String
+        package internal(set) var path: String
         /// The format's version; nil when it could not be read.
         package internal(set) var format: Int?
         /// Per table what could be read.
@@ -88,6 +88,15 @@ package struct StoreVerification: Sendable {
     /// Errors: what keeps it from being looked at: no such directory, none of ours, of another format.
     /// Damage is no error, it is in the report.
     package func verify(_ path: String) throws(StoreError) -> Report {
+        var (store, report) = try verifyFiles(path)
+        guard let store = store.take() else { return report }
+        defer { store.close() }
+        for table in StoreTable.allCases { try verify(table, of: store, &report) }
+        return report
+    }
+
+    /// Checks the logs and the format, and opens the store if anything of it can be read.
+    func verifyFiles(_ path: String) throws(StoreError) -> (RocksDBStore?, Report) {
         let directory = try StoreDirectory(path)
         var report = Report(path: path)
         do throws(StoreError) {
@@ -95,19 +104,17 @@ package struct StoreVerification: Sendable {
         } catch {
             guard case .corrupt(_, let reason) = error else { throw error }
             report.add(nil, nil, reason)
-            return report
+            return (nil, report)
         }
         try verifyLogs(directory, &report)
-        guard let store = try open(directory, &report) else { return report }
-        defer { store.close() }
+        guard let store = try open(directory, &report) else { return (nil, report) }
         do throws(StoreError) {
             report.format = StoreFormat.version(in: try store.value(.meta, StoreFormat.key) ?? [])
         } catch {
             // The walk through that table names the fault.
             report.format = nil
         }
-        for table in StoreTable.allCases { try verify(table, of: store, &report) }
-        return report
+        return (store, report)
     }
 
     /// Every record of every log, checksums included.
@@ -139,17 +146,21 @@ package struct StoreVerification: Sendable {
         }
     }
 
-    private func verify(
-        _ table: StoreTable, of store: RocksDBStore, _ report: inout Report
+    /// Checks the rows of a table: all of them, or those of one run in a shared store.
+    func verify(
+        _ table: StoreTable, of store: RocksDBStore, under prefix: KeyPrefix? = nil, _ report: inout Report
     ) throws(StoreError) {
         var found = TableReport()
-        var next: [UInt8]? = []
+        let (start, end) = (prefix?.bytes ?? [], prefix?.upperBound)
+        var next: [UInt8]? = start
         var last: [UInt8]?
         var reported: String?
         while let lower = next {
             next = nil
             do throws(StoreError) {
-                try store.scanUncached(table, from: lower, isDamaged: !report.isWhole) { key, value in
+                try store.scanUncached(table, from: lower, below: end, isDamaged: !report.isWhole) {
+                    prefixed, value in
+                    let key = prefixed.extracting(droppingFirst: start.count)
                     found.rows += 1
                     found.bytes += key.byteCount + value.byteCount
                     // Only where a fault may need it: a copy a row would cost more than reading it.
@@ -167,7 +178,9 @@ package struct StoreVerification: Sendable {
                 reported = fault
                 // What the damaged block holds is lost; the next file begins elsewhere.
                 next = store.firstKeys(of: table).first { key in
-                    (last ?? []).lexicographicallyPrecedes(key) && lower.lexicographicallyPrecedes(key)
+                    (start + (last ?? [])).lexicographicallyPrecedes(key)
+                        && lower.lexicographicallyPrecedes(key)
+                        && end.map(key.lexicographicallyPrecedes) ?? true
                 }
             }
         }
@@ -178,7 +191,7 @@ package struct StoreVerification: Sendable {
 extension RocksDBStore {
     /// Scans a whole table for a look at every byte, and leaves the block cache to those who need it.
     func scanUncached(
-        _ table: StoreTable, from lower: [UInt8], isDamaged: Bool,
+        _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, isDamaged: Bool,
         _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError) {
         guard let family = unsafe families[table.index] else { return }
@@ -190,7 +203,7 @@ extension RocksDBStore {
         // RocksDB 7.8 fails an assertion when it merges deleted ranges beside a file that it cannot open.
         // Rows that were deleted so are read too, then.
         unsafe rocksdb_readoptions_set_ignore_range_deletions(options, isDamaged ? 1 : 0)
-        try unsafe scan(family, options, from: lower, below: nil, reversed: false, visit)
+        try unsafe scan(family, options, from: lower, below: upper, reversed: false, visit)
     }
 
     /// The first keys of a table's files, in order.

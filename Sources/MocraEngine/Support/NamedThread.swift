@@ -88,7 +88,7 @@ import Glibc
     }
 
     /// Runs a closure on the thread, in turn. From any thread.
-    func post(_ closure: @escaping @Sendable () -> Void) {
+    package func post(_ closure: @escaping @Sendable () -> Void) {
         push(.closure(closure))
     }
 

@@ -3,11 +3,10 @@ import Glibc
 
 /// The number of CPUs that this process can keep busy, which sets the default thread counts.
 enum ProcessorCount {
-    static var available: Int {
-        available(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) { path in
-            // A file that is missing or unreadable imposes no limit.
-            try? String(contentsOfFile: path, encoding: .utf8)
-        }
+    /// Read once, because a node asks for every run.
+    static let available: Int = available(online: sysconf(Int32(_SC_NPROCESSORS_ONLN))) { path in
+        // A file that is missing or unreadable imposes no limit.
+        try? String(contentsOfFile: path, encoding: .utf8)
     }
 
     /// The smallest of the online CPUs, the affinity mask and the cgroup quotas, which are rounded up.

@@ -168,11 +168,11 @@ final class APIServer: Sendable {
         let entry = AuditLog.Entry(caller: call.caller.name, request: request)
         do {
             let answer = try await route.handle(call)
-            audit.add(entry, status: answer.status)
+            await audit.add(entry, status: answer.status)
             return answer
         } catch {
             let fault = fault(for: error, request)
-            audit.add(entry, status: fault.status)
+            await audit.add(entry, status: fault.status)
             throw fault
         }
     }

@@ -6,7 +6,7 @@ import Logging
 import MocraEngine
 import Synchronization
 
-/// Isolation: any thread; lines are written one after the other.
+/// Isolation: any thread. Lines that arrive during a sync share the next one.
 final class AuditLog: Sendable {
     struct Entry: Sendable {
         let caller: String
@@ -22,14 +22,18 @@ final class AuditLog: Sendable {
 
     private let path: String
     private let log: Logger
-    private let order = Mutex(())
+    private let thread = NamedThread(name: "mocra-audit")
+    private let pending = Mutex<[(entry: Entry, line: [UInt8], caller: CheckedContinuation<Void, Never>)]>([])
 
     init(path: String, _ log: Logger) {
         self.path = path
         self.log = log
     }
 
-    func add(_ entry: Entry, status: Int) {
+    deinit { thread.stop() }
+
+    /// Returns once the line is on the disk, or the failure is logged.
+    func add(_ entry: Entry, status: Int) async {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("time", WallClockInstant.now().description)
@@ -40,12 +44,27 @@ final class AuditLog: Sendable {
         writer.endObject()
         writer.endLine()
         let line = writer.bytes
-        order.withLock { _ in
-            do throws(StoreError) {
-                try OwnedFile.append(line, to: path)
-            } catch {
+        await withCheckedContinuation { caller in
+            let isFirst = pending.withLock { pending in
+                pending.append((entry, line, caller))
+                return pending.count == 1
+            }
+            if isFirst { thread.post { self.writePending() } }
+        }
+    }
+
+    private func writePending() {
+        let group = pending.withLock { pending in
+            defer { pending = [] }
+            return pending
+        }
+        do throws(StoreError) {
+            try OwnedFile.append(group.flatMap(\.line), to: path)
+        } catch {
+            for (entry, _, _) in group {
                 log.error("cannot write \(entry.method) \(entry.path) to the audit log: \(error)")
             }
         }
+        for (_, _, caller) in group { caller.resume() }
     }
 }

@@ -174,7 +174,7 @@ extension NodeRoutes {
                 used = try await office.withDirectory(of: id, goesOn: false) { directory in
                     let run: KeptRun
                     do throws(StoreError) {
-                        run = try KeptRun(changing: directory)
+                        run = try KeptRun(changing: directory, in: office.runtime.store)
                     } catch {
                         // One that never began has none.
                         if case .foreign = error { return (nil, hasMore: false) }
@@ -190,7 +190,7 @@ extension NodeRoutes {
                     }
                 }
             } else {
-                used = try await Self.reading(office.files.directory(of: id)) { run in
+                used = try await reading(id) { run in
                     try await run.fallbackGates(of: module, resets: false)
                 }
             }
@@ -243,7 +243,7 @@ extension NodeRoutes {
                 found = await engine.suspensions()
             } else {
                 found =
-                    try await Self.reading(office.files.directory(of: record.id)) { try $0.suspensions() }
+                    try await reading(record.id) { try $0.suspensions() }
                     ?? []
             }
             all += found.map { ShownSuspension($0, run: record.id) }
@@ -265,7 +265,7 @@ extension NodeRoutes {
             return Self.doneAnswer
         }
         let isFound = try await office.withDirectory(of: run, goesOn: true) { directory in
-            let run = try KeptRun(changing: directory)
+            let run = try KeptRun(changing: directory, in: office.runtime.store)
             do {
                 let found = try await !run.decide([number], decision).isEmpty
                 await run.close()

@@ -118,6 +118,7 @@ extension NodeRoutes {
                 answers: (200, Self.done),
                 handle: { call in
                     try await office.cancel(call.place["id"] ?? "")
+                    await office.records.flush()
                     return Self.doneAnswer
                 }),
             APIRoute(
@@ -156,7 +157,7 @@ extension NodeRoutes {
             TraceContext(parent: $0)?.parent
         }
         // A request that is sent again is no new one.
-        let local = cluster == nil ? await office.table.known(order.idempotencyKey)?.id : nil
+        let local = cluster == nil ? await office.acceptedRun(order.idempotencyKey)?.id : nil
         if let id = local ?? cluster?.control.runID(forKey: order.idempotencyKey) {
             return try .json(["run_id": id], status: 202)
         }
@@ -200,7 +201,7 @@ extension NodeRoutes {
         }
         guard await office.table.runs[id] != nil else { throw NodeError.noRun(id) }
         let host = call.query["host"]?.lowercased()
-        return try await Self.reading(office.files.directory(of: id)) { run in
+        return try await reading(id) { run in
             var writer = JSONWriter()
             writer.beginObject()
             writer.key("fetches")
@@ -236,7 +237,7 @@ extension NodeRoutes {
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
-                histories = try await Self.reading(office.files.directory(of: id)) { run in
+                histories = try await reading(id) { run in
                     // As a link, or else as the target of a redirect.
                     let found = try run.history(of: url.canonicalized(rules))
                     return try found.isEmpty ? run.history(of: url) : found
@@ -259,13 +260,13 @@ extension NodeRoutes {
         return APIAnswer(content: .bytes(writer.bytes))
     }
 
-    /// Looks into a run's directory, also beside its engine; nil: there is nothing yet.
-    @concurrent static func reading<Value: Sendable>(
-        _ directory: String, _ body: @Sendable (KeptRun) async throws -> Value
+    /// Reads a run's rows, also beside its engine; nil: there is nothing yet.
+    @concurrent func reading<Value: Sendable>(
+        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
     ) async throws -> Value? {
         let run: KeptRun
         do throws(StoreError) {
-            run = try KeptRun(reading: directory)
+            run = try KeptRun(reading: office.files.directory(of: id), in: office.runtime.store)
         } catch {
             if case .foreign = error { return nil }
             throw error

@@ -1,5 +1,4 @@
-// What a node keeps beside its runs' own stores: a record a run, and its pauses. Small files, each replaced
-// as a whole. Must not know which run is next.
+// The small files beside a node's store, each replaced as a whole. Must not know which run is next.
 
 import Foundation
 import Glibc
@@ -13,7 +12,8 @@ import MocraEngine
 /// data/gates.json                what they say of checks and modules
 /// data/settings.json             what is set for some runs beside the file
 /// data/audit.jsonl               who changed what by the API
-/// data/runs/ID/run.json          a run, whose store and items are beside it
+/// data/shared/store/             the records, URLs, logs and dead letters of all runs
+/// data/runs/ID/run.json          a copy of a run's record, beside its items
 /// data/schedules/                what the scheduler remembers
 /// data/raft/                     the Raft log, unless raft.data_dir is set
 /// data/cache/                    the shared cache with the local backend
@@ -49,7 +49,7 @@ package struct NodeFiles: Sendable {
     }
 
     /// For root in the directory of somebody else, whose service could not read what root leaves there.
-    var ownerWarning: String? {
+    package var ownerWarning: String? {
         let attributes = try? FileManager.default.attributesOfItem(atPath: path)
         guard geteuid() == 0, let owner = attributes?[.ownerAccountName] as? String, owner != "root" else {
             return nil
@@ -59,7 +59,7 @@ package struct NodeFiles: Sendable {
 
     // MARK: Reading
 
-    /// All runs. One whose record a crash kept from being written is not there: it was never promised.
+    /// The runs as their `run.json` files show them.
     func records() throws(NodeError) -> [RunRecord] {
         let folder = path + "/runs"
         let names = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []
@@ -74,7 +74,10 @@ package struct NodeFiles: Sendable {
     /// Errors: `format`, where another version has left a run that is not over, which would fail.
     func checkFormats(of records: [RunRecord]) throws(NodeError) {
         do throws(StoreError) {
-            for record in records where record.starts > 0 && !record.state.isOver {
+            for record in records
+            where record.starts > 0 && !record.state.isOver
+                && RunDirectory(directory(of: record.id)).hasOwnStore
+            {
                 try KeptRun.checkFormat(directory(of: record.id))
             }
         } catch {
@@ -112,24 +115,18 @@ package struct NodeFiles: Sendable {
             throw .store(error)
         }
         guard let bytes else { return nil }
+        return try Self.decode(bytes, from: path)
+    }
+
+    static func decode<Value: Decodable>(_ bytes: [UInt8], from path: String) throws(NodeError) -> Value {
         do {
-            return try Self.decoder.decode(Value.self, from: Data(bytes))
+            return try decoder.decode(Value.self, from: Data(bytes))
         } catch {
             throw .damaged(path: path, reason: "invalid or unexpected JSON")
         }
     }
 
     // MARK: Writing
-
-    func write(_ record: RunRecord) throws(NodeError) {
-        let directory = directory(of: record.id)
-        do throws(StoreError) {
-            try OwnedFile.makeDirectory(directory)
-        } catch {
-            throw .store(error)
-        }
-        try write(record, to: directory + "/run.json")
-    }
 
     func write(_ paused: Set<PauseScope>) throws(NodeError) {
         try write(Control(paused: paused.map(\.description).sorted()), to: path + "/node.json")
@@ -157,7 +154,4 @@ package struct NodeFiles: Sendable {
             throw .damaged(path: path, reason: "\(error)")
         }
     }
-
-    /// Removes what a run left.
-    func remove(_ run: String) { try? FileManager.default.removeItem(atPath: directory(of: run)) }
 }

@@ -106,7 +106,7 @@ struct NodeLetters: Sendable {
     ) async throws -> DeadLetterChange {
         if let engine = await office.engine(of: run), let change = try await live(engine) { return change }
         return try await office.withDirectory(of: run, goesOn: goesOn) { directory in
-            let run = try KeptRun(changing: directory)
+            let run = try KeptRun(changing: directory, in: office.runtime.store)
             do {
                 let result = try await kept(run)
                 await run.close()
@@ -148,7 +148,7 @@ struct NodeLetters: Sendable {
         }
         let kept: KeptRun
         do throws(StoreError) {
-            kept = try KeptRun(reading: office.files.directory(of: run))
+            kept = try KeptRun(reading: office.files.directory(of: run), in: office.runtime.store)
         } catch {
             // A run that is about to begin has none.
             if case .foreign = error { return [] }

@@ -15,6 +15,8 @@ public struct NodeModule: Sendable {
     let digest: String
     /// Nil for a compiled module, whose fields are not known in advance.
     private(set) var itemFields: [String]?
+    /// A declared module runs no code of its own that could block a loop.
+    private(set) var isDeclared = false
     let traits: ModuleTraits
     let register: @Sendable (Engine) throws(EngineError) -> Void
 
@@ -26,6 +28,7 @@ public struct NodeModule: Sendable {
         graph = module.graph
         digest = module.digest
         itemFields = module.itemFields
+        isDeclared = true
         traits = ModuleTraits(module)
         register = { engine throws(EngineError) in try engine.register(module) }
     }

@@ -11,18 +11,24 @@ extension RunOffice {
         case .store, .descriptors, .fetcher, .sink, .stuck: .waits("\(error)")
         case .configuration, .module, .noModules, .moduleStep, .ledger, .alreadyRun: .failed("\(error)")
         // A password file, or a sink, may be there again in a moment.
-        case nil: error is SinkError || error is FetchError ? .waits("\(error)") : .failed("\(error)")
+        case nil:
+            if case .store? = error as? NodeError {
+                .waits("\(error)")
+            } else if error is SinkError || error is FetchError {
+                .waits("\(error)")
+            } else {
+                .failed("\(error)")
+            }
         }
     }
 
-    @concurrent static func letterCount(_ directory: String) async -> Int {
+    @concurrent nonisolated func letterCount(of id: String) async -> Int {
         do throws(StoreError) {
-            let run = try KeptRun(reading: directory)
-            let counts = try run.letters.counts()
-            await run.close()
-            return counts.values.reduce(0, +)
+            let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
+            defer { store.close() }
+            return try DeadLetterStore(store).counts().values.reduce(0, +)
         } catch {
-            // A run that never began has no store.
+            // A run that never began has no rows.
             return 0
         }
     }

@@ -1,9 +1,28 @@
-// What the engine of a run gets beside its modules: middleware and sinks.
+// Builds the engine of a run from the node's setup.
 
+import Foundation
 import Logging
 import MocraCluster
 import MocraEngine
 import MocraFastPath
+
+extension RunOffice {
+    /// What a run is made of.
+    struct Setup: Sendable {
+        var configuration: EngineConfiguration
+        var sinks: [SinkDeclaration]
+        var modules: [NodeModule]
+        /// Where values are from that are not built in, by key.
+        var sources: [String: String] = [:]
+        var proxy: ProxyDeclaration?
+        var brokerSinks: [BrokerSinkDeclaration] = []
+
+        var modulesByName: [String: NodeModule] { Dictionary(modules.map { ($0.name, $0) }) { $1 } }
+
+        /// What the node calls itself.
+        var nodeID: String { configuration.crawler.nodeID ?? ProcessInfo.processInfo.hostName }
+    }
+}
 
 extension RunOffice.Setup {
     /// Each is named by its type and its place in `[[sinks]]`: `postgres-1`.
@@ -17,7 +36,37 @@ extension RunOffice.Setup {
 }
 
 extension RunOffice {
-    func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
+    func engine(for record: RunRecord) throws -> Engine {
+        let resolution = settings.resolve(
+            setup.configuration,
+            .init(account: record.account, platform: record.platform, modules: record.modules))
+        table.note(record.id, settings: resolution.entries)
+        var configuration = resolution.configuration.withoutClusterSettings
+        // As for a crawl: what the environment names counts for a service too.
+        if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
+        if let most = table.limits.limit(of: record.account)?.pagesMax {
+            configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
+        }
+        configuration.node.dataDirectory = files.directory(of: record.id)
+        configuration.channel.backend = .rocksdb
+        let engine = try Engine(configuration: configuration)
+        for name in record.modules {
+            guard let module = modulesByName[name] else {
+                throw NodeError.noModule(name, nearest: nil)
+            }
+            try module.register(engine)
+        }
+        try use(middleware, in: engine)
+        if let most = table.limits.limit(of: record.account)?.itemBytesMax {
+            try engine.use(ItemSizeLimit(bytesMax: most))
+        }
+        if let pool = try proxyPool() { try engine.use(pool) }
+        if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
+        try addSinks(of: record, to: engine)
+        return engine
+    }
+
+    private func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
         let entries = settings.all(.middlewares)
         for (name, middleware) in all.sorted(by: { $0.key < $1.key }) where entries[name]?.enabled ?? true {
             let entry = entries[name]
@@ -27,7 +76,7 @@ extension RunOffice {
         }
     }
 
-    func addSinks(of record: RunRecord, to engine: Engine) throws {
+    private func addSinks(of record: RunRecord, to engine: Engine) throws {
         let (configuration, directory) = (engine.configuration, files.directory(of: record.id))
         let place = SinkDeclaration.Place(
             run: record.id, module: record.modules.joined(separator: "+"),
@@ -35,8 +84,13 @@ extension RunOffice {
                 of: WallClockInstant(
                     milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
             directory: directory)
-        let fields = setup.modules.filter { record.modules.contains($0.name) }.map(\.itemFields)
-        let isBegun = KeptRun.hasBegunOutput(directory)
+        // CSV columns follow the order in which the modules are declared.
+        let modules =
+            record.modules.count == 1
+            ? record.modules.compactMap { modulesByName[$0] }
+            : setup.modules.filter { record.modules.contains($0.name) }
+        let fields = modules.map(\.itemFields)
+        let isBegun = KeptRun.hasBegunOutput(directory, in: runtime.store)
         for (number, (name, sink)) in setup.usedSinks.enumerated() {
             let (log, pulse) = (log, pulse)
             let onTrouble = { @Sendable (reason: String?) in

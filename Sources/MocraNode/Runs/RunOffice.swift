@@ -1,7 +1,6 @@
 // Carries out what RunTableMachine says: an engine for each run, a record on the disk for each change.
 // Must not know who asks: an API, a schedule or a program.
 
-import Foundation
 import Logging
 import MocraCluster
 import MocraEngine
@@ -12,31 +11,21 @@ import Synchronization
 ///
 /// Isolation: an actor on a thread of its own, since it writes to the disk.
 actor RunOffice: RunDispatcher {
-    /// What a run is made of.
-    struct Setup: Sendable {
-        var configuration: EngineConfiguration
-        var sinks: [SinkDeclaration]
-        var modules: [NodeModule]
-        /// Where values are from that are not built in, by key.
-        var sources: [String: String] = [:]
-        var proxy: ProxyDeclaration?
-        var brokerSinks: [BrokerSinkDeclaration] = []
-
-        /// What the node calls itself.
-        var nodeID: String { configuration.crawler.nodeID ?? ProcessInfo.processInfo.hostName }
-    }
-
     /// How long whoever asks waits for room. Units: milliseconds.
     static let roomMs = 10_000
     /// How long runs may finish what they fetch when the node stops. Units: milliseconds.
     static let drainMs = 25_000
 
+    /// A run that ends sooner has no `run.json` that says it is running. Units: milliseconds.
+    private static let publishAfterMs = 250
     /// No host is owed a longer delay. Units: milliseconds.
     private static let owedMsMax: Int64 = 3_600_000
 
     private let current: Mutex<Setup>
 
     let files: NodeFiles
+    let runtime: CrawlRuntime
+    let records: RunRecords
     let cache: NodeCache
     let sharedCache: SharedCache
     let pulse: NodePulse
@@ -56,6 +45,7 @@ actor RunOffice: RunDispatcher {
     private let hosts: SharedHosts
     private let paces = ModulePaces()
     var table: RunTableMachine
+    private(set) var modulesByName: [String: NodeModule]
     /// What the cluster lets this node run; nil on a standalone node.
     var grants: RunGrants?
     /// Pauses that were set on this node. The table also has the cluster's.
@@ -64,6 +54,8 @@ actor RunOffice: RunDispatcher {
     private(set) var tasks: [String: Task<Void, Never>] = [:]
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
+    /// New runs whose first record is being written, with the repeated requests that wait for that.
+    private var unconfirmed: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
     private var waiterCount = 0
     /// False while the node warms up: runs are taken, and none begins.
@@ -86,13 +78,16 @@ actor RunOffice: RunDispatcher {
     ///
     /// - Parameter onStuck: Hears that the process has to end, since module code has a thread for good.
     init(
-        _ setup: Setup, _ files: NodeFiles, _ pulse: NodePulse, _ log: Logger,
+        _ setup: Setup, _ files: NodeFiles, _ runtime: CrawlRuntime, _ pulse: NodePulse, _ log: Logger,
         middleware: [String: any Middleware] = [:], tracer: RunTracer? = nil, sharedCache: SharedCache,
         grants: RunGrants?,
         onStuck: @escaping @Sendable (String) -> Void
     ) throws(NodeError) {
         current = Mutex(setup)
         self.files = files
+        self.runtime = runtime
+        self.records = RunRecords(files, runtime.store) { log.error("\($0)") }
+        modulesByName = setup.modulesByName
         cache = NodeCache(files, log)
         self.sharedCache = sharedCache
         self.grants = grants
@@ -104,7 +99,7 @@ actor RunOffice: RunDispatcher {
         orders = HostOrders(try files.orders())
         settings = try NodeSettings(files)
         gates = try NodeGates(files)
-        let records = try files.records()
+        let records = try self.records.load()
         try files.checkFormats(of: records)
         let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - Self.owedMsMax)
         let isRecent = records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description }
@@ -122,8 +117,11 @@ actor RunOffice: RunDispatcher {
     nonisolated var setup: Setup { current.withLock { $0 } }
 
     /// Runs that begin, or go on, from now on are made of this.
-    func take(_ setup: Setup) {
+    func take(_ setup: Setup) async {
+        // New loops read the system's certificates again.
+        await runtime.loops.retireAll()
         current.withLock { $0 = setup }
+        modulesByName = setup.modulesByName
         table.limits = RunTableMachine.Limits(setup)
         // Passwords in files may be others.
         proxies = nil
@@ -146,26 +144,20 @@ actor RunOffice: RunDispatcher {
     /// Takes a run in; it is on the disk when this returns. One that was asked for before is the same run.
     func dispatch(_ order: Order) async throws(NodeError) -> RunRecord {
         // Also where another one would be refused by now.
-        if let known = table.known(order.idempotencyKey, id: order.id?.description) { return known }
-        let record = try makeRecord(for: order, knownModules: setup.modules.map(\.name))
+        if let known = await acceptedRun(order.idempotencyKey, id: order.id?.description) { return known }
+        let record = try makeRecord(for: order, knownModules: modulesByName.keys)
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
         while true {
             guard !isStopping else { throw .stopping }
             switch table.admit(record) {
             case .known(let id):
-                guard let known = table.runs[id] else { throw .noRun(id) }
-                return known
+                if let known = await acceptedRun(nil, id: id) { return known }
             case .full:
                 try admitWaiter(order)
                 defer { waiterLeft() }
                 guard await waitForRoom(until: until) else { throw .full }
             case .accepted(let dropped):
-                do throws(NodeError) {
-                    try files.write(record)
-                } catch {
-                    table.forget(record.id, dropped: dropped)
-                    throw error
-                }
+                try await persistNew(record, dropped: dropped)
                 if let dropped {
                     save(dropped)
                     resumeWaiters(of: dropped)
@@ -177,6 +169,30 @@ actor RunOffice: RunDispatcher {
                 return table.runs[record.id] ?? record
             }
         }
+    }
+
+    private func persistNew(_ record: RunRecord, dropped: String?) async throws(NodeError) {
+        _ = table.hold(record.id)
+        unconfirmed[record.id] = []
+        defer { for waiter in unconfirmed.removeValue(forKey: record.id) ?? [] { waiter.resume() } }
+        do throws(NodeError) {
+            try await records.write(record)
+        } catch {
+            table.forget(record.id, dropped: dropped)
+            resumeWaiters(of: record.id)
+            resumeForRoom()
+            throw error
+        }
+        table.release(record.id, hasMore: false)
+    }
+
+    /// The run with this idempotency key or id, once it is durable.
+    func acceptedRun(_ key: String?, id: String? = nil) async -> RunRecord? {
+        while let known = table.known(key, id: id) {
+            guard unconfirmed[known.id] != nil else { return known }
+            await withCheckedContinuation { unconfirmed[known.id]?.append($0) }
+        }
+        return nil
     }
 
     /// Counts a caller that waits for space in the run queue, until `waiterLeft`.
@@ -197,9 +213,9 @@ actor RunOffice: RunDispatcher {
     func waiterLeft() { waiterCount -= 1 }
 
     /// Validates a request, and counts it against its account's rate limit.
-    func makeRecord(for order: Order, knownModules: [String]) throws(NodeError) -> RunRecord {
+    func makeRecord(for order: Order, knownModules: some Collection<String>) throws(NodeError) -> RunRecord {
         for name in order.modules where !knownModules.contains(name) {
-            throw .noModule(name, nearest: EditDistance.nearest(to: name, among: knownModules))
+            throw .noModule(name, nearest: EditDistance.nearest(to: name, among: knownModules.sorted()))
         }
         guard !order.modules.isEmpty, Set(order.modules).count == order.modules.count else {
             throw .state("list at least one module, without duplicates")
@@ -284,7 +300,7 @@ actor RunOffice: RunDispatcher {
                 return isHeldBack
             })
         {
-            save(record.id)
+            grants?.recordChanged(record.id)
             resumeForRoom()
             tasks[record.id] = Task { await self.carryOut(record) }
         }
@@ -330,7 +346,12 @@ actor RunOffice: RunDispatcher {
         var end: RunTableMachine.End
         var progress: RunProgress?
         var tracing: Task<Void, Never>?
+        let publishing = Task {
+            guard (try? await Task.sleep(for: .milliseconds(Self.publishAfterMs))) != nil else { return }
+            if !Task.isCancelled { save(record.id) }
+        }
         do {
+            try await records.write(table.runs[record.id] ?? record, publishes: false)
             let engine = try engine(for: record)
             if let tracer {
                 let events = engine.events(buffering: RunTracer.eventsMax)
@@ -340,17 +361,7 @@ actor RunOffice: RunDispatcher {
             if isStopping || table.isToRest(record.id) { engine.stop() }
             pulse.began(record, engine, sinkNames: setup.itemSinkNames)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
-            var options = RunOptions()
-            options.sharedHosts = hosts
-            options.paces = paces
-            options.cache = sharedCache
-            options.task = record.task
-            options.lease = grants?.lease(for: record.id)
-            options.dataRoot = files.path
-            options.hostOrders = orders
-            options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
-            options.run = UUIDv7(record.id).map { RunIdentifier(high: $0.high, low: $0.low) }
-            let summary = try await Self.run(engine, options)
+            let summary = try await Self.run(engine, options(for: record))
             end = .outcome(summary.outcome)
             progress = summary.progress
         } catch {
@@ -368,19 +379,57 @@ actor RunOffice: RunDispatcher {
         engines[record.id] = nil
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
-        let letters = await Self.letterCount(files.directory(of: record.id))
-        // In a cluster, an engine also cancels itself when the lease lapses. Its run must resume later.
-        let resumesLater = isStopping || (grants != nil && end == .outcome(.cancelled))
-        table.ended(
-            record.id, end, progress.map { RunFigures($0) }, isStopping: resumesLater, at: .now())
-        table.note(record.id, deadLetters: letters)
+        let letters = await letterCount(of: record.id)
+        publishing.cancel()
+        await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
-        save(record.id)
+        grants?.recordChanged(record.id)
         tell(end, record.id)
         resumeWaiters(of: record.id)
         tasks[record.id] = nil
         dropOldRuns()
         beginNext()
+    }
+
+    /// Writes a run's last record before the table shows it, so that a run that is seen to be over stays so.
+    private func persistEnd(of id: String, _ end: RunTableMachine.End, _ figures: RunFigures?, letters: Int)
+        async
+    {
+        // In a cluster, an engine also cancels itself when the lease lapses. Its run must resume later.
+        let resumesLater = isStopping || (grants != nil && end == .outcome(.cancelled))
+        let now = WallClockInstant.now()
+        table.note(id, deadLetters: letters)
+        var written: (before: RunRecord?, after: RunRecord?)
+        // A cancellation during the write stores a record of its own, and a pause changes the outcome.
+        while let next = table.record(of: id, after: end, figures, isStopping: resumesLater, at: now),
+            written != (table.runs[id], next)
+        {
+            written = (table.runs[id], next)
+            do throws(NodeError) {
+                try await records.write(next)
+            } catch {
+                // The run's rows say how far it is, so the next process resumes it and ends it again.
+                log.error("\(error)")
+            }
+        }
+        table.ended(id, end, figures, isStopping: resumesLater, at: now)
+    }
+
+    private func options(for record: RunRecord) -> RunOptions {
+        var options = RunOptions()
+        options.runtime = runtime
+        options.needsOwnLoops =
+            !middleware.isEmpty || record.modules.contains { modulesByName[$0]?.isDeclared != true }
+        options.sharedHosts = hosts
+        options.paces = paces
+        options.cache = sharedCache
+        options.task = record.task
+        options.lease = grants?.lease(for: record.id)
+        options.dataRoot = files.path
+        options.hostOrders = orders
+        options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
+        options.run = UUIDv7(record.id).map { RunIdentifier(high: $0.high, low: $0.low) }
+        return options
     }
 
     private func resumeWaiters(of id: String) {
@@ -396,38 +445,8 @@ actor RunOffice: RunDispatcher {
         try await engine.run(options)
     }
 
-    private func engine(for record: RunRecord) throws -> Engine {
-        let resolution = settings.resolve(
-            setup.configuration,
-            .init(account: record.account, platform: record.platform, modules: record.modules))
-        table.note(record.id, settings: resolution.entries)
-        var configuration = resolution.configuration.withoutClusterSettings
-        // As for a crawl: what the environment names counts for a service too.
-        if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
-        if let most = table.limits.limit(of: record.account)?.pagesMax {
-            configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
-        }
-        configuration.node.dataDirectory = files.directory(of: record.id)
-        configuration.channel.backend = .rocksdb
-        let engine = try Engine(configuration: configuration)
-        for name in record.modules {
-            guard let module = setup.modules.first(where: { $0.name == name }) else {
-                throw NodeError.noModule(name, nearest: nil)
-            }
-            try module.register(engine)
-        }
-        try use(middleware, in: engine)
-        if let most = table.limits.limit(of: record.account)?.itemBytesMax {
-            try engine.use(ItemSizeLimit(bytesMax: most))
-        }
-        if let pool = try proxyPool() { try engine.use(pool) }
-        if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
-        try addSinks(of: record, to: engine)
-        return engine
-    }
-
     /// One for all runs, which then know together which proxies are well.
-    private func proxyPool() throws -> ProxyPool? {
+    func proxyPool() throws -> ProxyPool? {
         let declared = setup.proxy
         if let proxies, proxies.declared == declared { return proxies.pool }
         proxies = (declared, try declared?.pool())
@@ -466,13 +485,14 @@ actor RunOffice: RunDispatcher {
         beginNext()
     }
 
+    /// The cancellation is durable after the next `records.flush()`.
     func cancel(_ id: String) throws(NodeError) {
-        guard table.runs[id] != nil else { throw .noRun(id) }
+        guard let before = table.runs[id] else { throw .noRun(id) }
         switch table.cancel(id, at: .now()) {
         case .none: throw .state("run \(id) has already ended")
         case .breakOff:
-            // Written down first: what was promised holds whatever happens to the process.
-            save(id)
+            // A second copy could overwrite the run's last record.
+            if before.isCancelled != true { save(id) }
             engines[id]?.cancel()
         case .done:
             save(id)
@@ -502,22 +522,22 @@ actor RunOffice: RunDispatcher {
         guard table.hold(id) else { throw NodeError.state("run \(id) is starting or stopping: try again") }
         // What comes of it may be on the disk when something fails, or the process ends: a run that goes on
         // in vain ends at once, one that does not go on would be lost.
-        var hasMore = true
-        defer {
-            table.release(id, hasMore: hasMore)
-            save(id)
-            beginNext()
-        }
-        if goesOn {
+        var hasMore = goesOn
+        let result: Result<Value, any Error>
+        do {
             record.state = .queued
-            try files.write(record)
-        } else {
-            hasMore = false
+            if goesOn { try await records.write(record) }
+            let (value, more) = try await body(files.directory(of: id))
+            (result, hasMore) = (.success(value), more)
+            table.note(id, deadLetters: await letterCount(of: id))
+        } catch {
+            result = .failure(error)
         }
-        let (value, more) = try await body(files.directory(of: id))
-        hasMore = more
-        table.note(id, deadLetters: await Self.letterCount(files.directory(of: id)))
-        return value
+        table.release(id, hasMore: hasMore)
+        save(id)
+        beginNext()
+        await records.flush()
+        return try result.get()
     }
 
     // MARK: The end
@@ -538,6 +558,7 @@ actor RunOffice: RunDispatcher {
         }
         for task in tasks.values { await task.value }
         limit.cancel()
+        await records.flush()
         await cache.close()
         await sharedCache.close()
     }
@@ -550,23 +571,16 @@ actor RunOffice: RunDispatcher {
 
     // MARK: Records
 
+    /// Stores a run's record, without waiting.
     func save(_ id: String) {
         guard let record = table.runs[id] else { return }
-        defer { grants?.recordChanged(id) }
-        do throws(NodeError) {
-            try files.write(record)
-        } catch {
-            // The run's own store says how far it is; only what is shown of it is old after a restart.
-            log.error("\(error)")
-        }
+        records.submit(record)
+        grants?.recordChanged(id)
     }
 
     private func dropOldRuns() {
         let keptMs = Int64(setup.configuration.store.runsKeptMs)
         let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - keptMs)
-        let old = table.drop(before: moment)
-        guard !old.isEmpty else { return }
-        // Apart, since a store is many files.
-        Task.detached { [files] in for id in old { files.remove(id) } }
+        for id in table.drop(before: moment) { records.remove(id) }
     }
 }

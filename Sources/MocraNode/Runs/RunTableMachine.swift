@@ -5,7 +5,7 @@ import MocraEngine
 
 /// All runs that a node knows, by their identifiers.
 ///
-/// Complexity: O(runs) an event; a node has thousands.
+/// Complexity: an event costs O(unfinished runs) at most, and O(log) if the first waiting run may start.
 struct RunTableMachine: Sendable {
     struct Limits: Sendable, Equatable {
         /// Runs at a time.
@@ -40,7 +40,26 @@ struct RunTableMachine: Sendable {
         case waits(String)
     }
 
+    /// A run's position in the queue: the highest priority first, then the oldest.
+    private struct QueueKey: Comparable {
+        let priority: Int
+        let id: String
+
+        init(_ record: RunRecord) { (priority, id) = (record.priority, record.id) }
+
+        static func < (left: Self, right: Self) -> Bool {
+            (right.priority, left.id) < (left.priority, right.id)
+        }
+    }
+
+    /// Only `replace` may change a run's state or end time, because it keeps the four indexes below.
     private(set) var runs: [String: RunRecord] = [:]
+    /// Sorted.
+    private var queue: [QueueKey] = []
+    private var running: Set<String> = []
+    private var idsByKey: [String: String] = [:]
+    /// No run that retention may drop ended before this; nil if there is none.
+    private var oldestEnd: String?
     private(set) var paused: Set<PauseScope>
     /// Runs that were dropped for others.
     private(set) var shedCount = 0
@@ -65,7 +84,7 @@ struct RunTableMachine: Sendable {
         for var record in records {
             if record.state == .running { record.state = .queued }
             if record.isCancelled == true { record.state = .cancelled }
-            runs[record.id] = record
+            put(record)
         }
     }
 
@@ -75,12 +94,10 @@ struct RunTableMachine: Sendable {
     // MARK: Queries
 
     /// Those that wait for their turn, the first one first.
-    var waiting: [RunRecord] {
-        runs.values.filter { $0.state == .queued }.sorted { ($1.priority, $0.id) < ($0.priority, $1.id) }
-    }
+    var waiting: [RunRecord] { queue.compactMap { runs[$0.id] } }
 
-    var runningCount: Int { runs.values.count { $0.state == .running } }
-    var waitingCount: Int { runs.values.count { $0.state == .queued } }
+    var runningCount: Int { running.count }
+    var waitingCount: Int { queue.count }
 
     /// Whether nothing starts for now, because of an error on this machine.
     func isBackingOff(at now: WallClockInstant) -> Bool { restsUntil.map { now < $0 } ?? false }
@@ -102,17 +119,18 @@ struct RunTableMachine: Sendable {
     mutating func admit(_ record: RunRecord) -> Admission {
         if let known = known(record.idempotencyKey, id: record.id) { return .known(known.id) }
         guard waitingCount >= limits.waitingMax else {
-            runs[record.id] = record
+            put(record)
             return .accepted(dropped: nil)
         }
         // One that had begun has cost something already.
-        let last = waiting.last { $0.starts == 0 }
-        guard limits.policy == .shed, let last, last.priority < record.priority else { return .full }
+        let last = queue.last { runs[$0.id]?.starts == 0 }.flatMap { runs[$0.id] }
+        guard limits.policy == .shed, var last, last.priority < record.priority else { return .full }
         shedCount += 1
         dropped = last
-        runs[last.id]?.state = .cancelled
-        runs[last.id]?.reason = "dropped for a higher-priority run (limits.overflow_policy)"
-        runs[record.id] = record
+        last.state = .cancelled
+        last.reason = "dropped for a higher-priority run (limits.overflow_policy)"
+        put(last)
+        put(record)
         return .accepted(dropped: last.id)
     }
 
@@ -122,33 +140,33 @@ struct RunTableMachine: Sendable {
     ) -> RunRecord? {
         if isBackingOff(at: now) { return nil }
         restsUntil = nil
-        let (running, locked) = (runningByLimit, heldLocks)
-        guard runningCount < limits.runningMax,
-            let next = waiting.first(where: {
-                locked.isDisjoint(with: $0.modules) && mayBegin($0, at: now, running) && !isHeldBack($0)
-            })
-        else { return nil }
+        guard runningCount < limits.runningMax, !queue.isEmpty else { return nil }
+        let (counts, locked) = (runningByLimit, heldLocks)
+        let first = queue.first { key in
+            guard let record = runs[key.id], locked.isDisjoint(with: record.modules) else { return false }
+            return mayBegin(record, at: now, counts) && !isHeldBack(record)
+        }
+        guard let first, var next = runs[first.id] else { return nil }
         breakers[Self.group(next)]?.began(next.id, at: now)
-        runs[next.id]?.state = .running
-        runs[next.id]?.starts += 1
-        if next.startedAt == nil { runs[next.id]?.startedAt = now.description }
-        runs[next.id]?.endedAt = nil
-        runs[next.id]?.reason = nil
-        return runs[next.id]
+        (next.state, next.endedAt, next.reason) = (.running, nil, nil)
+        next.starts += 1
+        if next.startedAt == nil { next.startedAt = now.description }
+        put(next)
+        return next
     }
 
     /// The locked modules that have a running run.
     private var heldLocks: Set<String> {
         guard !limits.lockedModules.isEmpty else { return [] }
         return limits.lockedModules.intersection(
-            runs.values.filter { $0.state == .running }.flatMap(\.modules))
+            running.flatMap { runs[$0]?.modules ?? [] })
     }
 
     /// How many runs go on under each limit of accounts, by its `match`.
     private var runningByLimit: [String: Int] {
         guard !limits.accounts.isEmpty else { return [:] }
         var counts: [String: Int] = [:]
-        for record in runs.values where record.state == .running {
+        for record in running.compactMap({ runs[$0] }) {
             if let limit = limits.limit(of: record.account) { counts[limit.match, default: 0] += 1 }
         }
         return counts
@@ -184,6 +202,7 @@ struct RunTableMachine: Sendable {
     func wakesAt(after now: WallClockInstant) -> WallClockInstant? {
         guard waitingCount > 0 else { return nil }
         if let restsUntil, now < restsUntil { return restsUntil }
+        guard !breakers.isEmpty else { return nil }
         return waiting.compactMap { breakers[Self.group($0)]?.letsPassAt(after: now, limits.breaker) }
             .min()
     }
@@ -197,7 +216,7 @@ struct RunTableMachine: Sendable {
 
     /// A run that was asked for before under the same key or id.
     func known(_ key: String?, id: String? = nil) -> RunRecord? {
-        id.flatMap { runs[$0] } ?? key.flatMap { key in runs.values.first { $0.idempotencyKey == key } }
+        id.flatMap { runs[$0] } ?? key.flatMap { idsByKey[$0] }.flatMap { runs[$0] }
     }
 
     /// What the end of a run says about the next one of its modules.
@@ -217,13 +236,26 @@ struct RunTableMachine: Sendable {
     mutating func ended(
         _ id: String, _ end: End, _ figures: RunFigures?, isStopping: Bool, at now: WallClockInstant
     ) {
-        let wasTold = resting.remove(id) != nil
-        guard var record = runs[id] else { return }
+        defer { resting.remove(id) }
+        guard let record = record(of: id, after: end, figures, isStopping: isStopping, at: now) else {
+            return
+        }
+        weigh(record, end, at: now)
+        if record.state == .failed { failedCount += 1 }
+        if case .waits = end, record.state == .queued {
+            restsUntil = WallClockInstant(milliseconds: now.milliseconds + Self.restMs)
+        }
+        put(record)
+    }
+
+    /// The record that `ended` would leave.
+    func record(
+        of id: String, after end: End, _ figures: RunFigures?, isStopping: Bool, at now: WallClockInstant
+    ) -> RunRecord? {
+        guard var record = runs[id] else { return nil }
         let isCancelled = record.isCancelled == true
         record.isCancelled = nil
-        weigh(record, end, at: now)
         if let figures { record.figures = figures.following(record.figures) }
-        defer { runs[id] = record }
         switch end {
         case .outcome(.completed): record.state = .completed
         case .outcome(.suspended): record.state = .suspended
@@ -233,32 +265,31 @@ struct RunTableMachine: Sendable {
         case .outcome(.stopped), .outcome(.cancelled):
             if isCancelled {
                 record.state = .cancelled
-            } else if isStopping || wasTold || pause(of: record) != nil {
+            } else if isStopping || resting.contains(id) || pause(of: record) != nil {
                 record.state = .queued
-                return
+                return record
             } else {
                 record.state = .stopped
             }
         case .failed(let reason):
             record.state = isCancelled ? .cancelled : .failed
-            if !isCancelled { failedCount += 1 }
             record.reason = reason
         case .waits(let reason):
             record.reason = reason
             guard isCancelled else {
                 record.state = .queued
-                restsUntil = WallClockInstant(milliseconds: now.milliseconds + Self.restMs)
-                return
+                return record
             }
             record.state = .cancelled
         }
         record.endedAt = now.description
+        return record
     }
 
     /// Holds up what a scope has. Returns the runs that are to rest now.
     mutating func pause(_ scope: PauseScope) -> [String] {
         paused.insert(scope)
-        let told = runs.values.filter { $0.state == .running && pause(of: $0) != nil }.map(\.id).sorted()
+        let told = running.filter { runs[$0].flatMap(pause(of:)) != nil }.sorted()
         resting.formUnion(told)
         return told
     }
@@ -276,11 +307,11 @@ struct RunTableMachine: Sendable {
     }
 
     mutating func cancel(_ id: String, at now: WallClockInstant) -> Cancellation {
-        guard let record = runs[id] else { return .none }
+        guard var record = runs[id] else { return .none }
         switch record.state {
         case .queued, .suspended:
-            runs[id]?.state = .cancelled
-            runs[id]?.endedAt = now.description
+            (record.state, record.endedAt) = (.cancelled, now.description)
+            put(record)
             return .done
         case .running:
             runs[id]?.isCancelled = true
@@ -298,19 +329,22 @@ struct RunTableMachine: Sendable {
     /// `hasMore`: there is more to do in the run than there was.
     mutating func release(_ id: String, hasMore: Bool) {
         held.remove(id)
-        if hasMore, runs[id]?.state != .cancelled { runs[id]?.state = .queued }
+        guard var record = runs[id] else { return }
+        if hasMore, record.state != .cancelled { record.state = .queued }
+        put(record)
     }
 
     /// A run that could not be written down was never asked for, nor another one dropped for it.
     mutating func forget(_ id: String, dropped other: String?) {
-        runs[id] = nil
+        held.remove(id)
+        replace(id, with: nil)
         guard let other, let dropped, dropped.id == other else { return }
-        runs[other] = dropped
+        put(dropped)
         shedCount -= 1
     }
 
     /// Adds or replaces a run on the cluster's authority. It must not be running.
-    mutating func put(_ record: RunRecord) { runs[record.id] = record }
+    mutating func put(_ record: RunRecord) { replace(record.id, with: record) }
 
     mutating func note(_ id: String, deadLetters: Int) { runs[id]?.deadLetters = deadLetters }
 
@@ -318,11 +352,46 @@ struct RunTableMachine: Sendable {
 
     /// Forgets runs that ended before a moment. Returns them.
     mutating func drop(before moment: WallClockInstant) -> [String] {
-        let old = runs.values.filter { record in
-            record.state.isOver && record.state != .suspended && !held.contains(record.id)
-                && (record.endedAt ?? record.createdAt) < moment.description
+        let limit = moment.description
+        guard let end = oldestEnd, end < limit else { return [] }
+        var old: [String] = []
+        oldestEnd = nil
+        // `release` counts a held run again.
+        for record in runs.values where !held.contains(record.id) {
+            guard let end = Self.droppableEnd(of: record) else { continue }
+            if end < limit { old.append(record.id) } else { oldestEnd = min(oldestEnd ?? end, end) }
         }
-        for record in old { runs[record.id] = nil }
-        return old.map(\.id).sorted()
+        for id in old { replace(id, with: nil) }
+        return old.sorted()
+    }
+
+    // MARK: Indexes
+
+    private static func droppableEnd(of record: RunRecord) -> String? {
+        record.state.isOver && record.state != .suspended ? record.endedAt ?? record.createdAt : nil
+    }
+
+    private mutating func replace(_ id: String, with record: RunRecord?) {
+        if let old = runs.removeValue(forKey: id) {
+            if old.state == .queued { queue.remove(at: position(of: QueueKey(old))) }
+            running.remove(id)
+            if let key = old.idempotencyKey, idsByKey[key] == id { idsByKey[key] = nil }
+        }
+        guard let record else { return }
+        runs[id] = record
+        if record.state == .queued { queue.insert(QueueKey(record), at: position(of: QueueKey(record))) }
+        if record.state == .running { running.insert(id) }
+        if let key = record.idempotencyKey { idsByKey[key] = id }
+        if let end = Self.droppableEnd(of: record) { oldestEnd = min(oldestEnd ?? end, end) }
+    }
+
+    /// The index of the first key in the queue that is not less than `key`.
+    private func position(of key: QueueKey) -> Int {
+        var (low, high) = (0, queue.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if queue[middle] < key { low = middle + 1 } else { high = middle }
+        }
+        return low
     }
 }

@@ -90,7 +90,7 @@ struct NodeMetrics {
 
     private func writeLoops(_ writer: inout MetricsWriter) {
         func byLoop(_ path: KeyPath<LoopStatistics, Int>) -> [Int: Int] {
-            let counts = look.runs.values.flatMap { $0.loops.enumerated().map { ($0, $1[keyPath: path]) } }
+            let counts = look.loops.flatMap { $0.enumerated().map { ($0, $1[keyPath: path]) } }
             return Dictionary(counts) { $0 + $1 }
         }
         func sum(_ path: KeyPath<LoopStatistics, Int>) -> Int { byLoop(path).values.reduce(0, +) }

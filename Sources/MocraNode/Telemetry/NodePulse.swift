@@ -18,7 +18,6 @@ final class NodePulse: Sendable {
         /// Those whose servers take nothing right now.
         var failingSinks: Set<String> = []
         var progress = RunProgress()
-        var loops: [LoopStatistics] = []
         var pause: IntakePause?
         /// About how long it still takes, in words; nil while nobody can tell.
         var forecast: String?
@@ -59,6 +58,8 @@ final class NodePulse: Sendable {
 
     private struct State {
         var runs: [String: Watched] = [:]
+        /// By the id of their set in the pool.
+        var loops: [Int: [LoopStatistics]] = [:]
         var totals = NodeTotals()
         /// What runs had come to when they ended or rested, for those that go on.
         var before: [String: RunProgress] = [:]
@@ -73,17 +74,26 @@ final class NodePulse: Sendable {
 
     private let state = Mutex(State())
     private let log: Logger
+    private let pool: LoopPool
     private let startedAt = LoopInstant.now()
 
-    init(_ log: Logger) { self.log = log }
+    init(_ log: Logger, loops: LoopPool) {
+        self.log = log
+        pool = loops
+    }
 
     /// All at once.
     struct Look: Sendable {
         var runs: [String: Run]
+        var loops: [[LoopStatistics]]
         var totals: NodeTotals
     }
 
-    var last: Look { state.withLock { Look(runs: $0.runs.mapValues(\.run), totals: $0.totals) } }
+    var last: Look {
+        state.withLock {
+            Look(runs: $0.runs.mapValues(\.run), loops: Array($0.loops.values), totals: $0.totals)
+        }
+    }
 
     func began(_ record: RunRecord, _ engine: Engine, sinkNames: [String]) {
         let pagesMax = engine.configuration.frontier.maxPages
@@ -156,7 +166,20 @@ final class NodePulse: Sendable {
         if isNew { log.warning("using epoll, which needs more CPU than io_uring: \(reason)") }
     }
 
+    private func sampleLoops() async {
+        let sets = await pool.statistics()
+        state.withLock { state in
+            state.loops = state.loops.filter { sets[$0.key] != nil }
+            for case (let id, let loops?) in sets {
+                state.totals.add(loops, since: state.loops[id] ?? [])
+                state.loops[id] = loops
+            }
+        }
+        tellDriver(sets.values.flatMap { $0 ?? [] })
+    }
+
     func look() async {
+        await sampleLoops()
         let (engines, countsLetters) = state.withLock { state in
             state.looks += 1
             return (state.runs.mapValues(\.engine), state.looks % Self.looksPerCount == 1)
@@ -165,9 +188,7 @@ final class NodePulse: Sendable {
             let progress = await engine.progress()
             // It is still opening what it keeps.
             if progress.elapsedMs == 0 { continue }
-            let loops = await engine.loops()
             let pause = engine.pause
-            tellDriver(loops)
             let letters = countsLetters ? await Self.letterCount(engine) : nil
 
             state.withLock { state in
@@ -181,8 +202,6 @@ final class NodePulse: Sendable {
                 watched.lookedAt = .now()
                 watched.counted = progress
                 watched.run.progress = progress
-                state.totals.add(loops, since: watched.run.loops)
-                if !loops.isEmpty { watched.run.loops = loops }
                 watched.run.pause = pause
                 if let letters { watched.run.deadLetters = letters }
 

@@ -5,7 +5,7 @@ import MocraFastPath
 
 /// Sums that only grow, made of what changed between two looks at a run.
 struct NodeTotals: Sendable {
-    /// The loops of all runs that have the same number.
+    /// The loops that have the same number in their sets.
     struct Loop: Sendable {
         var turnUs = TurnHistogram()
         var turnEvents = TurnHistogram()
@@ -35,7 +35,7 @@ struct NodeTotals: Sendable {
     /// Look-ups that failed since a page was answered, and when the last one was seen.
     private(set) var failedLookups: (count: Int, at: LoopInstant)?
 
-    /// Counts what a run's loops did between two looks.
+    /// Counts what a set of loops did between two looks.
     mutating func add(_ all: [LoopStatistics], since earlier: [LoopStatistics]) {
         for (index, now) in all.enumerated() {
             let before = index < earlier.count ? earlier[index] : LoopStatistics()

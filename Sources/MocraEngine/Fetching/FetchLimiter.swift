@@ -1,0 +1,47 @@
+import Synchronization
+
+/// The driver of `FetchShareMachine`: fetches wait here for a slot.
+///
+/// Isolation: used on one loop; the lock is for cancellation, which comes from any thread.
+final class FetchLimiter: Sendable {
+    private struct State {
+        var machine: FetchShareMachine
+        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+    }
+
+    private let state: Mutex<State>
+    private let lastNumber = Atomic<Int>(0)
+
+    init(_ machine: FetchShareMachine) { state = Mutex(State(machine: machine)) }
+
+    /// A number for a run that starts to use the loop.
+    func newRun() -> Int { lastNumber.add(1, ordering: .relaxed).newValue }
+
+    /// Returns true with a slot, and false if the task is cancelled first.
+    func acquire(for run: Int) async -> Bool {
+        if state.withLock({ $0.machine.start(run) }) { return true }
+        let ticket = lastNumber.add(1, ordering: .relaxed).newValue
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                let result = state.withLock { state -> Bool? in
+                    if Task.isCancelled { return false }
+                    if state.machine.start(run) { return true }
+                    state.machine.wait(run, ticket: ticket)
+                    state.waiters[ticket] = continuation
+                    return nil
+                }
+                if let result { continuation.resume(returning: result) }
+            }
+        } onCancel: {
+            state.withLock { state in
+                state.machine.cancel(run, ticket: ticket) ? state.waiters.removeValue(forKey: ticket) : nil
+            }?.resume(returning: false)
+        }
+    }
+
+    func release(for run: Int) {
+        state.withLock { state in
+            state.machine.end(run).flatMap { state.waiters.removeValue(forKey: $0) }
+        }?.resume(returning: true)
+    }
+}

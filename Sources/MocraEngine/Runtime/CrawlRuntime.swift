@@ -1,0 +1,31 @@
+/// What the runs of one process share: the store, and the I/O loops with their connections, DNS caches and
+/// parser threads.
+package final class CrawlRuntime: Sendable {
+    package let store: SharedStore
+    package let loops = LoopPool()
+
+    /// Opens the store in the node's data directory. Loops start with the first run.
+    ///
+    /// - Parameter onFailure: Called when the store cannot be written any more.
+    package init(
+        _ configuration: EngineConfiguration, onFailure: @escaping @Sendable (StoreError) -> Void
+    ) throws(StoreError) {
+        store = try SharedStore(
+            dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration.store),
+            onFailure: onFailure)
+    }
+
+    /// Call after the last run has ended.
+    package func close() async {
+        await loops.retireAll()
+        await store.close()
+    }
+}
+
+extension StoreOptions {
+    init(_ configuration: StoreConfiguration) {
+        self.init()
+        blockCacheBytes = configuration.blockCacheMb << 20
+        walBytesMax = configuration.walBytesMax
+    }
+}

@@ -1,0 +1,126 @@
+import Glibc
+
+/// The directory of one run. Its entry `store` is either the run's own database or, on a node, a symbolic
+/// link to the `SharedStore`. The link lets `--state` find the rows, and makes older versions refuse the run.
+package struct RunDirectory: Sendable {
+    let path: String
+
+    package init(_ path: String) { self.path = path }
+
+    init(of id: String, in dataDirectory: String) { path = "\(dataDirectory)/runs/\(id)" }
+
+    var storePath: String { path + "/store" }
+    var recordPath: String { path + "/run.json" }
+
+    /// A node names the directory after the run.
+    var id: String {
+        let name = path.split(separator: "/").last ?? "."
+        guard name.hasPrefix(".") || isLink else { return String(name) }
+        return String(FilePaths.resolved(path)?.split(separator: "/").last ?? name)
+    }
+
+    private var isLink: Bool {
+        Self.target(ofLink: path.hasSuffix("/") ? String(path.dropLast()) : path) != nil
+    }
+
+    /// Whether the directory links to a shared store.
+    package var isShared: Bool {
+        Self.target(ofLink: storePath)?.hasSuffix(SharedStore.path(in: "")) ?? false
+    }
+
+    /// Whether the run has a database to itself: a standalone crawl, or a node's run from format 2.
+    package var hasOwnStore: Bool {
+        var status = stat()
+        return unsafe lstat(storePath, &status) == 0 && !isShared
+    }
+
+    // MARK: Opening
+
+    /// - Parameter shared: The node's open store. Nil outside the node, where the link is followed.
+    /// - Errors: `foreign` if the run has never started.
+    package func openForReading(in shared: SharedStore?) throws(StoreError) -> any Store {
+        if let shared, !hasOwnStore { return try view(in: shared, creates: false) }
+        guard isShared else { return try RocksDBStore.openReadOnly(path: storePath) }
+        let reader = try SharedStore(reading: storePath)
+        defer { reader.release() }
+        return try view(in: reader, creates: false)
+    }
+
+    /// Opens the run's rows, or starts them.
+    ///
+    /// Errors: `foreign` for a node's run outside that node.
+    func openForWriting(
+        in shared: SharedStore?, options: StoreOptions = StoreOptions()
+    ) throws(StoreError) -> any Store {
+        if let shared, !hasOwnStore { return try view(in: shared, creates: true) }
+        let refusal = StoreError.foreign(path: path, reason: "it belongs to a node")
+        guard !isShared else { throw refusal }
+        let store = try RocksDBStore(path: storePath, options: options)
+        guard try store.value(.meta, SharedStore.markKey) == nil else { throw refusal }
+        return store
+    }
+
+    private func view(in shared: SharedStore, creates: Bool) throws(StoreError) -> RunStore {
+        guard let view = try shared.open(self, creates: creates) else {
+            throw .foreign(path: path, reason: "it contains no crawl")
+        }
+        return view
+    }
+
+    // MARK: Files that a node derives from its store
+
+    /// Returns whether the directory is new. Its name is not synced.
+    func make() throws(StoreError) -> Bool {
+        if unsafe mkdir(path, 0o755) == 0 { return true }
+        guard errno == EEXIST else { throw StoreError(errno: errno, path: path, what: "cannot be created") }
+        return false
+    }
+
+    /// Writes `run.json`, and the link unless the run has its own store. Neither is synced: the store has the
+    /// record, and `repairAll` rewrites them.
+    func publish(_ record: [UInt8], linkTarget: String) throws(StoreError) {
+        guard unsafe symlink(linkTarget, storePath) == 0 || errno == EEXIST else {
+            throw StoreError(errno: errno, path: storePath, what: "cannot be created")
+        }
+        do throws(SmallFile.Failure) {
+            try SmallFile.replace(recordPath, record, durably: false)
+        } catch {
+            throw StoreError(errno: error.code, path: recordPath, what: "cannot be written")
+        }
+    }
+
+    /// What a run's link says. It is relative, so that the data directory can move, unless `runs` is itself a
+    /// link to somewhere else.
+    static func linkTarget(in dataDirectory: String) -> String {
+        let isApart = target(ofLink: dataDirectory + "/runs") != nil
+        return SharedStore.path(in: isApart ? FilePaths.resolved(dataDirectory) ?? dataDirectory : "../..")
+    }
+
+    /// Rewrites each `run.json` and link that is missing or out of date. Returns the records by run id.
+    @discardableResult
+    static func repairAll(
+        in dataDirectory: String, from shared: SharedStore
+    ) throws(StoreError) -> [String: [UInt8]] {
+        try StoreDirectory(dataDirectory + "/runs").make()
+        let (records, target) = (try shared.records(), linkTarget(in: dataDirectory))
+        for (id, record) in records {
+            guard !id.contains("/"), !id.hasPrefix(".") else {
+                throw .corrupt(path: shared.database.path, reason: "invalid run id \(id.debugDescription)")
+            }
+            let run = RunDirectory(of: id, in: dataDirectory)
+            if (try? SmallFile.read(run.recordPath)) == record, run.isShared || run.hasOwnStore { continue }
+            try StoreDirectory(run.path).make()
+            try run.publish(record, linkTarget: target)
+        }
+        return records
+    }
+
+    private static func target(ofLink path: String) -> String? {
+        unsafe withUnsafeTemporaryAllocation(of: CChar.self, capacity: Int(PATH_MAX)) { buffer in
+            guard let start = buffer.baseAddress else { return nil }
+            let count = unsafe readlink(path, start, buffer.count)
+            guard count > 0 else { return nil }
+            return unsafe String(decoding: UnsafeRawBufferPointer(start: start, count: count), as: UTF8.self)
+        }
+    }
+}

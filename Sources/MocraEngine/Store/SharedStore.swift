@@ -1,0 +1,179 @@
+import Synchronization
+
+/// The one database that holds all runs of a node, with one group commit for them all.
+///
+/// A run's keys start with its `KeyPrefix`. The store's own rows are in table `meta`:
+///
+/// ```
+/// "shared"      1; tells this store from a single run's
+/// "record/ID"   the run's record, as in its run.json
+/// "number/ID"   the run's key prefix, from its first start
+/// ```
+/// Isolation: any thread. At most one view of a run may write at a time.
+package final class SharedStore: Sendable {
+    private struct State {
+        var lastNumber: UInt64
+        /// The owner and each open view. The last to release closes the database.
+        var references = 1
+    }
+
+    /// The store is in this subdirectory of the node's, where no command takes it for a crawl's.
+    package static let directoryName = "shared"
+    static let markKey = Array("shared".utf8)
+    /// A table with more rows of a dropped run gets a range tombstone, which slows down its readers.
+    private static let pointDeletesMax = 256
+
+    let database: RocksDBStore
+    /// Nil in a read-only store, as is `writer`.
+    let committer: GroupCommitter?
+    private let writer: StoreWriter?
+    private let state: Mutex<State>
+
+    package static func path(in dataDirectory: String) -> String { "\(dataDirectory)/\(directoryName)/store" }
+
+    static func numberKey(_ id: String) -> [UInt8] { Array("number/\(id)".utf8) }
+    static func recordKey(_ id: String) -> [UInt8] { Array("record/\(id)".utf8) }
+
+    /// Opens or creates the store of a node.
+    ///
+    /// - Parameter onFailure: Called when a write fails. No later write succeeds in this process.
+    package init(
+        dataDirectory: String, options: StoreOptions = StoreOptions(),
+        onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
+    ) throws(StoreError) {
+        var options = options
+        // Tables are compressed, and hold only the last version of each record.
+        options.logBytesLeftMax = 1 << 20
+        database = try RocksDBStore(path: Self.path(in: dataDirectory), options: options)
+        if try database.value(.meta, Self.markKey) == nil {
+            var batch = StoreBatch()
+            batch.put(.meta, Self.markKey, [1])
+            try database.write(batch, durably: true)
+        }
+        // A number goes in one batch with its run's rows, so that of a dropped run is safe to use again.
+        var lastNumber: UInt64 = 0
+        try database.scanMeta("number") { _, value in
+            let prefix = unsafe value.withUnsafeBytes { unsafe KeyPrefix(bytes: Array($0)) }
+            lastNumber = max(lastNumber, prefix?.number ?? 0)
+            return true
+        }
+        state = Mutex(State(lastNumber: lastNumber))
+        let committer = GroupCommitter(database, onFailure: onFailure)
+        self.committer = committer
+        writer = StoreWriter(owning: committer)
+    }
+
+    /// Opens the store at `path` as it is now, also beside a running node.
+    convenience init(reading path: String) throws(StoreError) {
+        self.init(reader: try RocksDBStore.openReadOnly(path: path))
+    }
+
+    init(reader: RocksDBStore) {
+        (database, committer, writer) = (reader, nil, nil)
+        state = Mutex(State(lastNumber: 0))
+    }
+
+    /// Writes what was submitted. The database closes once no view of a run is open.
+    package func close() async {
+        await writer?.stop()
+        release()
+    }
+
+    func release() {
+        let isLast = state.withLock { state in
+            state.references -= 1
+            return state.references == 0
+        }
+        if isLast { database.close() }
+    }
+
+    // MARK: Runs
+
+    /// Returns a view of a run's rows; nil if the run has never started and `creates` is false.
+    func open(_ run: RunDirectory, creates: Bool) throws(StoreError) -> RunStore? {
+        try state.withLock { state throws(StoreError) in
+            guard state.references > 0 else { throw .closed(path: database.path) }
+            state.references += 1
+        }
+        var view: RunStore?
+        defer { if view == nil { release() } }
+        if let prefix = try prefix(of: run.id) {
+            view = RunStore(run, prefix: prefix, in: self, isNew: false)
+        } else if creates {
+            view = RunStore(run, prefix: try assignPrefix(to: run.id), in: self, isNew: true)
+        }
+        return view
+    }
+
+    func prefix(of id: String) throws(StoreError) -> KeyPrefix? {
+        guard let row = try database.value(.meta, Self.numberKey(id)) else { return nil }
+        guard let prefix = KeyPrefix(bytes: row) else {
+            throw .corrupt(path: database.path, reason: "run \(id) has an invalid number")
+        }
+        return prefix
+    }
+
+    private func assignPrefix(to id: String) throws(StoreError) -> KeyPrefix {
+        let number = state.withLock { state in
+            state.lastNumber += 1
+            return state.lastNumber
+        }
+        guard let prefix = KeyPrefix(number: number) else {
+            throw .corrupt(path: database.path, reason: "the run numbers are used up")
+        }
+        // The run's own commits follow this one, and fail if it does.
+        submit {
+            $0.put(.meta, Self.numberKey(id), prefix.bytes)
+        } then: { _ in
+        }
+        return prefix
+    }
+
+    /// Submits changes to the store's own rows, which are always synced.
+    func submit(_ apply: @escaping StoreWriter.Apply, then: @escaping StoreWriter.Then) {
+        guard let writer else {
+            return then(.readOnly(path: database.path, reason: "it was opened read-only"))
+        }
+        writer.submit(apply, then: then)
+    }
+
+    /// As `submit`, and waits for the outcome.
+    func commit(_ apply: @escaping StoreWriter.Apply) async throws(StoreError) {
+        let error = await withCheckedContinuation { continuation in
+            submit(apply) { continuation.resume(returning: $0) }
+        }
+        if let error { throw error }
+    }
+
+    /// Deletes a run's rows and its number, but not its record. No view of the run may be writing.
+    func deleteRows(of id: String, _ batch: inout StoreBatch) throws(StoreError) {
+        guard let prefix = try prefix(of: id) else { return }
+        batch.delete(.meta, Self.numberKey(id))
+        let (lower, upper) = (prefix.bytes, prefix.upperBound)
+        // The outbox is full of range tombstones, which a scan would have to sort first.
+        batch.deleteRange(.outbox, from: lower, below: upper)
+        for table in StoreTable.allCases where table != .outbox {
+            let mark = batch.mark
+            var count = 0
+            try database.scan(table, from: lower, below: upper, reversed: false) { key, _ in
+                batch.delete(table, key)
+                count += 1
+                return count <= Self.pointDeletesMax
+            }
+            guard count > Self.pointDeletesMax else { continue }
+            batch.rewind(to: mark)
+            batch.deleteRange(table, from: lower, below: upper)
+        }
+    }
+
+    /// The records of all runs, by run id.
+    func records() throws(StoreError) -> [String: [UInt8]] {
+        var records: [String: [UInt8]] = [:]
+        try database.scanMeta("record") { key, value in
+            let id = String(decoding: key.dropFirst("record/".count), as: UTF8.self)
+            records[id] = unsafe value.withUnsafeBytes { unsafe Array($0) }
+            return true
+        }
+        return records
+    }
+}

@@ -1,0 +1,73 @@
+import Foundation
+package import MocraEngine
+
+/// The persistent records of a node's runs. Changes take effect in the order of the calls.
+package struct RunRecords: Sendable {
+    private let files: NodeFiles
+    private let writer: RunRecordWriter
+    private let onError: @Sendable (StoreError) -> Void
+
+    /// - Parameter onError: Receives the errors of changes that nobody waits for.
+    package init(_ files: NodeFiles, _ store: SharedStore, onError: @escaping @Sendable (StoreError) -> Void)
+    {
+        self.files = files
+        self.onError = onError
+        writer = RunRecordWriter(dataDirectory: files.path, store: store, onFileError: onError)
+    }
+
+    /// Reads all records, and imports those of a format 2 directory. Call it before any change.
+    package func load() throws(NodeError) -> [RunRecord] {
+        do {
+            let rows = try writer.load { path, bytes in
+                let _: RunRecord = try NodeFiles.decode(bytes, from: path)
+            }
+            return try rows.sorted { $0.key < $1.key }.map { id, bytes in
+                guard let record = try? NodeFiles.decoder.decode(RunRecord.self, from: Data(bytes)) else {
+                    throw StoreError.corrupt(
+                        path: SharedStore.path(in: files.path), reason: "run \(id) has an invalid record")
+                }
+                return record
+            }
+        } catch let error as StoreError {
+            throw .store(error)
+        } catch {
+            throw error as? NodeError ?? .damaged(path: files.path, reason: "\(error)")
+        }
+    }
+
+    /// Returns once the record is durable.
+    ///
+    /// - Parameter publishes: Whether `run.json` is updated too.
+    func write(_ record: RunRecord, publishes: Bool = true) async throws(NodeError) {
+        let error = await withCheckedContinuation { continuation in
+            writer.write(record.id, publishes: publishes, encoding(record)) {
+                continuation.resume(returning: $0)
+            }
+        }
+        if let error { throw .store(error) }
+    }
+
+    /// As `write`, without waiting.
+    func submit(_ record: RunRecord) { writer.write(record.id, encoding(record), then: report) }
+
+    /// Removes a run with its rows and its directory, without waiting.
+    func remove(_ id: String) { writer.remove(id, then: report) }
+
+    /// Returns once all earlier changes have succeeded or failed.
+    func flush() async { await writer.flush() }
+
+    @Sendable private func report(_ error: StoreError?) {
+        if let error { onError(error) }
+    }
+
+    private func encoding(_ record: RunRecord) -> RunRecordWriter.Encode {
+        { [files] () throws(StoreError) in
+            do {
+                return Array(try NodeFiles.encoder.encode(record)) + [UInt8(ascii: "\n")]
+            } catch {
+                throw .io(
+                    path: files.directory(of: record.id), reason: "its record cannot be encoded: \(error)")
+            }
+        }
+    }
+}

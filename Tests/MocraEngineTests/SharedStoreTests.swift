@@ -1,0 +1,177 @@
+import Foundation
+import TestSupport
+import Testing
+
+@testable import MocraEngine
+
+@Suite("The store that runs share")
+struct SharedStoreTests {
+    private let folder: TemporaryDirectory
+
+    init() throws { folder = try TemporaryDirectory(prefix: "mocra-shared") }
+
+    private func open(_ id: String, in shared: SharedStore) throws -> (store: any Store, writer: StoreWriter)
+    {
+        let store = try RunDirectory(of: id, in: folder.path).openForWriting(in: shared)
+        return (store, StoreWriter(store, syncMode: .fsync))
+    }
+
+    private static func randomBatch(_ random: inout SeededRandom) -> StoreBatch {
+        func key() -> [UInt8] { (0..<random.next() % 3).map { _ in [0, 7, 255][Int(random.next() % 3)] } }
+        var batch = StoreBatch()
+        for _ in 0..<6 {
+            let table = [StoreTable.meta, .seen][Int(random.next() % 2)]
+            switch random.next() % 8 {
+            case 0: batch.deleteRange(table, from: key(), below: key())
+            case 1: batch.delete(table, key())
+            default: batch.put(table, key(), [UInt8](number: Int(random.next() % 1_000)))
+            }
+        }
+        return batch
+    }
+
+    @Test func eachRunBehavesLikeAStoreOfItsOwn() async throws {
+        var random = SeededRandom(seed: 23)
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let runs = try (0..<4).map { (view: try open("\($0)", in: shared), model: MemoryStore()) }
+        for _ in 0..<10 {
+            for _ in 0..<12 {
+                let (run, changes) = (runs[Int(random.next() % 4)], Self.randomBatch(&random))
+                try run.model.write(changes, durably: false)
+                run.view.writer.submit {
+                    $0.append(contentsOf: changes)
+                } then: {
+                    #expect($0 == nil)
+                }
+            }
+            for ((store, writer), model) in runs {
+                try await writer.commit { _ in }
+                for table in [StoreTable.meta, .seen] {
+                    #expect(try store.rows(table) == model.rows(table))
+                    #expect(
+                        try store.rows(table, from: [7], below: [255], reversed: true)
+                            == model.rows(table, from: [7], below: [255], reversed: true))
+                    #expect(try store.value(table, [7]) == model.value(table, [7]))
+                    var values: [[UInt8]?] = []
+                    let keys: [UInt8] = [0, 7, 255]
+                    unsafe try store.read(table, keys: keys.span.bytes, keyBytes: 1) { _, value in
+                        if let value { values.append([UInt8](value)) } else { values.append(nil) }
+                    }
+                    #expect(values == (try keys.map { try model.value(table, [$0]) }))
+                }
+            }
+        }
+        await shared.close()
+    }
+
+    @Test func runsShareABatchButNotItsErrors() async throws {
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let (first, second) = (try open("a", in: shared), try open("b", in: shared))
+        try await shared.commit { _ in }
+        let (gate, events) = (DispatchSemaphore(value: 0), Locked<[String]>([]))
+        first.writer.perform { gate.wait() }
+        first.writer.submit {
+            $0.put(.seen, [1], [1])
+        } then: {
+            #expect($0 == nil)
+        }
+        first.writer.perform {
+            let rows = try? (first.store.rows(.seen).count, second.store.rows(.seen).count)
+            events.update { $0.append("read \(rows?.0 ?? -1) and \(rows?.1 ?? -1)") }
+        }
+        first.writer.submit { batch in
+            events.update { $0.append("later change") }
+            batch.put(.seen, [2], [2])
+        } then: { _ in
+        }
+        second.writer.submit { batch throws(StoreError) in
+            batch.put(.seen, [9], [9])
+            throw .io(path: "b", reason: "planted")
+        } then: {
+            #expect($0 == .io(path: "b", reason: "planted"))
+        }
+        second.writer.submit {
+            $0.put(.seen, [3], [3])
+        } then: {
+            #expect($0 == nil)
+        }
+        gate.signal()
+        await first.writer.stop()
+        #expect(events.value == ["read 1 and 1", "later change"])
+        #expect(first.writer.statistics.syncs + second.writer.statistics.syncs == 2)
+        await #expect(throws: StoreError.self) { try await first.writer.commit { _ in } }
+        try await second.writer.commit { $0.put(.seen, [4], [4]) }
+        #expect(try second.store.rows(.seen).map(\.key) == [[3], [4]])
+        await shared.close()
+    }
+
+    @Test(arguments: [3, 1_000])
+    func removingARunLeavesItsNeighbours(rowCount: Int) async throws {
+        var shared = try SharedStore(dataDirectory: folder.path)
+        let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
+        _ = try records.load { _, _ in }
+        for id in ["a", "b", "c", "d"] {
+            records.write(id) {
+                Array(id.utf8)
+            } then: {
+                #expect($0 == nil)
+            }
+            let run = try open(id, in: shared)
+            try await run.writer.commit { batch in
+                for number in 0..<rowCount { batch.put(.log, [UInt8](number: number), []) }
+            }
+            run.store.close()
+        }
+        for id in ["b", "d"] { records.remove(id) { #expect($0 == nil) } }
+        await records.flush()
+        await shared.close()
+
+        shared = try SharedStore(dataDirectory: folder.path)
+        #expect(try shared.records().keys.sorted() == ["a", "c"])
+        #expect(try shared.database.rows(.log).count == 2 * rowCount)
+        #expect(!FileManager.default.fileExists(atPath: folder.file("runs/b")))
+        // The new run gets the number that "d" had.
+        try await open("e", in: shared).writer.commit { $0.put(.log, [1], []) }
+        for (id, count) in [("a", rowCount), ("c", rowCount), ("e", 1)] {
+            #expect(try open(id, in: shared).store.rows(.log).count == count)
+        }
+        await shared.close()
+    }
+
+    @Test func aCrawlCannotWriteIntoANodesStore() async throws {
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
+        _ = try records.load { _, _ in }
+        records.write("a") {
+            [1]
+        } then: {
+            #expect($0 == nil)
+        }
+        await records.flush()
+        await shared.close()
+        for path in [folder.file("runs/a"), folder.file("shared")] {
+            #expect(throws: StoreError.foreign(path: path, reason: "it belongs to a node")) {
+                try RunDirectory(path).openForWriting(in: nil)
+            }
+        }
+    }
+
+    @Test func formatTwoIsRaisedOnlyByAWriter() throws {
+        let place = try StorePlace()
+        let old = try place.open()
+        try old.put(.meta, StoreFormat.key, StoreFormat.value(of: 2))
+        try old.put(.seen, [1], [1])
+        old.close()
+        #expect(try StoreVerification().verify(place.path).format == 2)
+        #expect(try place.open().value(.seen, [1]) == [1])
+        #expect(try StoreVerification().verify(place.path).format == 3)
+    }
+
+    @Test func theLeaseBoardGrowsWithItsSlots() throws {
+        let path = folder.file("leases")
+        var leases = ModuleLeases(try LeaseBoard(path: path, slots: 200, epoch: 1))
+        #expect(try readBytes(path).count == 4_096)
+        #expect((0..<201).compactMap { leases.take(.task($0)) }.count == 200)
+        #expect(try LeaseBoard.remains(path).marks.map(LeaseMark.init) == (0..<200).map { .task($0) })
+    }
+}
