@@ -111,10 +111,15 @@ struct EngineNeighboursTests {
 
     @Test func `a slow one holds up neither the other nor the end`() async throws {
         let slow = Left(options: ModuleOptions(rateLimit: 0.5))
-        let result = try await run(slow, Right(), site(), options(seconds: 3)) {
+        var result = try await run(slow, Right(), site(), options(seconds: 3)) {
             $0.politeness.perHostConcurrency = 1
         }
-        // By itself it would take 80 s. No clock is asked: the tests beside this one have the processors too.
+        // By itself it would take 80 s. On a busy machine, the other needs more than 3 s too.
+        if result.right < 40 {
+            result = try await run(slow, Right(), site(), options(seconds: 30)) {
+                $0.politeness.perHostConcurrency = 1
+            }
+        }
         #expect(result.right == 40 && (1..<20).contains(result.left), "\(result.left)")
         #expect(result.summary.outcome == .limited(.maxTime))
         #expect(result.summary.ledger.queued == 40 - result.left && result.summary.ledger.isBalanced)

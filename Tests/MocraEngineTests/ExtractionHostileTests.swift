@@ -11,11 +11,17 @@ import Testing
     private func timed(
         _ bytes: [UInt8], limits: ExtractionLimits = ExtractionLimits()
     ) throws -> PageFacts {
-        let start = ContinuousClock.now
+        let start = threadSeconds()
         let facts = try Extraction.facts(bytes, limits: limits)
-        let seconds = start.duration(to: .now) / .seconds(1)
-        #expect(seconds < Self.secondsMax)
+        #expect(threadSeconds() - start < Self.secondsMax)
         return facts
+    }
+
+    /// CPU time, which does not depend on what else the machine runs.
+    private func threadSeconds() -> Double {
+        var time = timespec()
+        precondition(unsafe clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time) == 0)
+        return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
     }
 
     private func repeated(_ text: String, _ count: Int) -> [UInt8] {

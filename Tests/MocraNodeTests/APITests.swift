@@ -111,7 +111,8 @@ struct APITests {
         let node = try await TestNode(
             Self.module, in: TemporaryDirectory(), environment: ["MOCRA_API__RATE_LIMIT": "5"])
         var refused: [TestNode.Answer] = []
-        for _ in 0..<40 {
+        // The slower the machine, the more requests pass between two refusals.
+        for _ in 0..<1_000 where refused.count <= 20 {
             let answer = try await node.ask("/runs")
             if answer.status == 429 { refused.append(answer) }
         }
