@@ -47,7 +47,8 @@ struct Mocra: AsyncParsableCommand {
             CommandGroup(
                 name: "Maintenance",
                 subcommands: [
-                    BackupCommand.self, RestoreCommand.self, VerifyCommand.self, MigrateCommand.self,
+                    BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
+                    MigrateCommand.self,
                     DiagnosticsCommand.self,
                 ]),
         ])

@@ -46,8 +46,7 @@ struct RunOpening {
         run = known ?? newRun
         let defaults = try store.value(.meta, Self.defaultsKey)
         hasLegacyDefaults = known != nil && defaults == nil
-        let isSharded = isNew ? true : try store.value(.meta, Self.layoutKey) != nil
-        layout = isSharded ? .sharded : .flat
+        layout = try Self.layout(of: store) ?? .sharded
         if isNew {
             batch.put(.meta, Self.layoutKey, [1])
             var writer = RowWriter()
@@ -89,6 +88,12 @@ struct RunOpening {
                 return try reader.sortable64()
             } ?? 0
         self.batch = batch
+    }
+
+    /// The key layout of the run in a store; nil if it has none.
+    static func layout(of store: any Store) throws(StoreError) -> KeyLayout? {
+        guard try store.value(.meta, runKey) != nil else { return nil }
+        return try store.value(.meta, layoutKey) == nil ? .flat : .sharded
     }
 
     /// Writes down what was missing, together with the first input of each module that begins. Before
