@@ -41,7 +41,14 @@ import Testing
             for _ in 0..<random.next() % 90 {
                 let host = random.next() % 8 == 0 ? random.next() % 4 : 0
                 let row = try row(UInt64(keys.count), host: host, page: page)
-                let key = table.add(row, host: host, depth: row.depth, counter: &counter, &batch)
+                let candidate = FrontierStore.Candidate(
+                    url: row.request.url, identity: row.identity, depth: row.depth, priority: 0, scope: .any,
+                    payload: PendingRequest(
+                        request: row.request, moduleIndex: 0, nodeIndex: 0, parent: row.parent))
+                let key =
+                    table.join(candidate, parentLog: row.parentLog, host: host)
+                    ?? table.add(
+                        row, like: candidate, host: host, depth: row.depth, counter: &counter, &batch)
                 #expect(last.updateValue(key, forKey: host).map { $0 < key } ?? true)
                 #expect(model.updateValue(row, forKey: key) == nil)
                 keys.append(key)

@@ -20,6 +20,8 @@ enum KeyLayout: Sendable {
         }
     }
 
+    func hostKey(of url: borrowing WebURL) -> UInt64 { hostKey(url.host) }
+
     /// XXH3 of a host's name, upper half.
     static func hash(_ host: Substring) -> UInt64 {
         var host = host

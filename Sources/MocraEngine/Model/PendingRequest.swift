@@ -35,6 +35,9 @@ struct PendingRequest: Sendable {
         return again
     }
 
+    /// Whether it is an ordinary link, which is stored like the other such links of its page.
+    var isBare: Bool { request.isBare && redirectChain.isEmpty && fallsBackFor == 0 && lineage == .root }
+
     /// Whether a person named this URL, or one that redirected here.
     var isStart: Bool { parent == nil }
 }

@@ -175,6 +175,6 @@ extension Request {
         URLFingerprint(high: url.high ^ namespace, low: url.low)
     }
 
-    /// Whether it has nothing but its URL, and so is stored like every other such request.
+    /// Whether it has nothing but its URL.
     var isBare: Bool { shared == nil && priority == 0 && !dontFilter }
 }

@@ -72,12 +72,6 @@ extension FrontierRow {
         return flags
     }
 
-    /// Whether it is an ordinary link that was never tried, which needs no row of its own.
-    var isBare: Bool {
-        request.isBare && redirectChain.isEmpty && tries == RequestTries() && notBefore == nil && lastLog == 0
-            && deaths == 0 && fallsBackFor == nil && lineage == .root
-    }
-
     private var hasDetails: Bool {
         request.method != "GET" || !request.headers.isEmpty || !request.body.isEmpty || !request.meta.isEmpty
             || request.priority != 0 || request.timeoutMs != nil || request.maxRetries != nil

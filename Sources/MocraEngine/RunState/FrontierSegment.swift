@@ -18,7 +18,7 @@ struct FrontierSegment {
 
     private let template: [UInt8]
     private let templateURL: String
-    private var members = RowWriter(capacity: 256)
+    private var members = RowWriter(capacity: 64)
     private(set) var count = 0
 
     // MARK: Building
@@ -42,8 +42,8 @@ struct FrontierSegment {
         members.number(shared)
         members.number(bytes.count - shared)
         unsafe members.append(bytes.extracting(droppingFirst: shared).bytes)
-        members.sortable(identity.high)
-        members.sortable(identity.low)
+        let words: [2 of UInt64] = [identity.high.bigEndian, identity.low.bigEndian]
+        unsafe members.append(words.span.bytes)
         count += 1
     }
 

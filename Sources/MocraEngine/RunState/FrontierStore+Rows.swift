@@ -5,18 +5,39 @@ import MocraFastPath
 extension FrontierStore {
     /// A queued URL that a lane is to have.
     struct Queued: Sendable {
-        var candidate: Candidate
-        var tries = RequestTries()
-        var notBefore: WallClockInstant?
+        private let found: Candidate
+        private let place: StoredPlace
+        private(set) var tries = RequestTries()
+        private(set) var notBefore: WallClockInstant?
         /// It was queued before, and a shorter way to it was found.
-        var isMoved = false
+        private(set) var isMoved = false
 
-        var key: FrontierKey {
+        /// Of a URL that was just admitted. Most of those never enter memory, so the candidate gets its place
+        /// only when a lane takes it.
+        init(_ candidate: Candidate, at place: StoredPlace, notBefore: WallClockInstant?) {
+            (found, self.place, self.notBefore) = (candidate, place, notBefore)
+        }
+
+        init(
+            candidate: Candidate, tries: RequestTries = RequestTries(), notBefore: WallClockInstant? = nil,
+            isMoved: Bool = false
+        ) {
             guard let place = candidate.payload.place else {
                 preconditionFailure("a queued URL without a place in the store")
             }
-            return place.key
+            self.init(candidate, at: place, notBefore: notBefore)
+            (self.tries, self.isMoved) = (tries, isMoved)
         }
+
+        var candidate: Candidate {
+            var candidate = found
+            if found.subject.payload.place == nil { candidate.payload.place = place }
+            return candidate
+        }
+
+        var key: FrontierKey { place.key }
+        var url: WebURL { found.url }
+        var module: Int { found.subject.payload.moduleIndex }
     }
 
     /// The rows of a host that were read.
@@ -104,7 +125,7 @@ extension FrontierStore {
                     return false
                 }
                 (current, hosts, steps) = (key.host, hosts + 1, 0)
-                if let isOwn, !isOwn(try queued(key, value).candidate.url) { return true }
+                if let isOwn, !isOwn(try queued(key, value).url) { return true }
                 page.hosts.append(key.host)
                 return true
             }

@@ -82,13 +82,16 @@ final class FrontierStore: @unchecked Sendable {
         counts.ledger.duplicates += known
         var admission = Admission()
         guard !candidates.isEmpty else { return admission }
-        defer { table.flush(&batch) }
-        let links = candidates.map { Link($0.candidate, refusal: $0.refusal, parentLog: parentLog, layout) }
-        var written = try seen.writtenRows(links.compactMap(\.seenKey)).makeIterator()
-        admission.queued.reserveCapacity(links.count)
-        for link in links {
+        defer { flush(&batch) }
+        let keys = candidates.map { Keys($0.candidate, layout) }
+        var written = try seen.writtenRows(keys.compactMap(\.seen)).makeIterator()
+        admission.queued.reserveCapacity(keys.count)
+        for index in keys.indices {
+            let link = Link(
+                candidate: candidates[index].candidate, refusal: candidates[index].refusal,
+                parentLog: parentLog, keys: keys[index])
             var known: SeenRow?
-            if let key = link.seenKey, let row = written.next() { known = seen.unwrittenRow(key) ?? row }
+            if let key = link.keys.seen, let row = written.next() { known = seen.unwrittenRow(key) ?? row }
             if let known {
                 try admit(link, known, &batch, &admission)
             } else {
@@ -103,37 +106,48 @@ final class FrontierStore: @unchecked Sendable {
         _ candidate: Candidate, _ refusal: SkipReason?, _ batch: inout StoreBatch,
         _ admission: inout Admission
     ) throws(StoreError) -> Bool {
-        let link = Link(candidate, refusal: refusal, parentLog: 0, layout)
-        guard let key = link.seenKey else { preconditionFailure("a URL without an identity is no known one") }
+        let link = Link(candidate: candidate, refusal: refusal, parentLog: 0, keys: Keys(candidate, layout))
+        guard let key = link.keys.seen else {
+            preconditionFailure("a URL without an identity is no known one")
+        }
         if case .queued? = try seen.row(key)?.fate { return false }
         admitNew(link, &batch, &admission)
-        table.flush(&batch)
+        flush(&batch)
         return true
     }
 
     /// Queues a row that no page led to. The caller counts it.
     func enqueue(_ row: FrontierRow, _ batch: inout StoreBatch) -> FrontierKey {
         let key = table.add(
-            row, host: layout.hostKey(row.request.url.host), depth: ordersByDepth ? row.depth : nil,
+            row, like: nil, host: layout.hostKey(of: row.request.url), depth: ordersByDepth ? row.depth : nil,
             counter: &counts.frontierSequence, &batch)
         table.flush(&batch)
         return key
     }
 
-    /// A candidate with its keys.
+    private struct Keys {
+        let host: UInt64
+        let seen: SeenTable.Key?
+
+        init(_ candidate: borrowing Candidate, _ layout: KeyLayout) {
+            let subject = candidate.subject
+            let host = layout.hostKey(of: subject.url)
+            self.host = host
+            seen = candidate.identity.map { SeenTable.Key($0, of: subject.payload.request, host: host) }
+        }
+    }
+
+    /// A candidate during its admission.
     private struct Link {
         let candidate: Candidate
         let refusal: SkipReason?
         let parentLog: UInt64
-        let host: UInt64
-        let seenKey: SeenTable.Key?
+        let keys: Keys
+    }
 
-        init(_ candidate: Candidate, refusal: SkipReason?, parentLog: UInt64, _ layout: KeyLayout) {
-            (self.candidate, self.refusal, self.parentLog) = (candidate, refusal, parentLog)
-            let host = layout.hostKey(candidate.url.host)
-            self.host = host
-            seenKey = candidate.identity.map { SeenTable.Key($0, of: candidate.payload.request, host: host) }
-        }
+    private func flush(_ batch: inout StoreBatch) {
+        table.flush(&batch)
+        seen.flush(&batch)
     }
 
     private func admitNew(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
@@ -146,9 +160,9 @@ final class FrontierStore: @unchecked Sendable {
             warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: maxURLLength), &batch)
         }
         if candidate.payload.isStart { admission.refusedStarts.append((candidate, reason)) }
-        guard let key = link.seenKey else { return }
-        seen.put(
-            key, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: link.parentLog), &batch)
+        guard let key = link.keys.seen else { return }
+        seen.stage(
+            key, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: link.parentLog), batch)
     }
 
     private func admit(
@@ -163,7 +177,7 @@ final class FrontierStore: @unchecked Sendable {
         case .queued(let order, let keyDepth, let sequence)
         where link.refusal == nil && maxDepth != nil && link.candidate.depth < known.depth:
             counts.ledger.duplicates += 1
-            let key = FrontierKey(host: link.host, order: order, depth: keyDepth, sequence: sequence)
+            let key = FrontierKey(host: link.keys.host, order: order, depth: keyDepth, sequence: sequence)
             try shorten(link, at: key, &batch, &admission)
         case .queued, .done, .filtered, .dead:
             counts.ledger.duplicates += 1
@@ -173,16 +187,22 @@ final class FrontierStore: @unchecked Sendable {
     private func enqueue(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
         counts.ledger.queued += 1
         admission.newCount += 1
-        var candidate = link.candidate
-        let notBefore = candidate.payload.request.notBefore
-        var row = frontierRow(candidate, RequestTries(), notBefore: notBefore)
-        (row.parentLog, row.lastLog, row.deaths) = (link.parentLog, 0, 0)
-        let key = table.add(
-            row, host: link.host, depth: ordersByDepth ? candidate.depth : nil,
-            counter: &counts.frontierSequence, &batch)
-        candidate.payload.place = StoredPlace(key: key, parentLog: link.parentLog, lastLog: 0, deaths: 0)
+        let subject = link.candidate.subject
+        let key =
+            table.join(link.candidate, parentLog: link.parentLog, host: link.keys.host) ?? add(link, &batch)
         markQueued(link, at: key, &batch)
-        admission.queued.append(Queued(candidate: candidate, notBefore: notBefore))
+        let place = StoredPlace(key: key, parentLog: link.parentLog, lastLog: 0, deaths: 0)
+        admission.queued.append(
+            Queued(link.candidate, at: place, notBefore: subject.payload.request.notBefore))
+    }
+
+    private func add(_ link: Link, _ batch: inout StoreBatch) -> FrontierKey {
+        let candidate = link.candidate
+        var row = frontierRow(candidate, RequestTries(), notBefore: candidate.payload.request.notBefore)
+        (row.parentLog, row.lastLog, row.deaths) = (link.parentLog, 0, 0)
+        return table.add(
+            row, like: candidate, host: link.keys.host, depth: ordersByDepth ? candidate.depth : nil,
+            counter: &counts.frontierSequence, &batch)
     }
 
     /// A shorter way to a queued URL was found. Its attempts count on.
@@ -203,9 +223,10 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     private func markQueued(_ link: Link, at key: FrontierKey, _ batch: inout StoreBatch) {
-        guard let seenKey = link.seenKey else { return }
+        guard let seenKey = link.keys.seen else { return }
         let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
-        seen.put(seenKey, SeenRow(fate: fate, depth: link.candidate.depth, parentLog: link.parentLog), &batch)
+        seen.stage(
+            seenKey, SeenRow(fate: fate, depth: link.candidate.depth, parentLog: link.parentLog), batch)
     }
 
     // MARK: What becomes of queued URLs
@@ -372,7 +393,7 @@ final class FrontierStore: @unchecked Sendable {
     }
 
     private func seenKey(_ identity: URLFingerprint, of request: Request) -> SeenTable.Key {
-        SeenTable.Key(identity, of: request, host: layout.hostKey(request.url.host))
+        SeenTable.Key(identity, of: request, host: layout.hostKey(of: request.url))
     }
 
     func frontierRow(

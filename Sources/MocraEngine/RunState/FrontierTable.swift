@@ -5,15 +5,24 @@ import MocraFastPath
 /// Reads of a single URL include the batch that is not written yet; scans do not.
 struct FrontierTable {
     /// A segment that more URLs may join, and what they must have in common with its first.
-    private struct Open {
+    private final class Open {
         let key: FrontierKey
-        let first: FrontierRow
+        let first: FrontierStore.Candidate
+        let parentLog: UInt64
         var segment: FrontierSegment
 
-        func accepts(_ row: borrowing FrontierRow) -> Bool {
-            segment.count < FrontierSegment.membersMax && row.node == first.node && row.depth == first.depth
-                && row.priority == first.priority && row.parentLog == first.parentLog
-                && row.laps == first.laps && row.parent == first.parent
+        init(_ row: FrontierRow, like first: FrontierStore.Candidate, at key: FrontierKey) {
+            (self.key, self.first, parentLog) = (key, first, row.parentLog)
+            segment = FrontierSegment(row)
+        }
+
+        func accepts(_ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64) -> Bool {
+            let (new, old) = (candidate.subject, first.subject)
+            return segment.count < FrontierSegment.membersMax && parentLog == self.parentLog
+                && candidate.depth == first.depth && candidate.priority == first.priority
+                && new.payload.isBare && new.payload.moduleIndex == old.payload.moduleIndex
+                && new.payload.nodeIndex == old.payload.nodeIndex && new.payload.laps == old.payload.laps
+                && new.payload.parent?.href == old.payload.parent?.href
         }
     }
 
@@ -37,31 +46,37 @@ struct FrontierTable {
 
     // MARK: Writing
 
-    /// Queues a new URL, and returns its key. `flush` must follow before any other use of the table.
+    /// Queues a new URL in the segment that `add` began for its host, and returns its key. Nil if the URL
+    /// does not fit in there.
+    mutating func join(
+        _ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64, host: UInt64
+    ) -> FrontierKey? {
+        guard let identity = candidate.identity, let open = open[host],
+            open.accepts(candidate, parentLog: parentLog)
+        else { return nil }
+        var key = open.key
+        key.sequence += UInt64(open.segment.count)
+        open.segment.append(candidate.subject.url, identity)
+        return key
+    }
+
+    /// Queues a new URL in a new row, and returns its key. Only `join` and `add` may follow before `flush`.
     ///
     /// - Parameters:
+    ///   - candidate: What `row` was made of, if others may join it.
     ///   - depth: The depth in the key; nil where depth does not decide the order.
     ///   - counter: The last number that the run gave to a row.
     mutating func add(
-        _ row: FrontierRow, host: UInt64, depth: Int?, counter: inout UInt64, _ batch: inout StoreBatch
+        _ row: FrontierRow, like candidate: FrontierStore.Candidate?, host: UInt64, depth: Int?,
+        counter: inout UInt64, _ batch: inout StoreBatch
     ) -> FrontierKey {
-        let identity = layout == .sharded && row.isBare ? row.identity : nil
-        if let index = open.index(forKey: host) {
-            if let identity, open.values[index].accepts(row) {
-                var key = open.values[index].key
-                key.sequence += UInt64(open.values[index].segment.count)
-                open.values[index].segment.append(row.request.url, identity)
-                return key
-            }
-            // Later URLs of the host must sort after this one.
-            let closed = open.remove(at: index).value
-            write(closed.key, closed.segment.value, &batch)
-        }
+        // Later URLs of the host must sort after this one.
+        if let closed = open.removeValue(forKey: host) { write(closed.key, closed.segment.value, &batch) }
         counter += 1
         let sequence = layout == .sharded ? counter * UInt64(FrontierSegment.membersMax) : counter
         let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
-        if identity != nil {
-            open[host] = Open(key: key, first: row, segment: FrontierSegment(row))
+        if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isBare {
+            open[host] = Open(row, like: candidate, at: key)
         } else {
             write(key, Self.bytes(of: row), &batch)
         }

@@ -22,6 +22,7 @@ struct SeenTable {
     private let store: any Store
     private let layout: KeyLayout
     private var unwritten: [URLFingerprint: SeenRow] = [:]
+    private var staged: [Key] = []
     private var generation: UInt64 = 0
     private var keyBytes = RowWriter()
     private var valueBytes = RowWriter()
@@ -61,22 +62,38 @@ struct SeenTable {
     }
 
     mutating func put(_ key: Key, _ row: SeenRow, _ batch: inout StoreBatch) {
+        stage(key, row, batch)
+        flush(&batch)
+    }
+
+    /// As `put`, but the row reaches the batch only with `flush`.
+    mutating func stage(_ key: Key, _ row: SeenRow, _ batch: borrowing StoreBatch) {
         if batch.generation != generation {
             // A large table would make every later clearing slow.
-            unwritten.removeAll(keepingCapacity: unwritten.capacity < 4_096)
+            unwritten.removeAll(keepingCapacity: unwritten.capacity < 16_384)
             generation = batch.generation
         }
         unwritten[key.identity] = row
-        keyBytes.removeAll()
-        Self.write(key, layout, to: &keyBytes)
-        valueBytes.removeAll()
-        row.write(to: &valueBytes)
-        batch.put(.seen, keyBytes.bytes, valueBytes.bytes)
+        staged.append(key)
+    }
+
+    /// Adds the staged rows in key order, in which RocksDB finds each place near the one before.
+    mutating func flush(_ batch: inout StoreBatch) {
+        staged.sort { $0.identity.high < $1.identity.high }
+        for key in staged {
+            keyBytes.removeAll()
+            Self.write(key, layout, to: &keyBytes)
+            valueBytes.removeAll()
+            unwritten[key.identity]?.write(to: &valueBytes)
+            batch.put(.seen, keyBytes.bytes, valueBytes.bytes)
+        }
+        staged.removeAll(keepingCapacity: true)
     }
 
     private static func write(_ key: Key, _ layout: KeyLayout, to writer: inout RowWriter) {
-        if layout == .sharded { writer.sortable(key.host) }
-        writer.sortable(key.identity.high)
-        writer.sortable(key.identity.low)
+        let words: [3 of UInt64] = [
+            key.host.bigEndian, key.identity.high.bigEndian, key.identity.low.bigEndian,
+        ]
+        unsafe writer.append(words.span.bytes.extracting(last: layout == .sharded ? 24 : 16))
     }
 }

@@ -34,6 +34,8 @@ extension CrawlLane {
         counters.skips.merge(output.skips) { $0 + $1 }
         counters.warnings.add(contentsOf: output.warnings)
         completion.delta = takeCounters()
+        // With this much else to fetch, nothing waits for the page's links or its worker.
+        if frontier.ledger.queued >= 256, context.workersMax >= 256 { durable.writer.allowGathering() }
         let commit: DurableRun.Commit
         do throws(StoreError) {
             commit = try await durable.complete(completion, on: lane.taskExecutor)
@@ -51,7 +53,7 @@ extension CrawlLane {
         }
         for (task, place) in commit.started { begin(task, at: place) }
         if entry.repetition != nil {
-            showTrapGuard(id, discovered: commit.queued.filter { !$0.isMoved }.map(\.candidate.url))
+            showTrapGuard(id, discovered: commit.queued.filter { !$0.isMoved }.map(\.url))
         }
         if record.status == 403 { committedForbidden(entry, record) }
         frontier.finish(id)

@@ -53,7 +53,7 @@ extension CrawlLane {
     private func load(_ queued: FrontierStore.Queued) {
         if setAsideRows.contains(queued.key.sequence) {
             read(windows.settled(queued.key))
-        } else if context.errorWatch.isHeld(queued.candidate.payload.moduleIndex) {
+        } else if context.errorWatch.isHeld(queued.module) {
             left(queued.candidate.payload)
         } else {
             restore(queued)

@@ -194,13 +194,17 @@ extension CrawlLane {
         let hasFingerprints = context.canonicalization == .default
         let (isBaseLocal, isBaseInScope) = (isLocal(links.base), isInScope(links.base, module: source.module))
         var scratch: [UInt8] = []
+        let identities = links.indices.map { index -> URLFingerprint? in
+            guard hasFingerprints, let url = links.plainFingerprint(at: index, &scratch) else { return nil }
+            return Request.identity(ofGet: url, namespace: namespace)
+        }
+        self.links.prefetch(identities)
         for index in links.indices {
-            guard hasFingerprints, let fingerprint = links.plainFingerprint(at: index, &scratch) else {
+            guard let identity = identities[index] else {
                 guard let pending = pending(Request(links[index].url), from: source) else { continue }
                 add(pending, depth: source.depth, to: &result)
                 continue
             }
-            let identity = Request.identity(ofGet: fingerprint, namespace: namespace)
             if isKnown(identity, isLocal: isBaseLocal, depth: source.depth) {
                 result.known += 1
             } else if let pending = pending(Request(links.target(at: index)), from: source) {

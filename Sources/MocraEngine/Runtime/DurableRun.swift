@@ -105,10 +105,13 @@ final class DurableRun: Sendable {
         guard !admission.queued.isEmpty else { return }
         coordinator.addOutstanding(admission.newCount)
         let lanes = lanes.withLock { $0 }
-        guard !lanes.isEmpty else { return }
+        guard lanes.count > 1 else {
+            lanes.first?(.queued(admission.queued))
+            return
+        }
         var batches: [[FrontierStore.Queued]] = Array(repeating: [], count: lanes.count)
         for queued in admission.queued {
-            batches[RunContext.lane(of: queued.candidate.url, count: lanes.count)].append(queued)
+            batches[RunContext.lane(of: queued.url, count: lanes.count)].append(queued)
         }
         for (lane, batch) in batches.enumerated() where !batch.isEmpty { lanes[lane](.queued(batch)) }
     }

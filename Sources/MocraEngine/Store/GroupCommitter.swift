@@ -25,6 +25,10 @@ final class GroupCommitter: Sendable {
         var isEnded = false
     }
 
+    /// How long submissions gather when a busy crawl allows it.
+    private static let gatherUs: UInt32 = 10_000
+
+    let mayGather = Atomic<Bool>(false)
     private let state = Mutex(State())
     /// How many jobs wait, readable without the lock.
     private let waiting = Atomic<Int>(0)
@@ -63,6 +67,10 @@ final class GroupCommitter: Sendable {
         rounds.lookout.woke(byMail: true)
         while take() {
             if let ended = rounds.run(takeMore: { self.takeWaiting() }) { return end(ended) }
+            // A backlog needs no gathering, and a thread that has one must not rest.
+            if mayGather.exchange(false, ordering: .relaxed), waiting.load(ordering: .relaxed) < 32 {
+                thread.pause(us: Self.gatherUs)
+            }
         }
     }
 

@@ -49,6 +49,10 @@ package final class StoreWriter: Sendable {
         if !push(.submission(apply, then)) { then(.closed(path: committer.path)) }
     }
 
+    /// Lets the thread pause briefly after its next write, so that the batch after that serves more
+    /// submissions with its one sync.
+    func allowGathering() { committer.mayGather.store(true, ordering: .relaxed) }
+
     /// As `submit`, and waits for the outcome.
     package func commit(_ apply: @escaping Apply) async throws(StoreError) {
         let error = await unsafe withUnsafeContinuation { continuation in
