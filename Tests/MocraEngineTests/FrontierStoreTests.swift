@@ -57,6 +57,21 @@ struct FrontierStoreTests {
         #expect(row.tries.starts == 2 && row.notBefore == moment && row.depth == 2)
     }
 
+    @Test func `an idempotency key names one request on all hosts, also on a shorter way`() throws {
+        let frontier = try frontier(maxDepth: 9)
+        var batch = StoreBatch()
+        for (host, depth) in [("a.test", 5), ("b.test", 2)] {
+            var request = try Request("http://\(host)/")
+            request.idempotencyKey = "one"
+            let candidate = FrontierStore.Candidate(
+                url: request.url, identity: request.identity(namespace: 0), depth: depth, priority: 0,
+                scope: .any, payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0))
+            _ = try frontier.admit([(candidate, nil)], parentLog: 1, &batch)
+        }
+        try store.write(batch, durably: true)
+        #expect(try store.rows(.frontier).count == 1 && frontier.counts.ledger.queued == 1)
+    }
+
     /// What became of it in the same batch counts, not what it was before.
     @Test func `a URL is settled and found again in one batch`() throws {
         let frontier = try frontier()

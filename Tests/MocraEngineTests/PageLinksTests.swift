@@ -60,6 +60,11 @@ import Testing
         #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
     }
 
+    @Test func `a link that the credentials of its base make too long is no link`() throws {
+        let base = try WebURL("http://\(String(repeating: "u", count: 65_400))@a.test/")
+        #expect(links([UInt8](repeating: 0x61, count: 300), base: base).isEmpty)
+    }
+
     @Test func `the seen cache keeps its entries while it grows, and the smallest depth`() {
         var cache = SeenCache(bytesMax: 1 << 20)
         let identities = (0..<5_000).map { URLFingerprint(Array("\($0)".utf8).span) }

@@ -10,12 +10,15 @@ struct PlainReference: Sendable {
     /// A base URL in canonical form, and the lengths of the prefixes that references keep of it.
     struct Base: Sendable {
         let bytes: [UInt8]
+        /// Of the URL as it was given, with credentials, which resolved URLs keep.
+        fileprivate let fullLength: Int
         fileprivate let originEnd: Int
         /// After the last slash of the path.
         fileprivate let directoryEnd: Int
 
         init(_ url: WebURL) {
             let canonical = url.withoutCredentials.canonicalized()
+            fullLength = url.href.utf8.count
             bytes = Array(canonical.href.utf8)
             originEnd = bytes.count - canonical.requestTarget.utf8.count
             var end = originEnd + canonical.path.utf8.count
@@ -36,7 +39,7 @@ struct PlainReference: Sendable {
     /// Nil if the reference at `range` needs the URL parser.
     init?(_ range: Range<Int>, in arena: Span<UInt8>, base: borrowing Base) {
         let text = arena.extracting(range)
-        guard text.count <= Self.bytesMax, base.bytes.count <= Self.bytesMax else { return nil }
+        guard text.count <= Self.bytesMax, base.fullLength <= Self.bytesMax else { return nil }
         guard let (prefixCount, start) = Self.prefix(of: text, base) else { return nil }
         let length = unsafe arena.extracting(droppingFirst: range.lowerBound + start).withUnsafeBufferPointer
         {

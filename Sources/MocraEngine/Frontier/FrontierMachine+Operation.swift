@@ -10,6 +10,13 @@ struct FrontierOrder: Sendable, Equatable {
 }
 
 extension FrontierMachine {
+    /// Each candidate with its `refusal`. One call for a page's links saves a copy of the machine for each.
+    func withRefusals(
+        _ candidates: [FrontierCandidate<Payload>]
+    ) -> [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] {
+        candidates.map { ($0, refusal(of: $0)) }
+    }
+
     /// An operator's word on a host takes the place of the one before.
     mutating func order(_ order: FrontierOrder, host name: String) {
         orders[name[...]] = order == FrontierOrder() ? nil : order

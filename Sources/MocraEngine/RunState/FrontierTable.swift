@@ -34,8 +34,8 @@ struct FrontierTable {
     private let layout: KeyLayout
     /// By host key.
     private var open: [UInt64: Open] = [:]
-    /// The last values of rows by their sequences, among them all of the current batch. Empty: deleted.
-    private var recent: [UInt64: [UInt8]] = [:]
+    /// The last values of rows, among them all of the current batch. Empty: deleted.
+    private var recent: [FrontierKey: [UInt8]] = [:]
     private var recentBytes = 0
     private var generation: UInt64 = 0
 
@@ -157,7 +157,7 @@ struct FrontierTable {
 
     private func value(_ rowKey: FrontierKey) throws(StoreError) -> [UInt8] {
         precondition(open.isEmpty, "the frontier table is read before a flush")
-        if let value = recent[rowKey.sequence] { return value }
+        if let value = recent[rowKey] { return value }
         return try store.value(.frontier, rowKey.bytes) ?? []
     }
 
@@ -166,7 +166,7 @@ struct FrontierTable {
             if recentBytes > Self.recentBytesMax { (recent, recentBytes) = ([:], 0) }
             generation = batch.generation
         }
-        recent[rowKey.sequence] = value
+        recent[rowKey] = value
         recentBytes += value.count + 64
         if value.isEmpty {
             batch.delete(.frontier, rowKey.bytes)

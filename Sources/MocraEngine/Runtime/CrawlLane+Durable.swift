@@ -19,10 +19,12 @@ extension CrawlLane {
         completion.items = output.items
         completion.items.source = source
         var onward = Onward()
-        if let redirect { completion.found.append(found(candidate(redirect, depth: entry.depth))) }
+        if let redirect {
+            completion.found = frontier.withRefusals([candidate(redirect, depth: entry.depth)])
+        }
         if !output.isFinished {
             let candidates = candidates(of: output, from: entry, RequestLineages(parent: source.page))
-            completion.found += candidates.found.map(found)
+            completion.found += frontier.withRefusals(candidates.found)
             completion.known = candidates.known
             onward = self.onward(from: entry, with: output, record, isRedirected: redirect != nil)
             completion.tasks = onward.tasks
@@ -156,7 +158,7 @@ extension CrawlLane {
         let candidates = candidates(requests, from: RequestSource(generation), lineages)
         do throws(StoreError) {
             let refusedStarts = try await durable.complete(
-                task, isLast: isLast, found: candidates.found.map(found), known: candidates.known,
+                task, isLast: isLast, found: frontier.withRefusals(candidates.found), known: candidates.known,
                 origins: origins,
                 module: generation.moduleIndex, delta: takeCounters(), on: lane.taskExecutor)
             for refused in refusedStarts { note(refused.candidate, filtered: refused.reason) }
@@ -165,12 +167,6 @@ extension CrawlLane {
             return false
         }
         return true
-    }
-
-    private func found(
-        _ candidate: FrontierCandidate<PendingRequest>
-    ) -> (candidate: FrontierCandidate<PendingRequest>, refusal: SkipReason?) {
-        (candidate, frontier.refusal(of: candidate))
     }
 }
 
