@@ -70,12 +70,15 @@ extension FrontierMachine {
         return requests
     }
 
-    /// Ends the visits that have run out of time.
+    /// Ends the visits that have run out of time, and those of hosts that stay blocked for 30 s or more.
     mutating func expireVisits(at now: LoopInstant) {
-        for (host, hasFetched) in workingSet.overdueMembers(at: now) {
-            // A host that waits only for its first turn keeps it, or it might never get one.
-            let isStalled = hosts[host].politeness.isBlocked(at: now) || !hosts[host].hasDueRequest(at: now)
-            guard hasFetched || isStalled else { continue }
+        for (host, isOverdue, hasFetched) in workingSet.restingMembers(at: now) {
+            if !hosts[host].politeness.isBlocked(at: now.advanced(byMs: 30_000)) {
+                guard isOverdue else { continue }
+                // A host that waits only for its first turn keeps it, or it might never get one.
+                let isStalled = hosts[host].politeness.isBlocked(at: now) || !hosts[host].hasDueRequest(at: now)
+                guard hasFetched || isStalled else { continue }
+            }
             workingSet.expire(host)
             reschedule(host)
         }

@@ -53,7 +53,7 @@ struct WorkingSetMachine: Sendable {
     /// A smaller pool holds too few hosts to be worth a working set.
     private static let poolSizeMin = 256
     private static let growthStepMs = 100
-    private static let sweepMs = 30_000
+    private static let sweepMs = 5_000
 
     /// Whether other hosts wait in the store. A host whose visit ends must then queue behind them.
     var hasHostsOnDisk = false
@@ -172,21 +172,21 @@ struct WorkingSetMachine: Sendable {
         beginVisit(host)
     }
 
-    /// The members whose visits have run out of time without a fetch to end them. They hold memory that the
-    /// hosts on disk need. Complexity: O(hosts) every 30 s.
-    mutating func overdueMembers(at now: LoopInstant) -> [(host: Int, hasFetched: Bool)] {
+    /// The members without a fetch in flight, which may hold memory that the hosts on disk need, and whether
+    /// their visits have run out of time. Complexity: O(hosts) every 5 s.
+    mutating func restingMembers(at now: LoopInstant) -> [(host: Int, isOverdue: Bool, hasFetched: Bool)] {
         guard hasHostsOnDisk, now >= sweepAt else { return [] }
         sweepAt = now.advanced(byMs: Self.sweepMs)
-        var overdue: [(host: Int, hasFetched: Bool)] = []
+        var resting: [(host: Int, isOverdue: Bool, hasFetched: Bool)] = []
         for host in hosts.indices where hosts[host].state == .visiting && hosts[host].leased == 0 {
             let startedAt = hosts[host].startedAt ?? now
             hosts[host].startedAt = startedAt
-            if now >= startedAt.advanced(byMs: Self.visitMs) { overdue.append((host, hosts[host].pages > 0)) }
+            resting.append((host, now >= startedAt.advanced(byMs: Self.visitMs), hosts[host].pages > 0))
         }
-        return overdue
+        return resting
     }
 
-    /// Ends the visit of an overdue member.
+    /// Ends the visit of a resting member.
     mutating func expire(_ host: Int) {
         memberCount -= 1
         endVisit(host)
@@ -208,7 +208,7 @@ struct WorkingSetMachine: Sendable {
     /// Whether the host has no requests and is in no list.
     func isIdle(_ host: Int) -> Bool { hosts[host].state == .idle || hosts[host].state == .drained }
 
-    /// When to call `admit` or `overdueMembers` again; nil if only an event can change their results.
+    /// When to call `admit` or `restingMembers` again; nil if only an event can change their results.
     func readyAt(canFetchRobots: Bool) -> LoopInstant? {
         guard hasCandidate(canFetchRobots) else { return hasHostsOnDisk ? sweepAt : nil }
         return memberCount < capacity ? LoopInstant(nanoseconds: 0) : growsAt
