@@ -22,7 +22,7 @@ struct RebuildCommand: AsyncParsableCommand {
         let path = try StatePath.find(state)
         let rebuild: RunRebuild
         do {
-            rebuild = try RunRebuild(directory: path)
+            rebuild = try await RunRebuild(directory: path)
         } catch {
             throw Ending(error.exitCode, error.description)
         }

@@ -97,6 +97,9 @@ struct NodeProcessTests {
         }
         expectEnded(try await Mocra.run(["verify", folder.file("data")]), ExitCode.done)
         try await node.stop()
+        let rebuilt = try await Mocra.run(["rebuild", "--state", folder.file("data/runs/\(runs[0])")])
+        expectEnded(rebuilt, ExitCode.done)
+        #expect(rebuilt.standardOutput.contains("after    discovered 2 = done 2"))
     }
 
     @Test("its dead letters are listed, queued again and removed from anywhere")

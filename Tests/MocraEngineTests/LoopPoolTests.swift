@@ -55,6 +55,8 @@ struct LoopPoolTests {
     @Test func aCancelledFetchStopsWaiting() async {
         let limiter = FetchLimiter(FetchShareMachine(capacity: 1))
         #expect(await limiter.acquire(for: 1))
+        // The reserve.
+        #expect(await limiter.acquire(for: 4))
         let (cancelled, served) = (
             Task { await limiter.acquire(for: 2) }, Task { await limiter.acquire(for: 3) }
         )

@@ -156,6 +156,55 @@ struct SharedStoreTests {
         }
     }
 
+    /// A stopped node's directory with the run "a", which has a row and the record `[1]`.
+    private func makeNode() async throws {
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
+        _ = try records.load { _, _ in }
+        records.write("a", { [1] }, then: { #expect($0 == nil) })
+        await records.flush()
+        let run = try open("a", in: shared)
+        try await run.writer.commit { $0.put(.log, [1], []) }
+        run.store.close()
+        await shared.close()
+    }
+
+    private func loadRecords() async throws -> [String: [UInt8]] {
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let writer = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
+        let result = Result { try writer.load { _, _ in } }
+        await shared.close()
+        return try result.get()
+    }
+
+    @Test func aCopyInPlaceOfTheLinkIsRefusedUntilItIsDeleted() async throws {
+        try await makeNode()
+        let (files, link) = (FileManager.default, folder.file("runs/a/store"))
+        try files.removeItem(atPath: link)
+        try files.copyItem(atPath: folder.file("shared/store"), toPath: link)
+        let error = await #expect(throws: StoreError.self) { try await loadRecords() }
+        #expect(error?.description.contains("copy of the node's shared store") == true)
+        try files.removeItem(atPath: link)
+        #expect(try await loadRecords() == ["a": [1]] && RunDirectory(folder.file("runs/a")).isShared)
+    }
+
+    @Test func theRecordFileOfARunWithItsOwnStoreCounts() async throws {
+        try FileManager.default.createDirectory(
+            atPath: folder.file("runs/old/store"), withIntermediateDirectories: true)
+        for text in ["first", "changed by 0.1.0"] {
+            try folder.write("runs/old/run.json", text)
+            #expect(try await loadRecords() == ["old": Array(text.utf8)])
+        }
+    }
+
+    @Test func verificationReportsARunThatTheStoreLacks() async throws {
+        try await makeNode()
+        try FileManager.default.moveItem(atPath: folder.file("runs/a"), toPath: folder.file("runs/b"))
+        let verification = try SharedStoreVerification(path: folder.file("shared/store"))
+        #expect(verification.hasStarted(RunDirectory(folder.file("runs/b"))))
+        #expect(try !KeptRun.verify(folder.file("runs/b"), in: verification).isWhole)
+    }
+
     @Test func formatTwoIsRaisedOnlyByAWriter() throws {
         let place = try StorePlace()
         let old = try place.open()

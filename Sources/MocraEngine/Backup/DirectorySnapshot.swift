@@ -90,6 +90,11 @@ package struct DirectorySnapshot {
             // The shared store has the run's rows and record, and a restore writes these two files from it.
             if name == "store" || name == "run.json" && depth > 0, RunDirectory(path + "/" + folder).isShared
             {
+                let link = path + "/" + folder + "/store"
+                // A run that was dropped meanwhile has no link any more.
+                if unsafe access(link, F_OK) != 0, RunDirectory(path + "/" + folder).isShared {
+                    throw .corrupt(path: link, reason: "the shared store that it links to is missing")
+                }
                 if depth == 0 { try visitExport(body) }
                 continue
             }

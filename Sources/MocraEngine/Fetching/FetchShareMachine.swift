@@ -12,7 +12,7 @@ struct FetchShareMachine: Sendable {
 
     /// Slots beyond the capacity for runs that have nothing in flight, so that they need not wait for another
     /// run's slow hosts.
-    var reserve: Int { capacity / 8 }
+    var reserve: Int { max(1, capacity / 8) }
 
     /// Takes a slot if the run may have one now.
     mutating func start(_ run: Int) -> Bool {

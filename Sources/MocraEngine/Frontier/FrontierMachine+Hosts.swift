@@ -76,7 +76,8 @@ extension FrontierMachine {
             if !hosts[host].politeness.isBlocked(at: now.advanced(byMs: 30_000)) {
                 guard isOverdue else { continue }
                 // A host that waits only for its first turn keeps it, or it might never get one.
-                let isStalled = hosts[host].politeness.isBlocked(at: now) || !hosts[host].hasDueRequest(at: now)
+                let isStalled =
+                    hosts[host].politeness.isBlocked(at: now) || !hosts[host].hasDueRequest(at: now)
                 guard hasFetched || isStalled else { continue }
             }
             workingSet.expire(host)

@@ -52,7 +52,8 @@ package final class KeptRun: Sendable {
     /// Whether the run in `directory` has begun to give items to a sink. True also where that cannot be read:
     /// opening the run says why.
     package static func hasBegunOutput(_ directory: String, in shared: SharedStore? = nil) -> Bool {
-        guard unsafe access(directory + "/store", F_OK) == 0 else { return false }
+        // The shared store may have the run even if its link could not be written.
+        guard unsafe access(directory + "/store", F_OK) == 0 || shared != nil else { return false }
         do throws(StoreError) {
             let store = try RunDirectory(directory).openForReading(in: shared)
             defer { store.close() }

@@ -21,12 +21,20 @@ package struct RunRebuild {
     /// Rebuilds the run in a state directory that no process has open. An interruption loses nothing.
     ///
     /// Errors: `corrupt` if a row that is not derived cannot be read. Complexity: O(rows).
-    package init(directory: String) throws(StoreError) {
+    package init(directory: String) async throws(StoreError) {
+        let run = RunDirectory(directory)
         // A directory that holds no crawl must not become one.
-        try RunDirectory(directory).openForReading(in: nil).close()
-        let store = try RunDirectory(directory).openForWriting(in: nil)
-        defer { store.close() }
-        try self.init(store)
+        try run.openForReading(in: nil).close()
+        let shared = try run.nodeDirectory.map { path throws(StoreError) in
+            try SharedStore(dataDirectory: path)
+        }
+        let result = Result { () throws(StoreError) in
+            let store = try run.openForWriting(in: shared)
+            defer { store.close() }
+            return try RunRebuild(store)
+        }
+        await shared?.close()
+        self = try result.get()
     }
 
     init(_ store: any Store) throws(StoreError) {

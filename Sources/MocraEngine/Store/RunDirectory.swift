@@ -28,6 +28,12 @@ package struct RunDirectory: Sendable {
         Self.target(ofLink: storePath)?.hasSuffix(SharedStore.path(in: "")) ?? false
     }
 
+    /// The data directory of the node whose store the run links to; nil without such a link.
+    var nodeDirectory: String? {
+        guard isShared else { return nil }
+        return FilePaths.resolved(storePath + "/../..")
+    }
+
     /// Whether the run has a database to itself: a standalone crawl, or a node's run from format 2.
     package var hasOwnStore: Bool {
         var status = stat()
@@ -67,6 +73,19 @@ package struct RunDirectory: Sendable {
         return view
     }
 
+    /// Refuses a `store` that a tool which follows links has turned into a copy of the shared store.
+    func refuseCopy(of shared: SharedStore) throws(StoreError) {
+        // A store that cannot be opened is reported when its run needs it.
+        guard try shared.prefix(of: id) != nil, let own = try? RocksDBStore.openReadOnly(path: storePath)
+        else { return }
+        defer { own.close() }
+        guard try own.value(.meta, SharedStore.markKey) != nil else { return }
+        throw .foreign(
+            path: storePath,
+            reason: "it is a copy of the node's shared store, and should be a link to it. Delete the copy:"
+                + " the node restores the link")
+    }
+
     // MARK: Files that a node derives from its store
 
     /// Returns whether the directory is new. Its name is not synced.
@@ -76,14 +95,14 @@ package struct RunDirectory: Sendable {
         return false
     }
 
-    /// Writes `run.json`, and the link unless the run has its own store. Neither is synced: the store has the
-    /// record, and `repairAll` rewrites them.
+    /// Writes `run.json`, and the link unless the run has its own store. Neither is synced, since `repairAll`
+    /// rewrites them from the store. The file of a run with its own store counts, and is synced.
     func publish(_ record: [UInt8], linkTarget: String) throws(StoreError) {
         guard unsafe symlink(linkTarget, storePath) == 0 || errno == EEXIST else {
             throw StoreError(errno: errno, path: storePath, what: "cannot be created")
         }
         do throws(SmallFile.Failure) {
-            try SmallFile.replace(recordPath, record, durably: false)
+            try SmallFile.replace(recordPath, record, durably: hasOwnStore)
         } catch {
             throw StoreError(errno: error.code, path: recordPath, what: "cannot be written")
         }

@@ -62,8 +62,18 @@ package final class RunRecordWriter: Sendable {
         try runs.make()
         try? FileManager.default.removeItem(atPath: trash)
         var batch = StoreBatch()
-        for id in try runs.names() where try store.database.value(.meta, SharedStore.recordKey(id)) == nil {
+        for id in try runs.names() {
             let run = RunDirectory(of: id, in: dataDirectory)
+            if let stored = try store.database.value(.meta, SharedStore.recordKey(id)) {
+                guard run.hasOwnStore else { continue }
+                try run.refuseCopy(of: store)
+                // Version 0.1.0 can still run such a run, and then changes only the file.
+                guard let record = try OwnedFile.read(run.recordPath), record != stored,
+                    (try? check(run.recordPath, record)) != nil
+                else { continue }
+                batch.put(.meta, SharedStore.recordKey(id), record)
+                continue
+            }
             guard let record = try OwnedFile.read(run.recordPath) else { continue }
             guard !run.isShared else {
                 throw StoreError.corrupt(

@@ -22,10 +22,12 @@ package final class SharedStoreVerification {
 
     deinit { store?.release() }
 
-    /// Whether the run has rows. True if that cannot be read, so that verifying the run reports the fault.
+    /// Whether the run has rows. True if that cannot be read or its record is missing, so that verifying the
+    /// run reports the fault.
     package func hasStarted(_ run: RunDirectory) -> Bool {
         do throws(StoreError) {
-            return try store.map { store throws(StoreError) in try store.prefix(of: run.id) != nil } ?? true
+            guard let store, try store.prefix(of: run.id) == nil else { return true }
+            return try store.database.value(.meta, SharedStore.recordKey(run.id)) == nil
         } catch {
             return true
         }
@@ -40,6 +42,9 @@ package final class SharedStoreVerification {
         let prefix: KeyPrefix?
         do throws(StoreError) {
             prefix = try store.prefix(of: run.id)
+            if prefix == nil, try store.database.value(.meta, SharedStore.recordKey(run.id)) == nil {
+                throw .corrupt(path: run.path, reason: "the node's store lacks this run")
+            }
         } catch {
             guard case .corrupt(_, let reason) = error else { throw error }
             report.add(.meta, nil, reason)

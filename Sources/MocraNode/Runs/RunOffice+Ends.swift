@@ -8,6 +8,8 @@ extension RunOffice {
     static func end(_ error: any Error) -> RunTableMachine.End {
         switch error as? EngineError {
         case .store(.corrupt), .store(.foreign), .store(.format): .failed("\(error)")
+        // No retry brings a deleted or shortened output file back.
+        case .sink(.changed): .failed("\(error)")
         case .store, .descriptors, .fetcher, .sink, .stuck: .waits("\(error)")
         case .configuration, .module, .noModules, .moduleStep, .ledger, .alreadyRun: .failed("\(error)")
         // A password file, or a sink, may be there again in a moment.
