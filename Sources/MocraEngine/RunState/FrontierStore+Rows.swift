@@ -31,7 +31,8 @@ extension FrontierStore {
 
         var candidate: Candidate {
             var candidate = found
-            if found.subject.payload.place == nil { candidate.payload.place = place }
+            // The target of a redirect arrives with the place of its source.
+            if found.subject.payload.place != place { candidate.payload.place = place }
             return candidate
         }
 
