@@ -205,17 +205,6 @@ struct FrontierWorkingSetTests {
         #expect(admissions > hosts && fetches.allSatisfy { $0 >= WorkingSetMachine.visitPages })
     }
 
-    @Test(arguments: [(blockMs: 10_000, ends: false), (blockMs: 600_000, ends: true)])
-    func `a long block ends a visit if hosts wait on disk`(blockMs: Int, ends: Bool) throws {
-        var frontier = VirtualFrontier { $0.poolSize = 256 }
-        try frontier.discover("http://a.test/")
-        let now = LoopInstant(nanoseconds: 1)
-        frontier.machine.block(hostOf: try WebURL("http://a.test/"), until: now.advanced(byMs: blockMs))
-        frontier.machine.workingSet.hasHostsOnDisk = true
-        frontier.machine.expireVisits(at: now)
-        #expect(frontier.machine.workingSet.finished == (ends ? [0] : []))
-    }
-
     @Test func `a waiting host starts with its highest priority, and a dropped one does not wait`() throws {
         var frontier = VirtualFrontier {
             $0.poolSize = 256

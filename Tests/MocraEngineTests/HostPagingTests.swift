@@ -158,7 +158,7 @@ struct HostPagingTests {
         #expect(frontier.machine.hostIndex(of: try WebURL("http://c.test/")) < 2)
     }
 
-    @Test func `a blocked member gives its memory back when its visit is over`() throws {
+    @Test func `a member with a long block gives its memory back at once`() throws {
         var frontier = try frontier(["http://a.test/1", "http://a.test/2"])
         frontier.machine.block(
             hostOf: try WebURL("http://a.test/"), until: frontier.now.advanced(byMs: 900_000))
@@ -167,9 +167,22 @@ struct HostPagingTests {
         while frontier.machine.workingSet.finished.isEmpty, case .wait(let until) = frontier.next() {
             if frontier.machine.workingSet.finished.isEmpty { frontier.now = until }
         }
-        #expect(start.milliseconds(to: frontier.now) == WorkingSetMachine.visitMs)
+        #expect(frontier.now == start)
         #expect(frontier.machine.unload(0).map(\.payload).sorted() == ["http://a.test/1", "http://a.test/2"])
         #expect(frontier.machine.requestsHeld == 0 && frontier.machine.ledger.isBalanced)
+    }
+
+    @Test func `a member with a short block stays until its visit is over`() throws {
+        var frontier = try frontier(["http://a.test/1"])
+        frontier.machine.workingSet.hasHostsOnDisk = true
+        let start = frontier.now
+        while frontier.machine.workingSet.finished.isEmpty {
+            frontier.machine.block(
+                hostOf: try WebURL("http://a.test/"), until: frontier.now.advanced(byMs: 20_000))
+            guard case .wait(let until) = frontier.next() else { break }
+            if frontier.machine.workingSet.finished.isEmpty { frontier.now = until }
+        }
+        #expect(start.milliseconds(to: frontier.now) == WorkingSetMachine.visitMs)
     }
 
     @Test func `an address is forgotten once no host refers to it`() throws {
