@@ -167,12 +167,12 @@ struct RealServerTests {
         let (site, server, caPath) = try await onThread {
             let made = try TestCertificates.shared()
             let site = try Site()
-            let limited = "root \(site.path); keepalive_requests 2; keepalive_timeout 1s;"
             let folder = NginxSite.Source.folder(site.path)
             let sites = [
                 NginxSite(folder), NginxSite(folder, gzip: true),
                 NginxSite(folder, certificate: try made.certificate(), gzip: true),
-                NginxSite(.directives(limited)),
+                NginxSite(.directives("root \(site.path); keepalive_requests 2;")),
+                NginxSite(.directives("root \(site.path); keepalive_timeout 1s;")),
             ]
             return (site, try NginxServer(sites), made.caPath)
         }
@@ -187,13 +187,15 @@ struct RealServerTests {
                 #expect((text.field("transfer-encoding") == "chunked") == (index > 0))
             }
             for _ in 0..<10 { #expect(try await fetcher.get(server.url(3) + "/index.html").status == 200) }
-            #expect(try await eventually { try connectionCount(toPort: server.ports[3]) == 0 })
-            #expect(try await fetcher.get(server.url(3) + "/index.html").status == 200)
+            #expect(try await fetcher.get(server.url(4) + "/index.html").status == 200)
+            #expect(try await eventually { try connectionCount(toPort: server.ports[4]) == 0 })
+            #expect(try await fetcher.get(server.url(4) + "/index.html").status == 200)
         }
-        let places = try await settled(11) {
-            try server.accessLog().filter { $0.port == Int(server.ports[3]) }.map(\.connectionRequests)
+        let places = try await settled(12) {
+            try server.accessLog().filter { entry in server.ports[3...].contains { Int($0) == entry.port } }
+                .map(\.connectionRequests)
         }
-        #expect(places == (0..<10).map { $0 % 2 + 1 } + [1])
+        #expect(places == (0..<10).map { $0 % 2 + 1 } + [1, 1])
         try await expectLargeBody(server.url(0))
         withExtendedLifetime(site) {}
     }
