@@ -22,6 +22,7 @@ struct WebSocketDownloaderTests {
         let start = try ["feed", "echo", "no"].map { behaviour in
             var request = Request(try WebURL(origin.url(behaviour)))
             request.downloader = "websocket"
+            request.timeoutMs = 240_000
             request.body = Array((behaviour == "echo" ? "stays" : "hello").utf8)
             return request
         }
@@ -31,7 +32,21 @@ struct WebSocketDownloaderTests {
         var configuration = FetchConfiguration()
         configuration.addressPolicy = .any
         let sockets = try WebSocketDownloader(configuration, messagesMax: 10, listeningFor: .seconds(3))
-        try engine.use(sockets.answer, named: "websocket")
+        // Other tests can occupy the cooperative pool for longer than the downloader listens.
+        let thread = NamedThread(name: "listener")
+        defer { thread.stop() }
+        let executor = NamedThreadTasks(thread)
+        try engine.use(
+            { request throws(FetchError) in
+                let listening = Task(executorPreference: executor) { () -> Result<OwnedAnswer, FetchError> in
+                    do throws(FetchError) {
+                        return .success(try await sockets.answer(request))
+                    } catch {
+                        return .failure(error)
+                    }
+                }
+                return try await listening.value.get()
+            }, named: "websocket")
         let summary = try await engine.run(downloader: FakeDownloader(FakeSite([:])))
         // Three messages and a close; an echo, and then nothing until the time is over; a refusal.
         #expect(sink.lines.sorted() == ["\"AAH/\"", "\"hello\"", "\"stays\"", "\"xxxxx\""])
