@@ -286,7 +286,11 @@ struct CrawlCommand: AsyncParsableCommand {
         for index in shown.progress.notices.indices where shown.progress.notices[index].kind == "blocked" {
             shown.progress.notices[index].message += "; --allow-private permits it"
         }
-        if reporting.json { print(shown.json()) }
+        if reporting.json {
+            print(shown.json())
+            // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
+            unsafe fflush(nil)
+        }
         guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
         if shown.exitCode == Ending.failed {
