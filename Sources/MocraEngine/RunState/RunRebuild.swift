@@ -42,6 +42,7 @@ package struct RunRebuild {
         guard let layout = try RunOpening.layout(of: store) else {
             throw .foreign(path: store.path, reason: "it contains no crawl")
         }
+        // An unreadable row is what this repairs. `oldLedger` reports it.
         let stored = try store.value(.meta, StoredCounts.key).flatMap { row in
             unsafe try? StoredCounts(row.span.bytes)
         }

@@ -17,7 +17,7 @@ extension CrawlLane {
         pump()
         do {
             while let urls = try await feed.next() {
-                // The disk is nearly full.
+                // The disk is nearly full. Only a closing lane cancels the sleep, and it is stopping then.
                 while context.isPaused, !isStopping { try? await Task.sleep(for: .milliseconds(100)) }
                 if isStopping { return false }
                 guard isWanted(generation) else {

@@ -1,4 +1,4 @@
-// The small files beside a node's store, each replaced as a whole. Must not know which run is next.
+// The node's state files outside its store. Each is replaced atomically.
 
 import Foundation
 import Glibc
