@@ -289,7 +289,7 @@ struct CrawlCommand: AsyncParsableCommand {
         if reporting.json {
             print(shown.json())
             // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
-            unsafe fflush(nil)
+            fflush(nil)
         }
         guard reporting.quiet else { return Terminal.printError(shown.text()) }
         for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
