@@ -322,9 +322,9 @@ final class CrashHarness: Sendable {
             let at = entry.tNs + logStart.lowerBound
             return !lives.contains { $0.killed - 5_000_000...$0.reaped + slackNs ~= at }
         }
-        // Beside a full disk a process lives on for a while after its first signal: where that is every few
-        // pages, most requests lie there.
-        let leastKnown = plan.fillsDisk && plan.pages < 100 * plan.kills ? 100 : log.count / 2
+        // A process can run on for hundreds of pages after its disk fills, and those requests are excluded
+        // above. How many depends on the space that RocksDB had reserved, so no fixed share remains.
+        let leastKnown = plan.fillsDisk ? 100 : log.count / 2
         #expect(known.count > leastKnown, "too little of \(log.count) requests is left to compare")
         for (host, entries) in Dictionary(grouping: known, by: \.host) {
             let sorted = entries.sorted { $0.tNs < $1.tNs }

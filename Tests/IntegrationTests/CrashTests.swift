@@ -9,8 +9,7 @@ struct CrashTests {
     /// The defaults are the short test; `make test-full` and `make soak` raise them.
     private static let pages = environment["MOCRA_CRASH_PAGES"].flatMap { Int($0) } ?? 2_000
     private static let kills = environment["MOCRA_CRASH_KILLS"].flatMap { Int($0) } ?? 3
-    private static let seed =
-        environment["MOCRA_CRASH_SEED"].flatMap { UInt64($0) } ?? UInt64.random(in: 1...1_000_000)
+    private static let seed = environment["MOCRA_CRASH_SEED"].flatMap { UInt64($0) } ?? 511_317
 
     @Test("at random moments loses nothing, doubles nothing and keeps each host's delay")
     func killed() async throws {

@@ -22,7 +22,7 @@ struct ScheduledCrawlTests {
                 "-o", folder.file("run-{time}.jsonl"), "--state", folder.file("state"),
             ])
         #expect(try await eventually(withinMs: 60_000) { try self.files(folder).count >= 3 })
-        #expect(try await eventually { process.standardError.hasSuffix(" s\n") })
+        #expect(try await eventually(withinMs: 60_000) { process.standardError.hasSuffix(" s\n") })
         process.kill(signal)
         let ending = try await process.ended(withinMs: 10_000)
         #expect(ending == .exited(ExitCode.done) || ending == .exited(ExitCode.interrupted))

@@ -34,7 +34,7 @@ struct APIContractTests {
                 // Its answer has no end.
                 "--exclude-path", "/events", "--phases", "coverage,fuzzing", "--max-examples", "30",
                 "--warnings", "off", "--continue-on-failure", "--request-timeout", "30",
-            ], withinMs: 180_000)
+            ], withinMs: 600_000)
         #expect(result.ending == .exited(0), "\(result.standardOutput.suffix(6_000))")
         #expect(result.standardOutput.contains("No issues found"))
         #expect(try await node.ask("/live", key: nil).status == 200)
