@@ -8,10 +8,13 @@ extension Engine {
     ) async -> RunProgress {
         var progress = RunProgress()
         for lane in lanes { progress.add(await lane.report()) }
-        if let durable = context.durable { progress.add(await durable.counts()) }
         if let durable = context.durable {
-            let statistics = durable.writer.statistics
-            (progress.storeWrites, progress.storeBytes) = (statistics.writeTimes, statistics.bytes)
+            progress.add(await durable.counts())
+            progress.counters.warnings.add(contentsOf: durable.frontier.absent.warnings)
+            for statistics in durable.statistics {
+                progress.storeWrites = progress.storeWrites + statistics.writeTimes
+                progress.storeBytes += statistics.bytes
+            }
             progress.sinks = durable.outbox.progress
         }
         context.durable?.intake?.tell(&progress)
@@ -66,6 +69,7 @@ extension Engine {
             let refusesPages = context.coordinator.isPageBudgetUsed && progress.skips[.budget, default: 0] > 0
             if refusesPages { return .limited(.maxPages) }
             if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
+            if context.durable?.frontier.absent.isEmpty == false { return .stopped }
             return progress.suspended > 0 ? .suspended : .completed
         }
     }

@@ -8,8 +8,8 @@ struct RunState: Sendable {
     let store: any Store
     let names: SinkNames
     let opening: RunOpening
-    let writer: StoreWriter
-    let frontier: FrontierStore
+    /// One for each lane.
+    let partitions: [StorePartition]
     /// What the run had when this process began to change it.
     let ledger: LedgerCounts
     /// URLs that it had ended with a fetch by then.
@@ -27,6 +27,9 @@ struct RunState: Sendable {
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
 
+    var writer: StoreWriter { partitions[0].writer }
+    var frontier: FrontierStore { partitions[0].frontier }
+
     /// Since when no host was asked: what passed before this start counts as waited. Nil for a new run.
     var hostsLeftAt: LoopInstant? {
         guard !opening.isNew else { return nil }
@@ -38,15 +41,15 @@ struct RunState: Sendable {
         let outbox = Outbox(
             sinks, of: opening.run, writer: writer, from: opening.outbox,
             openedAt: opening.counts.outboxSequence, names: names)
-        return DurableRun(
-            writer: writer, frontier: frontier, outbox: outbox, intake: intake, coordinator: coordinator)
+        return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }
 
     func close() async {
         intake?.stop()
         retention?.cancel()
         await retention?.value
-        await writer.stop()
+        // Partition 0 last, since the others write cookies through it.
+        for partition in partitions.reversed() { await partition.writer.stop() }
         store.close()
     }
 }
@@ -138,7 +141,9 @@ extension Engine {
         frontier.maxURLLength = configuration.frontier.maxURLLength
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {
+            try opening.absent.requireNoPartialImport(in: store.path)
             try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
+            if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
             if !configuration.frontier.trapGuard {
                 try await DeferredURLs(frontier: frontier).requeue(writer)
             }
@@ -148,9 +153,16 @@ extension Engine {
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
             let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
             try seedScope?.restore(from: store)
+            let partitions = frontier.split(into: laneCount).enumerated().map { index, part in
+                StorePartition(
+                    writer: index == 0
+                        ? writer
+                        : StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: index),
+                    frontier: part)
+            }
             // Nobody else changes them before the lanes begin.
             return RunState(
-                store: store, names: names, opening: opening, writer: writer, frontier: frontier,
+                store: store, names: names, opening: opening, partitions: partitions,
                 ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
                 restedMs: restedMs,
                 intake: intake,
@@ -223,10 +235,11 @@ extension Engine {
     }
 
     /// Hands what an earlier process left to the lanes. One outstanding piece of work stands for this.
-    ///
-    /// On the writer's thread: what the lanes change must not be read as it was before.
     func beginRestore<Lane>(_ state: RunState, to lanes: [CrawlLane<Lane>], _ context: RunContext) {
-        state.writer.perform { self.restore(state, to: lanes, context) }
+        state.writer.perform {
+            self.restore(state, to: lanes, context)
+            context.durable?.open()
+        }
     }
 
     private func restore<Lane>(_ state: RunState, to lanes: [CrawlLane<Lane>], _ context: RunContext) {
@@ -248,14 +261,11 @@ extension Engine {
                     held.values.count { state.frontier.modules.isRegistered($0.task.node) })
             }
             let tasks = try opening.tasks()
-            context.coordinator.addOutstanding(state.ledger.queued + tasks.count)
-            if context.coordinator.isByteBudgetUsed, state.ledger.queued + tasks.count > 0 {
-                return stop(.maxBytes)
-            }
-            if state.ledger.queued <= Self.rowsCounted {
-                try state.frontier.checkRowCount(state.ledger.queued)
-            }
-            if state.ledger.queued > 0 { for lane in lanes { lane.post(.resumed) } }
+            let queued = state.ledger.queued - opening.absent.queued
+            context.coordinator.addOutstanding(queued + tasks.count)
+            if context.coordinator.isByteBudgetUsed, queued + tasks.count > 0 { return stop(.maxBytes) }
+            if queued <= Self.rowsCounted { try state.frontier.checkRowCount(queued) }
+            if queued > 0 { for lane in lanes { lane.post(.resumed) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
             context.coordinator.removeOutstanding(1)
         } catch {

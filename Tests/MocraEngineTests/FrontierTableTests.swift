@@ -35,7 +35,6 @@ import Testing
         var (table, batch, random) = (FrontierTable(store, layout), StoreBatch(), RandomSource(seed: seed))
         var model: [FrontierKey: FrontierRow] = [:]
         var keys: [FrontierKey] = []
-        var counter: UInt64 = 0
         for page in 0..<20 {
             var last: [UInt64: FrontierKey] = [:]
             for _ in 0..<random.next() % 90 {
@@ -48,7 +47,8 @@ import Testing
                 let key =
                     table.join(candidate, parentLog: row.parentLog, host: host)
                     ?? table.add(
-                        row, like: candidate, host: host, depth: row.depth, counter: &counter, &batch)
+                        row, like: candidate, host: host, depth: row.depth, number: UInt64(keys.count + 1),
+                        &batch)
                 #expect(last.updateValue(key, forKey: host).map { $0 < key } ?? true)
                 #expect(model.updateValue(row, forKey: key) == nil)
                 keys.append(key)

@@ -16,9 +16,9 @@ enum FolderOrder {
     static let exceptions: Set = [
         "ArchivedPage: WARCRecord", "CompiledModule: OpenJoin", "CompiledModule: StoredTask",
         "EngineConfiguration: Engine", "HTTPSink: Engine", "WARCFiles: Engine", "CrawlEvent: Approval",
-        "DurationHistogram: PhaseTimes", "FileValue: ConfigurationKey", "KeptRun: Box", "LostNodes: Box",
+        "DurationHistogram: PhaseTimes", "FileValue: ConfigurationKey",
         "ProxyPool: LaneWatch", "ResponseCache: EngineError", "RunCounters: FetchRecord",
-        "RunCounters: StoredCounts", "RunCounters: Tally", "SessionCookies: RunContext",
+        "RunCounters: StoredCounts", "RunCounters: Tally",
         "SiteSitemaps: FetchRecord", "TaskStart: StoredTask",
     ]
 

@@ -51,6 +51,12 @@ struct OutOfScopeHosts: Sendable, Equatable {
         if counts.removeValue(forKey: String(host)) != nil { batch.delete(.meta, Self.key(host)) }
     }
 
+    func filter(_ isIncluded: (String) -> Bool) -> OutOfScopeHosts {
+        var part = OutOfScopeHosts()
+        part.counts = counts.filter { isIncluded($0.key) }
+        return part
+    }
+
     mutating func add(_ other: OutOfScopeHosts) { counts.merge(other.counts) { $0 + $1 } }
 
     private static func key(_ host: Substring) -> [UInt8] { Array("\(prefix)/\(host)".utf8) }

@@ -22,6 +22,20 @@ enum KeyLayout: Sendable {
 
     func hostKey(of url: borrowing WebURL) -> UInt64 { hostKey(url.host) }
 
+    /// The shard of a host key in the sharded layout.
+    static func shard(ofHostKey key: UInt64) -> UInt8 { UInt8(key >> 56) }
+
+    /// The lane that owns a host. It depends on the whole name and not on the shard, so that the subdomains
+    /// of one site spread over all cores.
+    static func lane(ofHost host: Substring, count: Int) -> Int {
+        count > 1 ? Int((hash(host) >> 8) % UInt64(count)) : 0
+    }
+
+    /// As `lane(ofHost:count:)`, from the host's key.
+    func lane(ofHostKey key: UInt64, count: Int) -> Int {
+        count > 1 ? Int((self == .sharded ? key & (1 << 56 - 1) : key >> 8) % UInt64(count)) : 0
+    }
+
     /// XXH3 of a host's name, upper half.
     static func hash(_ host: Substring) -> UInt64 {
         var host = host

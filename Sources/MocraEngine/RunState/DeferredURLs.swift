@@ -6,7 +6,7 @@ import MocraFastPath
 /// meta row "deferred/" | frontier key: the frontier row
 /// ```
 struct DeferredURLs {
-    private static let prefix = "deferred"
+    static let prefix = "deferred"
     /// Rows that are queued in one batch.
     private static let batchMax = 1_000
 

@@ -240,6 +240,7 @@ extension FrontierStore {
     private func requeue(
         _ work: FailedWork, node: Int, _ lineage: Lineage, wasFetched: Bool, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
+        try absent.requirePresent(hostKey: layout.hostKey(of: work.request.url), in: store.path)
         let identity =
             work.request.dontFilter
             ? nil : work.request.identity(namespace: CompiledModule.namespace(of: work.module))
@@ -253,7 +254,7 @@ extension FrontierStore {
             wasDead: known.map { row in
                 if case .dead = row.fate { return true }
                 return false
-            } ?? isOurs, wasFetched: wasFetched)
+            } ?? isOurs, wasFetched: wasFetched, after: earlierCounts)
         var row = FrontierRow(
             node: node, identity: identity, depth: work.depth, priority: work.request.priority,
             request: work.request, parent: work.parent, redirectChain: work.redirectChain)
@@ -261,12 +262,6 @@ extension FrontierStore {
         row.parentLog = known?.parentLog ?? 0
         row.lastLog = known?.lastLog ?? 0
         let key = enqueue(row, &batch)
-        if let identity {
-            let seen = SeenRow(
-                fate: .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence),
-                depth: work.depth, parentLog: row.parentLog, lastLog: row.lastLog)
-            putSeen(identity, of: work.request, seen, &batch)
-        }
         count(RunCounters(), &batch)
         return .request(row, key)
     }

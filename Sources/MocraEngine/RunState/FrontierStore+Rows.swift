@@ -74,8 +74,8 @@ extension FrontierStore {
         var next: UInt64?
     }
 
-    /// - Parameter isOwn: Whether a URL belongs to the asking lane; nil if there is only one lane.
-    func run(_ query: Query, isOwn: ((WebURL) -> Bool)?) throws(StoreError) -> QueryResult {
+    /// Answers the query of one of `laneCount` lanes. A scan returns only that lane's hosts.
+    func run(_ query: Query, lane: Int = 0, of laneCount: Int = 1) throws(StoreError) -> QueryResult {
         var result = QueryResult()
         for reading in query.readings { result.rows.append(try rows(reading)) }
         for name in query.hosts {
@@ -83,7 +83,9 @@ extension FrontierStore {
             result.hosts.append(
                 (name, try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }))
         }
-        if let scan = query.scan { result.page = try hosts(scan, isOwn: isOwn) }
+        if let scan = query.scan {
+            result.page = try hosts(scan) { layout.lane(ofHostKey: $0, count: laneCount) == lane }
+        }
         return result
     }
 
@@ -105,8 +107,7 @@ extension FrontierStore {
     /// Rows of one host that a scan steps over before it seeks to the next host instead.
     private static var stepsPerSeek: Int { 16 }
 
-    private func hosts(_ scan: HostCursorMachine.Scan, isOwn: ((WebURL) -> Bool)?) throws(StoreError)
-        -> HostPage
+    private func hosts(_ scan: HostCursorMachine.Scan, isOwn: (UInt64) -> Bool) throws(StoreError) -> HostPage
     {
         var page = HostPage()
         var start: UInt64? = scan.from
@@ -114,7 +115,7 @@ extension FrontierStore {
         var (hosts, steps) = (0, 0)
         while let from = start.take() {
             try scanRows(from: FrontierKey(host: from, order: 0, depth: 0, sequence: 0)) {
-                key, value throws(StoreError) in
+                key, _ throws(StoreError) in
                 if key.host == current {
                     steps += 1
                     guard steps >= Self.stepsPerSeek else { return true }
@@ -126,8 +127,7 @@ extension FrontierStore {
                     return false
                 }
                 (current, hosts, steps) = (key.host, hosts + 1, 0)
-                if let isOwn, !isOwn(try queued(key, value).url) { return true }
-                page.hosts.append(key.host)
+                if isOwn(key.host) { page.hosts.append(key.host) }
                 return true
             }
         }

@@ -5,18 +5,6 @@ import MocraFastPath
 extension FrontierStore {
     // MARK: What waits for a person
 
-    /// Lets inputs wait.
-    func hold(
-        _ inputs: [HeldInput], parentLog: UInt64, _ batch: inout StoreBatch
-    ) throws(StoreError) {
-        try workflow.change(&batch) { rows throws(StoreError) in
-            for var input in inputs {
-                input.task.parentLog = parentLog
-                try rows.hold(input)
-            }
-        }
-    }
-
     /// Decides, and queues what starts. `isOffline`: no node is registered, and all may be there later.
     func release(
         _ choice: HeldChoice, isOffline: Bool = false, _ batch: inout StoreBatch
@@ -102,8 +90,8 @@ extension FrontierStore {
         }
         let identity = page.payload.request.identity(
             namespace: CompiledModule.namespace(of: modules.names(task.node)?.module ?? ""))
-        let step = try workflow.change(&batch) { [counts] rows throws(StoreError) in
-            try rows.fallBack(task.node, identity, from: place.sequence, now: counts.frontierSequence + 1)
+        let step = try workflow.change(&batch) { [sequences] rows throws(StoreError) in
+            try rows.fallBack(task.node, identity, from: place.sequence, now: sequences.lastFrontier + 1)
         }
         if step == .isOver { return nil }
         batch.delete(.tasks, StoredTask.key(place.sequence))

@@ -3,14 +3,16 @@
 
 import MocraFastPath
 
-/// What a run keeps in its store.
+/// One partition of a run's rows: the hosts of one lane. Until `split` it is the whole run.
 ///
 /// Every function adds its changes to the caller's batch, counts them at once, and is undone by nothing: a
 /// batch that cannot be written ends the run, and the next start reads what the disk has.
 ///
-/// Guard of `@unchecked Sendable`: used on the store's writer thread only, once it was handed over.
+/// Guard of `@unchecked Sendable`: used on its partition's store thread only, once it was handed over.
 final class FrontierStore: @unchecked Sendable {
     typealias Candidate = FrontierCandidate<PendingRequest>
+    /// A URL that was found, with the reason why its lane refuses it, if it does.
+    typealias Found = (candidate: Candidate, refusal: SkipReason?)
 
     /// What became of found URLs.
     struct Admission: Sendable {
@@ -20,6 +22,12 @@ final class FrontierStore: @unchecked Sendable {
         var newCount = 0
         /// Starts that were refused, for whoever named them.
         var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
+        /// What join parts and followers started.
+        var started: [(task: StoredTask, place: StoredTask.Place)] = []
+        /// Inputs that now wait for approval.
+        var held: [HeldInput] = []
+        /// What other partitions must apply once this is written.
+        var transfers: [Transfer] = []
     }
 
     /// How a queued URL ends.
@@ -44,6 +52,15 @@ final class FrontierStore: @unchecked Sendable {
     /// Whether depth decides the order (breadth first).
     let ordersByDepth: Bool
     let layout: KeyLayout
+    let absent: AbsentShards
+    let sequences: RowSequences
+    /// The run's counters when this partition's own began; zero for partition 0, whose own include them.
+    private(set) var earlierCounts = StoredCounts()
+    var router: LinkRouter
+    private var countsKey = StoredCounts.key
+    /// Goes into the batch that first writes the counters.
+    private var merge: StoreBatch?
+    private let opening: RunOpening
     private var seen: SeenTable
     private(set) var table: FrontierTable
     /// The last log rows of URLs that wait for another try, where this process has written them.
@@ -52,21 +69,52 @@ final class FrontierStore: @unchecked Sendable {
     /// How far this process has cut the log; nil: it has not looked yet.
     var logCut: LogCut?
 
-    init(
-        _ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true
-    ) {
-        let store = opening.store
-        self.store = store
-        run = opening.run
-        letters = DeadLetterStore(store, limits: DeadLetter.limits)
-        workflow = StoredWorkflow(store)
+    convenience init(_ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true) {
+        self.init(
+            opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth,
+            letters: DeadLetterStore(opening.store, limits: DeadLetter.limits),
+            sequences: RowSequences(after: opening.counts))
         counts = opening.counts
-        modules = opening.modules
-        self.maxDepth = maxDepth
-        self.ordersByDepth = ordersByDepth
-        layout = opening.layout
-        seen = SeenTable(store, layout)
-        table = FrontierTable(store, layout)
+        merge = opening.merge
+    }
+
+    private init(
+        _ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool, letters: DeadLetterStore,
+        sequences: RowSequences
+    ) {
+        (self.opening, self.letters, self.sequences) = (opening, letters, sequences)
+        (self.maxDepth, self.ordersByDepth) = (maxDepth, ordersByDepth)
+        (store, run, modules) = (opening.store, opening.run, opening.modules)
+        (layout, absent) = (opening.layout, opening.absent)
+        workflow = StoredWorkflow(opening.store)
+        counts = StoredCounts()
+        router = LinkRouter(opening.layout, absent: opening.absent)
+        seen = SeenTable(opening.store, opening.layout)
+        table = FrontierTable(opening.store, opening.layout)
+    }
+
+    // MARK: Partitions
+
+    /// Returns `count` partitions, of which this becomes the first. No change may be in progress.
+    func split(into count: Int) -> [FrontierStore] {
+        precondition(router.count == 1 && merge == nil, "a run is split once, after `RunOpening.prepare`")
+        let (whole, wholeRouter) = (counts, router)
+        return (0..<count).map { index in
+            let part =
+                index == 0
+                ? self
+                : FrontierStore(
+                    opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth, letters: letters,
+                    sequences: sequences)
+            (part.trace, part.maxURLLength) = (trace, maxURLLength)
+            part.router = wholeRouter.assigned(to: index, of: count)
+            part.countsKey = PartitionRows.countsKey(index)
+            if index > 0 { part.earlierCounts = whole }
+            part.counts.outOfScope = whole.outOfScope.filter {
+                KeyLayout.lane(ofHost: $0[...], count: count) == index
+            }
+            return part
+        }
     }
 
     // MARK: Finding URLs
@@ -76,14 +124,15 @@ final class FrontierStore: @unchecked Sendable {
     ///
     /// Complexity: one batched read of the seen set.
     func admit(
-        _ candidates: [(candidate: Candidate, refusal: SkipReason?)], known: Int = 0, parentLog: UInt64,
-        _ batch: inout StoreBatch
+        _ found: [Found], known: Int = 0, parentLog: UInt64, _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission {
         counts.ledger.duplicates += known
         var admission = Admission()
-        guard !candidates.isEmpty else { return admission }
+        guard !found.isEmpty else { return admission }
         defer { flush(&batch) }
-        let keys = candidates.map { Keys($0.candidate, layout) }
+        var (candidates, keys) = (found, found.map { Keys($0.candidate, layout) })
+        if !router.ownsEverything { route(&candidates, &keys, parentLog: parentLog, &batch, &admission) }
+        seen.forgetWrittenRows(batch)
         var written = try seen.writtenRows(keys.compactMap(\.seen)).makeIterator()
         admission.queued.reserveCapacity(keys.count)
         for index in keys.indices {
@@ -110,22 +159,29 @@ final class FrontierStore: @unchecked Sendable {
         guard let key = link.keys.seen else {
             preconditionFailure("a URL without an identity is no known one")
         }
+        try absent.requirePresent(hostKey: key.host, in: store.path)
         if case .queued? = try seen.row(key)?.fate { return false }
         admitNew(link, &batch, &admission)
         flush(&batch)
         return true
     }
 
-    /// Queues a row that no page led to. The caller counts it.
+    /// Queues a row of this partition without looking at the seen set. The caller counts it.
+    @discardableResult
     func enqueue(_ row: FrontierRow, _ batch: inout StoreBatch) -> FrontierKey {
         let key = table.add(
             row, like: nil, host: layout.hostKey(of: row.request.url), depth: ordersByDepth ? row.depth : nil,
-            counter: &counts.frontierSequence, &batch)
+            number: sequences.nextFrontier(&counts), &batch)
         table.flush(&batch)
+        guard let identity = row.identity else { return key }
+        let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
+        putSeen(
+            identity, of: row.request,
+            SeenRow(fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: row.lastLog), &batch)
         return key
     }
 
-    private struct Keys {
+    struct Keys {
         let host: UInt64
         let seen: SeenTable.Key?
 
@@ -202,7 +258,7 @@ final class FrontierStore: @unchecked Sendable {
         (row.parentLog, row.lastLog, row.deaths) = (link.parentLog, 0, 0)
         return table.add(
             row, like: candidate, host: link.keys.host, depth: ordersByDepth ? candidate.depth : nil,
-            counter: &counts.frontierSequence, &batch)
+            number: sequences.nextFrontier(&counts), &batch)
     }
 
     /// A shorter way to a queued URL was found. Its attempts count on.
@@ -236,12 +292,12 @@ final class FrontierStore: @unchecked Sendable {
         var entry = entry
         entry.parentLog = place.parentLog
         entry.previousLog = lastLogs[place.key] ?? place.lastLog
-        counts.logSequence += 1
-        if entry.end == .retried { lastLogs[place.key] = counts.logSequence }
+        let sequence = sequences.nextLog(&counts)
+        if entry.end == .retried { lastLogs[place.key] = sequence }
         row.removeAll()
         entry.write(to: &row)
-        batch.put(.log, LogRow.key(counts.logSequence), row.bytes)
-        return counts.logSequence
+        batch.put(.log, LogRow.key(sequence), row.bytes)
+        return sequence
     }
 
     /// A queued URL is dealt with.
@@ -285,19 +341,19 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Items of a page, in the order in which sinks get them; says the number of their row.
     func putItems(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
-        counts.outboxSequence += 1
+        let sequence = sequences.nextOutbox(&counts)
         counts.counters.items += items.count
-        batch.put(.outbox, OutboxRow.key(counts.outboxSequence, items.source), OutboxRow.value(items))
-        return counts.outboxSequence
+        batch.put(.outbox, OutboxRow.key(sequence, items.source), OutboxRow.value(items))
+        return sequence
     }
 
     /// A node's input that is to be turned into requests.
     func putTask(_ task: StoredTask, parentLog: UInt64, _ batch: inout StoreBatch) -> StoredTask.Place {
-        counts.frontierSequence += 1
+        let sequence = sequences.nextFrontier(&counts)
         var task = task
         task.parentLog = parentLog
-        batch.put(.tasks, StoredTask.key(counts.frontierSequence), task.value)
-        return StoredTask.Place(sequence: counts.frontierSequence, parentLog: parentLog)
+        batch.put(.tasks, StoredTask.key(sequence), task.value)
+        return StoredTask.Place(sequence: sequence, parentLog: parentLog)
     }
 
     /// Adds origins that a module's credentials are for, as one row each.
@@ -311,6 +367,7 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Adds what lanes counted, and writes all counts down. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
+        if let merge = merge.take() { batch.append(contentsOf: merge) }
         var delta = delta
         if !delta.warnings.isEmpty {
             for warning in delta.warnings.sorted { warn(warning, &batch) }
@@ -319,13 +376,14 @@ final class FrontierStore: @unchecked Sendable {
         counts.counters = counts.counters + delta
         row.removeAll()
         counts.write(to: &row)
-        batch.put(.meta, StoredCounts.key, row.bytes)
+        batch.put(.meta, countsKey, row.bytes)
     }
 
     /// Adds a warning to its total.
     func warn(_ warning: CrawlWarning, _ batch: inout StoreBatch) {
         guard let total = counts.counters.warnings.add(warning) else { return }
-        batch.put(.meta, WarningRow.key(total), WarningRow.value(total))
+        let key = WarningRow.key(total) + PartitionRows.suffix(router.partition)
+        batch.put(.meta, key, WarningRow.value(total))
     }
 
     /// The log row of a queued URL's last try; 0: it had none.

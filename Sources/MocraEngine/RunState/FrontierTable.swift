@@ -17,12 +17,8 @@ struct FrontierTable {
         }
 
         func accepts(_ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64) -> Bool {
-            let (new, old) = (candidate.subject, first.subject)
-            return segment.count < FrontierSegment.membersMax && parentLog == self.parentLog
-                && candidate.depth == first.depth && candidate.priority == first.priority
-                && new.payload.isBare && new.payload.moduleIndex == old.payload.moduleIndex
-                && new.payload.nodeIndex == old.payload.nodeIndex && new.payload.laps == old.payload.laps
-                && new.payload.parent?.href == old.payload.parent?.href
+            segment.count < FrontierSegment.membersMax && parentLog == self.parentLog
+                && candidate.isSibling(of: first)
         }
     }
 
@@ -65,15 +61,14 @@ struct FrontierTable {
     /// - Parameters:
     ///   - candidate: What `row` was made of, if others may join it.
     ///   - depth: The depth in the key; nil where depth does not decide the order.
-    ///   - counter: The last number that the run gave to a row.
+    ///   - number: One that no other row of the run has, and larger than the host's earlier ones.
     mutating func add(
         _ row: FrontierRow, like candidate: FrontierStore.Candidate?, host: UInt64, depth: Int?,
-        counter: inout UInt64, _ batch: inout StoreBatch
+        number: UInt64, _ batch: inout StoreBatch
     ) -> FrontierKey {
         // Later URLs of the host must sort after this one.
         if let closed = open.removeValue(forKey: host) { write(closed.key, closed.segment.value, &batch) }
-        counter += 1
-        let sequence = layout == .sharded ? counter * UInt64(FrontierSegment.membersMax) : counter
+        let sequence = layout == .sharded ? number * UInt64(FrontierSegment.membersMax) : number
         let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
         if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isBare {
             open[host] = Open(row, like: candidate, at: key)
@@ -183,5 +178,16 @@ struct FrontierTable {
 
     private func corrupt(_ error: any Error) -> StoreError {
         .corrupt(path: store.path, reason: "table frontier: \(error)")
+    }
+}
+
+extension FrontierCandidate where Payload == PendingRequest {
+    /// Whether this is an ordinary link that differs from the ordinary link `other` only in its URL.
+    borrowing func isSibling(of other: borrowing Self) -> Bool {
+        let (new, old) = (subject, other.subject)
+        return depth == other.depth && priority == other.priority && new.payload.isBare
+            && new.payload.moduleIndex == old.payload.moduleIndex
+            && new.payload.nodeIndex == old.payload.nodeIndex && new.payload.laps == old.payload.laps
+            && new.payload.parent?.href == old.payload.parent?.href
     }
 }

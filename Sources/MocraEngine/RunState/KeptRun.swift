@@ -91,6 +91,7 @@ package final class KeptRun: Sendable {
     /// What each module of the run knows of a URL; empty where none has found it.
     package func history(of url: WebURL) throws(StoreError) -> [URLHistory] {
         let url = url.withoutCredentials.canonicalized()
+        try opening.absent.requirePresent(hostKey: opening.layout.hostKey(of: url), in: store.path)
         var histories: [URLHistory] = []
         for module in opening.modules.moduleNames {
             let identity = Request(url).identity(namespace: CompiledModule.namespace(of: module))
@@ -253,10 +254,11 @@ package final class KeptRun: Sendable {
         let ledger = LedgerRow()
         let verification = StoreVerification(checks: [
             .meta: { key, value in
-                guard unsafe key.withUnsafeBytes({ unsafe $0.elementsEqual(StoredCounts.key) }) else {
-                    return nil
+                let name = unsafe key.withUnsafeBytes { unsafe Array($0) }
+                return fault { () throws(RowError) in
+                    if PartitionRows.isCountsKey(name) { ledger.add(try StoredCounts(value).ledger.queued) }
+                    if AbsentShards.isKey(name) { ledger.add(-(try AbsentShards.Entry(value).queued)) }
                 }
-                return fault { () throws(RowError) in ledger.queued = try StoredCounts(value).ledger.queued }
             },
             .seen: { _, value in fault { () throws(RowError) in _ = try SeenRow(value) } },
             .frontier: { key, value in
@@ -271,6 +273,12 @@ package final class KeptRun: Sendable {
                 } catch {
                     return "\(error)"
                 }
+            },
+            .queue: { key, value in
+                guard unsafe key.withUnsafeBytes({ unsafe $0.first == TransferRow.key(0).first }) else {
+                    return nil
+                }
+                return fault { () throws(RowError) in _ = try TransferRow(value) }
             },
             .tasks: { _, value in fault { () throws(RowError) in _ = try StoredTask(value) } },
             .hosts: { _, value in fault { () throws(RowError) in _ = try StoredHost(value) } },
@@ -312,8 +320,7 @@ private final class LedgerRow: Sendable {
     /// Queued URLs in table `frontier`.
     let found = Atomic(0)
 
-    var queued: Int? {
-        get { number.withLock { $0 } }
-        set { number.withLock { $0 = newValue } }
-    }
+    var queued: Int? { number.withLock { $0 } }
+
+    func add(_ queued: Int) { number.withLock { $0 = ($0 ?? 0) + queued } }
 }

@@ -92,7 +92,7 @@ final class Outbox: Sendable {
     private let sinks: [any Sink]
     private let names: [String]
     /// The last row that was there when this process began.
-    private let openedAt: UInt64
+    let openedAt: UInt64
     private let run: RunIdentifier
     private let writer: StoreWriter
     private let state: Mutex<State>

@@ -13,6 +13,9 @@ struct RunOpening {
     let hasLegacyDefaults: Bool
     let layout: KeyLayout
     let counts: StoredCounts
+    /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
+    let merge: StoreBatch?
+    let absent: AbsentShards
     let modules: ModuleNumbers
     /// How far the sinks are.
     let outbox: Outbox.Position
@@ -65,10 +68,10 @@ struct RunOpening {
         }
         modules = ModuleNumbers(registered, &stored)
         if stored.pairs.count > before { batch.put(.meta, StoredModules.key, stored.bytes) }
-        var counts =
-            try Self.row(store, StoredCounts.key, "counts") { bytes throws(RowError) in
-                try StoredCounts(bytes)
-            } ?? StoredCounts()
+        let partitions = try PartitionRows(store)
+        merge = partitions.keys.isEmpty ? nil : try PartitionRows.merge(in: store)
+        absent = try AbsentShards(store)
+        var counts = partitions.total ?? StoredCounts()
         counts.counters.warnings = try WarningRow.table(in: store)
         counts.outOfScope = try OutOfScopeHosts(store)
         self.counts = counts
@@ -112,7 +115,7 @@ struct RunOpening {
             task.lineage = .root
             return task
         }
-        guard !batch.isEmpty || !tasks.isEmpty else { return }
+        guard !batch.isEmpty || !tasks.isEmpty || merge != nil else { return }
         try await writer.commit { [batch] all in
             batch.forEach { kind, table, key, value in
                 precondition(kind == .put && table == .meta, "a run is prepared by rows of its own")

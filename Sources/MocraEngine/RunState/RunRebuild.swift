@@ -42,10 +42,11 @@ package struct RunRebuild {
         guard let layout = try RunOpening.layout(of: store) else {
             throw .foreign(path: store.path, reason: "it contains no crawl")
         }
-        // An unreadable row is what this repairs. `oldLedger` reports it.
-        let stored = try store.value(.meta, StoredCounts.key).flatMap { row in
-            unsafe try? StoredCounts(row.span.bytes)
+        if let shard = try AbsentShards(store).entries.keys.min() {
+            throw .io(path: store.path, reason: "shard \(shard) was dropped: run `mocra shard import` first")
         }
+        // An unreadable row is what this repairs. `oldLedger` reports it.
+        let stored = (try? PartitionRows(store))?.total
         oldLedger = stored?.ledger
         counts = stored ?? StoredCounts()
         let identified = try countFrontier(layout)
@@ -55,6 +56,7 @@ package struct RunRebuild {
         counts.ledger.discovered = ledger.done + ledger.queued + ledger.filtered + ledger.dead
         var row = RowWriter()
         counts.write(to: &row)
+        batch.append(contentsOf: try PartitionRows.merge(in: store))
         batch.put(.meta, StoredCounts.key, row.bytes)
         try store.write(batch, durably: true)
     }

@@ -8,7 +8,7 @@ import MocraFastPath
 /// The host key keeps a page's links together, which makes inserts and lookups cheaper.
 struct SeenTable {
     struct Key: Sendable {
-        fileprivate let host: UInt64
+        let host: UInt64
         let identity: URLFingerprint
 
         /// - Parameter host: The host key of the request's URL.
@@ -68,13 +68,17 @@ struct SeenTable {
 
     /// As `put`, but the row reaches the batch only with `flush`.
     mutating func stage(_ key: Key, _ row: SeenRow, _ batch: borrowing StoreBatch) {
-        if batch.generation != generation {
-            // A large table would make every later clearing slow.
-            unwritten.removeAll(keepingCapacity: unwritten.capacity < 16_384)
-            generation = batch.generation
-        }
+        forgetWrittenRows(batch)
         unwritten[key.identity] = row
         staged.append(key)
+    }
+
+    /// Drops the copies of rows from earlier batches, which another partition may have changed since.
+    mutating func forgetWrittenRows(_ batch: borrowing StoreBatch) {
+        guard batch.generation != generation else { return }
+        // A large table would make every later clearing slow.
+        unwritten.removeAll(keepingCapacity: unwritten.capacity < 16_384)
+        generation = batch.generation
     }
 
     /// Adds the staged rows in key order, in which RocksDB finds each place near the one before.

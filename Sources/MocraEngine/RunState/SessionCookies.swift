@@ -92,7 +92,7 @@ final class SessionCookies: Sendable {
     }
 
     private func part(of site: String) -> Part {
-        parts[RunContext.lane(ofHost: site[...], count: parts.count)]
+        parts[KeyLayout.lane(ofHost: site[...], count: parts.count)]
     }
 
     /// Adds a cookie without a fault.

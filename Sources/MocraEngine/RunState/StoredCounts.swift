@@ -11,6 +11,8 @@ import MocraFastPath
 ///   three times: count, per name: name, count (skip reasons, kinds of error, what modules left out) |
 ///   URLs that ended with a fetch | bytes received with all answers
 /// ```
+/// With several partitions, the row holds one partition's share (see `PartitionRows`). A share can be
+/// negative, which is written in two's complement.
 struct StoredCounts: Sendable, Equatable {
     static let key = Array("counts".utf8)
 
@@ -36,14 +38,29 @@ struct StoredCounts: Sendable, Equatable {
     }
 
     /// What was given up, or came from elsewhere, is queued again.
-    mutating func reopen(wasDead: Bool, wasFetched: Bool) {
-        if wasDead, ledger.dead > 0 {
+    ///
+    /// - Parameter earlier: What was counted before this share began.
+    mutating func reopen(wasDead: Bool, wasFetched: Bool, after earlier: StoredCounts) {
+        if wasDead, earlier.ledger.dead + ledger.dead > 0 {
             ledger.dead -= 1
-            if wasFetched, fetched > 0 { fetched -= 1 }
+            if wasFetched, earlier.fetched + fetched > 0 { fetched -= 1 }
         } else {
             ledger.discovered += 1
         }
         ledger.queued += 1
+    }
+
+    /// Adds another partition's share.
+    mutating func add(_ other: StoredCounts) {
+        frontierSequence = max(frontierSequence, other.frontierSequence)
+        logSequence = max(logSequence, other.logSequence)
+        outboxSequence = max(outboxSequence, other.outboxSequence)
+        ledger = ledger + other.ledger
+        skips.merge(other.skips) { $0 + $1 }
+        counters = counters + other.counters
+        fetched += other.fetched
+        receivedBytes += other.receivedBytes
+        outOfScope.add(other.outOfScope)
     }
 
     func write(to writer: inout RowWriter) {
@@ -53,12 +70,12 @@ struct StoredCounts: Sendable, Equatable {
             ledger.discovered, ledger.done, ledger.queued, ledger.filtered, ledger.dead, ledger.duplicates,
             counters.pages, counters.requests, counters.retries, counters.items, counters.bytes,
             counters.wireBytes,
-        ] { writer.number(count) }
+        ] { writer.share(count) }
         for index in 0..<6 { writer.number(counters.statusClasses[index]) }
         writer.number(skips.count)
         for (reason, count) in skips {
             writer.text(reason.rawValue)
-            writer.number(count)
+            writer.share(count)
         }
         writer.number(counters.errors.count)
         for (kind, count) in counters.errors {
@@ -70,7 +87,7 @@ struct StoredCounts: Sendable, Equatable {
             writer.text(reason.rawValue)
             writer.number(count)
         }
-        writer.number(fetched)
+        writer.share(fetched)
         writer.number(receivedBytes)
     }
 
@@ -80,11 +97,11 @@ struct StoredCounts: Sendable, Equatable {
         frontierSequence = try reader.number()
         logSequence = try reader.number()
         outboxSequence = try reader.number()
-        ledger.discovered = try reader.count()
-        ledger.done = try reader.count()
-        ledger.queued = try reader.count()
-        ledger.filtered = try reader.count()
-        ledger.dead = try reader.count()
+        ledger.discovered = try reader.share()
+        ledger.done = try reader.share()
+        ledger.queued = try reader.share()
+        ledger.filtered = try reader.share()
+        ledger.dead = try reader.share()
         ledger.duplicates = try reader.count()
         counters.pages = try reader.count()
         counters.requests = try reader.count()
@@ -102,7 +119,7 @@ struct StoredCounts: Sendable, Equatable {
         }
         counters.skips = try Self.skips(&reader)
         // Runs of earlier versions have no such numbers.
-        fetched = reader.isAtEnd ? ledger.done + ledger.dead : try reader.count()
+        fetched = reader.isAtEnd ? ledger.done + ledger.dead : try reader.share()
         receivedBytes = reader.isAtEnd ? counters.wireBytes : try reader.count()
         try reader.finish()
     }
@@ -113,8 +130,22 @@ struct StoredCounts: Sendable, Equatable {
             guard let reason = SkipReason(rawValue: try reader.text()) else {
                 throw RowError(reason: "an unknown reason", offset: reader.offset)
             }
-            skips[reason] = try reader.count()
+            skips[reason] = try reader.share()
         }
         return skips
+    }
+}
+
+extension RowWriter {
+    fileprivate mutating func share(_ count: Int) { number(UInt64(truncatingIfNeeded: count)) }
+}
+
+extension RowReader {
+    @_lifetime(self: copy self)
+    fileprivate mutating func share() throws(RowError) -> Int {
+        let count = Int(truncatingIfNeeded: try number())
+        // No run counts that far, and sums of such values could overflow.
+        guard count.magnitude < 1 << 48 else { throw RowError(reason: "count out of range", offset: offset) }
+        return count
     }
 }

@@ -55,7 +55,7 @@ extension CrawlLane {
             meter.count(
                 .deadLetter(module: context.modules[page.candidate.payload.moduleIndex].name, .http4xx))
         }
-        context.durable?.submit { frontier, batch throws(StoreError) in
+        context.durable?.submit(host: pages[0].candidate.url.host) { frontier, batch throws(StoreError) in
             for page in pages {
                 try frontier.deadLetter(
                     done: page.candidate, .http4xx, page.record, tries: page.tries, &batch)

@@ -37,7 +37,7 @@ extension CrawlLane {
         counters.warnings.add(contentsOf: output.warnings)
         completion.delta = takeCounters()
         // With this much else to fetch, nothing waits for the page's links or its worker.
-        if frontier.ledger.queued >= 256, context.workersMax >= 256 { durable.writer.allowGathering() }
+        if frontier.ledger.queued >= 256, context.workersMax >= 256 { durable.allowGathering(lane: index) }
         let commit: DurableRun.Commit
         do throws(StoreError) {
             commit = try await durable.complete(completion, on: lane.taskExecutor)

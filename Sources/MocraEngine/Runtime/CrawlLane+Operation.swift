@@ -31,7 +31,7 @@ extension CrawlLane {
     func heed(_ orders: [String: HostOrder]) {
         let (now, moment) = (LoopInstant.now(), WallClockInstant.now())
         for (name, order) in orders
-        where RunContext.lane(ofHost: name[...], count: peers.count) == index {
+        where KeyLayout.lane(ofHost: name[...], count: peers.count) == index {
             let waitMs = (order.blockedUntilMs ?? 0) - moment.milliseconds
             frontier.order(
                 FrontierOrder(

@@ -25,7 +25,8 @@ extension CrawlLane {
         guard response.parent == nil, context.modules[module].listsPages, output.hasRequests,
             let refresh = response.page.links.first(where: { $0.kind == .metaRefresh })
         else { return }
-        followSeed(response.redirectChain.first ?? response.url, to: refresh.url, module: module)
+        followSeed(
+            response.redirectChain.first ?? response.url, to: refresh.url, on: response.url, module: module)
     }
 
     /// Reports a failed sitemap, and a failed page that leaves neither an item nor a dead letter.
@@ -40,8 +41,8 @@ extension CrawlLane {
     }
 
     /// Extends the scope to the target of a seed's redirect. The row is written before the page's commit.
-    nonisolated func followSeed(_ seed: WebURL, to target: WebURL, module: Int) {
+    nonisolated func followSeed(_ seed: WebURL, to target: WebURL, on page: WebURL, module: Int) {
         guard let row = context.seedScope?.follow(seed, to: target, module: module) else { return }
-        context.durable?.submit { _, batch throws(StoreError) in batch.put(.meta, row.key, row.value) }
+        context.durable?.submit(host: page.host) { _, batch in batch.put(.meta, row.key, row.value) }
     }
 }

@@ -110,7 +110,9 @@ extension CrawlLane {
         {
             counters.warnings.add(.cookieGate(next.redirectChain[0]))
         }
-        if pending.isStart { followSeed(next.redirectChain[0], to: target, module: module) }
+        if pending.isStart {
+            followSeed(next.redirectChain[0], to: target, on: pending.request.url, module: module)
+        }
         // What inputs wait for is wherever the page is now, also where the crawl has been.
         if pending.fallsBackFor > 0 { next.request.dontFilter = true }
         return next

@@ -6,12 +6,12 @@ import Synchronization
 
 /// The store of a run as its lanes see it.
 ///
-/// Isolation: every function may be called from any thread; the changes run on the store's writer thread in
-/// the order of the calls.
+/// Isolation: every function may be called from any thread; the changes of one host run on its partition's
+/// store thread, in the order of the calls.
 final class DurableRun: Sendable {
     typealias Candidate = FrontierStore.Candidate
 
-    /// What a lane is told of the queue rows of its hosts, in the order in which the store's writer did it.
+    /// What a lane is told of the queue rows of its hosts, in the order in which its partition did it.
     enum Delivery: Sendable {
         /// Committed as new, or under a smaller depth from now on.
         case queued([FrontierStore.Queued])
@@ -54,27 +54,30 @@ final class DurableRun: Sendable {
         var started: [(task: StoredTask, place: StoredTask.Place)] = []
     }
 
-    let writer: StoreWriter
-    let frontier: FrontierStore
     let outbox: Outbox
     /// Nil for a store that is on no disk.
     let intake: DiskIntake?
     let suspensions = SuspensionMeter()
+    private let partitions: StorePartitions
     private let coordinator: RunCoordinator
-    /// What a change met half way. Its counts are not taken back, so nothing may be written after it.
-    private let fault = Mutex<StoreError?>(nil)
     /// The lanes' mailboxes, by lane.
     private let lanes = Mutex<[@Sendable (Delivery) -> Void]>([])
+    /// Partitions commit in any order, and a sink's position must not pass a row that it has not got.
+    private let committedItems: Mutex<ReorderBuffer<ItemBatch>>
 
-    init(
-        writer: StoreWriter, frontier: FrontierStore, outbox: Outbox, intake: DiskIntake?,
-        coordinator: RunCoordinator
-    ) {
-        self.writer = writer
-        self.frontier = frontier
+    /// The writer of partition 0, which owns the rows that have no host.
+    var writer: StoreWriter { partitions.all[0].writer }
+    /// Partition 0. Other threads may use only its constants.
+    var frontier: FrontierStore { partitions.all[0].frontier }
+    var statistics: [StoreWriterStatistics] { partitions.all.map(\.writer.statistics) }
+
+    /// - Parameter partitions: One for each lane.
+    init(_ partitions: [StorePartition], outbox: Outbox, intake: DiskIntake?, coordinator: RunCoordinator) {
+        self.partitions = StorePartitions(partitions, coordinator: coordinator)
         self.outbox = outbox
         self.intake = intake
         self.coordinator = coordinator
+        committedItems = Mutex(ReorderBuffer(after: outbox.openedAt))
     }
 
     // MARK: Lanes
@@ -83,132 +86,126 @@ final class DurableRun: Sendable {
     /// run.
     func connect(_ lanes: [@Sendable (Delivery) -> Void]) {
         self.lanes.withLock { $0 = lanes }
+        // A run that is cancelled at its start has not opened them.
+        if lanes.isEmpty { partitions.open() }
     }
 
-    /// Runs a lane's query after the changes that were submitted before it.
+    /// Lets changes and queries begin, once the resume has read the store.
+    func open() { partitions.open() }
+
+    /// Lets a lane's store thread pause briefly after its next write, so that one sync serves more pages.
+    func allowGathering(lane: Int) { partitions.all[lane].writer.allowGathering() }
+
+    /// Runs a lane's query after the changes that were submitted to its partition before.
     func read(_ query: FrontierStore.Query, for lane: Int) {
-        writer.perform { [self] in
+        partitions.read(lane) { [self] frontier in
             let lanes = lanes.withLock { $0 }
             guard lane < lanes.count else { return }
-            let isOwn = { (url: WebURL) in RunContext.lane(of: url, count: lanes.count) == lane }
             do throws(StoreError) {
-                lanes[lane](.result(try frontier.run(query, isOwn: lanes.count > 1 ? isOwn : nil)))
+                lanes[lane](.result(try frontier.run(query, lane: lane, of: lanes.count)))
             } catch {
                 coordinator.end(.failed(.store(error)))
             }
         }
     }
 
-    /// On the writer's thread, so that a lane hears of commits and readings in their order. New URLs are
-    /// outstanding before the page that led to them is not.
+    /// On the thread of the partition that admitted them, so that a lane hears of commits and readings in
+    /// their order. New URLs are outstanding before the page that led to them is not.
     private func deliver(_ admission: FrontierStore.Admission) {
-        guard !admission.queued.isEmpty else { return }
+        if !admission.held.isEmpty { suspensions.began(admission.held) }
+        guard let first = admission.queued.first else { return }
         coordinator.addOutstanding(admission.newCount)
         let lanes = lanes.withLock { $0 }
-        guard lanes.count > 1 else {
-            lanes.first?(.queued(admission.queued))
-            return
-        }
-        var batches: [[FrontierStore.Queued]] = Array(repeating: [], count: lanes.count)
-        for queued in admission.queued {
-            batches[RunContext.lane(of: queued.url, count: lanes.count)].append(queued)
-        }
-        for (lane, batch) in batches.enumerated() where !batch.isEmpty { lanes[lane](.queued(batch)) }
+        guard !lanes.isEmpty else { return }
+        lanes[frontier.layout.lane(ofHostKey: first.key.host, count: lanes.count)](.queued(admission.queued))
     }
 
     // MARK: Changes
 
-    /// Commits a page with everything that it led to; returns once that is durable. `executor`: the caller's.
+    /// Commits a page with everything that it led to. Returns once that is durable, and other partitions have
+    /// applied their share of it. `executor`: the caller's.
     ///
     /// Errors: `StoreError`, after which the run can only end.
     func complete(
         _ completion: Completion, on executor: (any TaskExecutor)?
     ) async throws(StoreError) -> Commit {
-        let result = Box<Commit>()
+        let tasks = Box<[StoredTask.Place]>()
         let items = Box<UInt64>()
-        let admission = Box<FrontierStore.Admission>()
-        try await commit(on: executor) { [frontier] batch throws(StoreError) in
-            var commit = Commit()
-            let log = try Self.settle(completion, in: frontier, &batch)
-            let admitted = try frontier.admit(
+        let owner = owner(of: completion.candidate)
+        let admission = try await admit(to: owner, on: executor) { frontier, batch throws(StoreError) in
+            let log = try completion.settle(in: frontier, &batch)
+            var admission = try frontier.admit(
                 completion.found, known: completion.known, parentLog: log, &batch)
-            commit.refusedStarts = admitted.refusedStarts
-            commit.queued = admitted.queued
-            admission.value = admitted
-            for task in completion.tasks {
-                commit.tasks.append(frontier.putTask(task, parentLog: log, &batch))
-            }
-            if !completion.parts.isEmpty || !completion.followers.isEmpty {
-                let start = try frontier.workflow.change(&batch) { rows throws(StoreError) in
-                    try rows.take(completion.parts, completion.followers)
-                }
-                if start.late > 0 { frontier.counts.counters.skips[.late, default: 0] += start.late }
-                commit.started = start.tasks.map { ($0, frontier.putTask($0, parentLog: log, &batch)) }
-            }
-            if !completion.held.isEmpty { try frontier.hold(completion.held, parentLog: log, &batch) }
+            tasks.value = completion.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
+            let steps = StepInputs(
+                parts: completion.parts, followers: completion.followers, held: completion.held)
+            try frontier.accept(steps, parentLog: log, &batch, &admission)
             if !completion.items.isEmpty { items.value = frontier.putItems(completion.items, &batch) }
             frontier.count(completion.delta, &batch)
-            result.value = commit
-        } then: { [self] in
-            if let admitted = admission.value { deliver(admitted) }
-            if !completion.held.isEmpty { suspensions.began(completion.held) }
-            if let sequence = items.value { outbox.push(sequence, completion.items) }
+            return admission
+        } afterFirst: { [self] in
+            if let sequence = items.value {
+                committedItems.withLock { $0.add(completion.items, number: sequence, release: outbox.push) }
+            }
+            rewriteCookies(of: completion)
         }
-        guard let commit = result.value else { preconditionFailure("a commit that did not run succeeded") }
-        return commit
+        return Commit(
+            queued: admission.queued, refusedStarts: admission.refusedStarts, tasks: tasks.value ?? [],
+            started: admission.started)
     }
 
     /// Commits requests of a node's input, and with the last ones that the input is dealt with. Returns the
     /// starts that were refused.
     func complete(
-        _ task: StoredTask.Place, isLast: Bool, found: [(candidate: Candidate, refusal: SkipReason?)],
-        known: Int,
-        origins: [String], module: Int, delta: RunCounters, on executor: (any TaskExecutor)?
+        _ task: StoredTask.Place, isLast: Bool, found: [FrontierStore.Found], known: Int, origins: [String],
+        module: Int, delta: RunCounters, on executor: (any TaskExecutor)?
     ) async throws(StoreError) -> [(candidate: Candidate, reason: SkipReason)] {
-        let result = Box<FrontierStore.Admission>()
-        try await commit(on: executor) { [frontier] batch throws(StoreError) in
+        // Any partition can delete the input's row. This one needs no transfer if there is only one host.
+        let first = found.first.map { owner(of: $0.candidate) } ?? 0
+        return try await admit(to: first, on: executor) { frontier, batch throws(StoreError) in
             let admission = try frontier.admit(found, known: known, parentLog: task.parentLog, &batch)
             if !origins.isEmpty { frontier.putOrigins(origins, module: module, &batch) }
             if isLast { batch.delete(.tasks, StoredTask.key(task.sequence)) }
             frontier.count(delta, &batch)
-            result.value = admission
-        } then: { [self] in
-            if let admission = result.value { deliver(admission) }
-        }
-        guard let admission = result.value else { preconditionFailure("a commit that did not run succeeded") }
-        return admission.refusedStarts
+            return admission
+        }.refusedStarts
     }
 
     /// Takes URLs in that no page led to. `isAgain`: also those that were dealt with.
     ///
     /// Errors: `StoreError`, after which the run can only end.
     func add(
-        _ found: [(candidate: Candidate, refusal: SkipReason?)], known: Int, isAgain: Bool
+        _ found: [FrontierStore.Found], known: Int, isAgain: Bool
     ) async throws(StoreError) -> FrontierStore.Admission {
-        let result = Box<FrontierStore.Admission>()
-        try await commit(on: nil) { [frontier] batch throws(StoreError) in
-            var admission = FrontierStore.Admission()
-            if isAgain {
+        guard isAgain else {
+            return try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
+                let admission = try frontier.admit(found, known: known, parentLog: 0, &batch)
+                frontier.count(RunCounters(), &batch)
+                return admission
+            }
+        }
+        var total = FrontierStore.Admission()
+        for (owner, found) in Dictionary(grouping: found, by: { owner(of: $0.candidate) }) {
+            let admission = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
+                var admission = FrontierStore.Admission()
                 for (candidate, refusal) in found {
                     _ = try frontier.admitAgain(candidate, refusal, &batch, &admission)
                 }
-            } else {
-                admission = try frontier.admit(found, known: known, parentLog: 0, &batch)
+                frontier.count(RunCounters(), &batch)
+                return admission
             }
-            frontier.count(RunCounters(), &batch)
-            result.value = admission
-        } then: { [self] in
-            if let admission = result.value { deliver(admission) }
+            total.newCount += admission.newCount
+            total.refusedStarts += admission.refusedStarts
         }
-        return result.value ?? FrontierStore.Admission()
+        return total
     }
 
     /// As `FrontierStore.fallbackGates`.
     func fallbackGates(of module: String, resets: Bool) async throws(StoreError) -> [String: Int] {
         let used = Box<[String: Int]>()
-        try await commit(on: nil) { [frontier] batch throws(StoreError) in
+        _ = try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
             used.value = try frontier.fallbackGates(of: module, resets: resets, &batch)
-        } then: {
+            return FrontierStore.Admission()
         }
         return used.value ?? [:]
     }
@@ -218,6 +215,8 @@ final class DurableRun: Sendable {
     func takeRest(
         _ rest: WorkflowRest, _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
     ) {
+        // The pages of an absent shard may still send parts.
+        guard frontier.absent.isEmpty else { return begin([]) }
         guard suspensions.waiting == 0 else {
             return release(.due(.now())) { [self] release, tasks in
                 guard release != nil, suspensions.waiting == 0, tasks.isEmpty else { return begin(tasks) }
@@ -245,9 +244,8 @@ final class DurableRun: Sendable {
         _ then: @escaping @Sendable (HeldRelease?, [(StoredTask, StoredTask.Place)]) -> Void
     ) {
         let released = Box<(HeldRelease, [(StoredTask, StoredTask.Place)])>()
-        writer.submit { [self] batch throws(StoreError) in
-            try apply(
-                { batch throws(StoreError) in released.value = try frontier.release(choice, &batch) }, &batch)
+        partitions.submit(to: 0) { frontier, batch throws(StoreError) in
+            released.value = try frontier.release(choice, &batch)
         } then: { [self] error in
             if let error { coordinator.end(.failed(.store(error))) }
             guard error == nil, let (release, tasks) = released.value else { return then(nil, []) }
@@ -276,25 +274,48 @@ final class DurableRun: Sendable {
         var change = DeadLetterChange()
         for start in stride(from: 0, to: ids.count, by: Self.requeuedMax) {
             let part = ids[start..<min(start + Self.requeuedMax, ids.count)]
-            let taken = Box<[Result<FrontierStore.Requeued?, StoreError>]>()
-            try await commit(on: nil) { [frontier] batch throws(StoreError) in
-                // A letter that is damaged is no fault of the run.
-                taken.value = part.map { frontier.take($0, &batch) }
-            } then: { [self] in
-                for case .success(let requeued?) in taken.value ?? [] {
-                    switch requeued {
-                    case .request(let row, let key): deliver(row, key)
-                    case .input(let task, let place): begin([(task, place)])
-                    case .known: break
-                    }
-                }
+            var results: [Int: Result<FrontierStore.Requeued?, StoreError>] = [:]
+            for (owner, indices) in Dictionary(grouping: part.indices, by: { owner(ofLetter: ids[$0]) }) {
+                let taken = try await requeue(indices.map { ids[$0] }, on: owner, begin)
+                for (index, result) in zip(indices, taken) { results[index] = result }
             }
-            frontier.letters.settled(part)
-            for (id, result) in zip(part, taken.value ?? []) {
-                if try result.get() == nil { change.gone.append(id) } else { change.done.append(id) }
+            for index in part.indices {
+                if try results[index]?.get() == nil {
+                    change.gone.append(ids[index])
+                } else {
+                    change.done.append(ids[index])
+                }
             }
         }
         return change
+    }
+
+    private func requeue(
+        _ ids: [UUIDv7], on owner: Int,
+        _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
+    ) async throws(StoreError) -> [Result<FrontierStore.Requeued?, StoreError>] {
+        let taken = Box<[Result<FrontierStore.Requeued?, StoreError>]>()
+        _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
+            // A letter that is damaged is no fault of the run.
+            taken.value = ids.map { frontier.take($0, &batch) }
+            return FrontierStore.Admission()
+        } afterFirst: { [self] in
+            for case .success(let requeued?) in taken.value ?? [] {
+                switch requeued {
+                case .request(let row, let key): deliver(row, key)
+                case .input(let task, let place): begin([(task, place)])
+                case .known: break
+                }
+            }
+        }
+        frontier.letters.settled(ids)
+        return taken.value ?? []
+    }
+
+    private func owner(ofLetter id: UUIDv7) -> Int {
+        // Partition 0 takes step inputs, and reports a letter that cannot be read.
+        guard partitions.all.count > 1, let work = try? frontier.letters.letter(id)?.work() else { return 0 }
+        return partitions.owner(ofHost: work.request.url.host)
     }
 
     /// Letters that one commit takes out.
@@ -312,52 +333,63 @@ final class DurableRun: Sendable {
 
     /// Settles a page that led to nothing. Does not wait; the page counts as outstanding until it is durable.
     func settle(_ completion: Completion) {
-        submit { frontier, batch throws(StoreError) in
-            _ = try Self.settle(completion, in: frontier, &batch)
+        submit(to: owner(of: completion.candidate)) { frontier, batch throws(StoreError) in
+            _ = try completion.settle(in: frontier, &batch)
             frontier.count(completion.delta, &batch)
-        } then: { [coordinator] in
+        } then: { [self] in
+            rewriteCookies(of: completion)
             coordinator.removeOutstanding(1)
         }
     }
 
     /// Gives up an input that its node made no requests of, or asks the page again that it came from; waits
-    /// as little as `settle`. `isOver` is called, on the writer's thread, when it was given up.
+    /// as little as `settle`. `isOver` is called, on a store thread, when it was given up.
     func bury(
         _ task: StoredTask.Place, _ kind: ErrorKind, _ text: String, delta: RunCounters,
         isOver: @escaping @Sendable () -> Void = {}
     ) {
-        let again = Box<FrontierStore.Admission>()
-        submit { frontier, batch throws(StoreError) in
-            again.value = try frontier.fallBack(from: task, &batch)
-            if again.value == nil {
+        let isBuried = Box<Bool>()
+        // A drain must wait for the page's transfer.
+        coordinator.began()
+        partitions.admit(to: 0) { frontier, batch throws(StoreError) in
+            let again = try frontier.fallBack(from: task, &batch)
+            isBuried.value = again == nil
+            if again == nil {
                 guard try frontier.bury(task: task.sequence, kind, text, at: .now(), &batch) else {
                     preconditionFailure("an input without a row was given up")
                 }
                 frontier.counts.counters.errors[kind, default: 0] += 1
             }
             frontier.count(delta, &batch)
-        } then: { [self] in
-            if let again = again.value { deliver(again) } else { isOver() }
+            return again ?? FrontierStore.Admission()
+        } written: { [self] admission in
+            deliver(admission)
+        } completion: { [coordinator] result in
+            defer { coordinator.ended() }
+            if case .failure(let error) = result { return coordinator.end(.failed(.store(error))) }
+            if isBuried.value == true { isOver() }
             coordinator.removeOutstanding(1)
         }
     }
 
     /// Notes that a page is tried again, not before so long.
     func retry(_ completion: Completion, notBefore: WallClockInstant) {
-        submit { frontier, batch throws(StoreError) in
+        submit(to: owner(of: completion.candidate)) { frontier, batch throws(StoreError) in
             var candidate = completion.candidate
-            if let log = Self.log(completion, .retried, in: frontier, &batch) {
+            if let log = completion.log(.retried, in: frontier, &batch) {
                 candidate.payload.place?.lastLog = log
             }
             try frontier.update(candidate, completion.tries, notBefore: notBefore, &batch)
             if let (name, row) = completion.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
             frontier.count(completion.delta, &batch)
+        } then: { [self] in
+            rewriteCookies(of: completion)
         }
     }
 
     /// Remembers what is known of a host.
     func note(_ name: String, _ host: StoredHost) {
-        submit { _, batch throws(StoreError) in batch.put(.hosts, Array(name.utf8), host.encoded) }
+        submit(host: name[...]) { _, batch in batch.put(.hosts, Array(name.utf8), host.encoded) }
     }
 
     /// Writes down what an answer beside the pages did to cookies.
@@ -366,163 +398,55 @@ final class DurableRun: Sendable {
     }
 
     /// The numbers of the run as last committed.
-    func counts() async -> StoredCounts {
-        await withCheckedContinuation { continuation in
-            let isRunning = writer.perform { [frontier] in continuation.resume(returning: frontier.counts) }
-            // Once the writer has ended nobody changes them.
-            if !isRunning { continuation.resume(returning: frontier.counts) }
-        }
+    func counts() async -> StoredCounts { await partitions.counts() }
+
+    /// Commits a change without waiting for it, in order with the other changes of `host`. Nil: it touches no
+    /// host's rows.
+    func submit(host: Substring?, _ change: @escaping StorePartitions.Change<Void>) {
+        submit(to: host.map(partitions.owner(ofHost:)) ?? 0, change)
     }
 
-    /// `then` runs before whoever waits goes on, in the order of the commits.
-    private func commit(
-        on executor: (any TaskExecutor)?,
-        _ apply: @escaping @Sendable (inout StoreBatch) throws(StoreError) -> Void,
-        then: @escaping @Sendable () -> Void
-    ) async throws(StoreError) {
+    // MARK: Commits
+
+    private func owner(of candidate: borrowing Candidate) -> Int {
+        partitions.owner(ofHost: candidate.subject.url.host)
+    }
+
+    /// Two partitions can write one cookie, and the older value may land last. Partition 0 therefore writes
+    /// its current value again afterwards.
+    private func rewriteCookies(of completion: Completion) {
+        if partitions.all.count > 1, let cookies = completion.record?.cookies { note(cookies) }
+    }
+
+    /// Commits a change and its transfers, and waits for them. `afterFirst` runs once the change itself is
+    /// written, on its partition's thread.
+    private func admit(
+        to owner: Int, on executor: (any TaskExecutor)?,
+        _ change: @escaping StorePartitions.Change<FrontierStore.Admission>,
+        afterFirst: (@Sendable () -> Void)? = nil
+    ) async throws(StoreError) -> FrontierStore.Admission {
         let end = CommitEnd()
+        // Transfers are submitted only after the first call of `written`.
+        let first = Box<@Sendable () -> Void>()
+        first.value = afterFirst
         // Before anything is waited for: changes are made in the order of the calls.
-        writer.submit { batch throws(StoreError) in
-            try self.apply(apply, &batch)
-        } then: { error in
-            if error == nil { then() }
-            end.tell(error)
+        partitions.admit(to: owner, change) { [self] admission in
+            deliver(admission)
+            if first.value != nil { first.value.take()?() }
+        } completion: { result in
+            end.tell(result)
         }
         // Without a preference the caller would go on by way of the shared pool: one more thread to wake.
-        let failure =
-            if let executor {
-                await withTaskExecutorPreference(executor) { await end.wait() }
-            } else {
-                await end.wait()
-            }
-        if let failure { throw failure }
+        guard let executor else { return try await end.wait().get() }
+        return try await withTaskExecutorPreference(executor) { await end.wait() }.get()
     }
 
-    /// Commits a change without waiting for it.
-    func submit(
-        _ apply: @escaping @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> Void,
+    private func submit(
+        to owner: Int = 0, _ change: @escaping StorePartitions.Change<Void>,
         then: @escaping @Sendable () -> Void = {}
     ) {
-        writer.submit { [self] batch throws(StoreError) in
-            try self.apply({ batch throws(StoreError) in try apply(frontier, &batch) }, &batch)
-        } then: { [coordinator] error in
+        partitions.submit(to: owner, change) { [coordinator] error in
             if let error { coordinator.end(.failed(.store(error))) } else { then() }
         }
     }
-
-    private func apply(
-        _ change: (inout StoreBatch) throws(StoreError) -> Void, _ batch: inout StoreBatch
-    ) throws(StoreError) {
-        if let fault = fault.withLock({ $0 }) { throw fault }
-        do throws(StoreError) {
-            try change(&batch)
-            let ledger = frontier.counts.ledger
-            guard ledger.isBalanced else {
-                // Nothing of it is written: what the disk has stays right.
-                coordinator.end(.failed(.ledger(ledger)))
-                throw .closed(path: frontier.store.path)
-            }
-        } catch {
-            fault.withLock { $0 = error }
-            throw error
-        }
-    }
-
-    // MARK: Parts of changes
-
-    /// Says the number of the log row, or of the last one where this end has none.
-    private static func settle(
-        _ completion: Completion, in frontier: FrontierStore, _ batch: inout StoreBatch
-    ) throws(StoreError) -> UInt64 {
-        guard let place = completion.candidate.payload.place else {
-            preconditionFailure("a request without a place in the store was settled")
-        }
-        let end: LogRow.End
-        switch completion.settlement {
-        case .done: end = .done
-        case .filtered(let reason):
-            end = .filtered
-            if reason == .trap {
-                DeferredURLs(frontier: frontier).add(completion.candidate, at: place.key, &batch)
-            }
-        case .dead(let kind):
-            end = .dead
-            try frontier.addLetter(
-                completion.candidate, kind, completion.record, tries: completion.tries, &batch)
-        }
-        let log = log(completion, end, in: frontier, &batch) ?? frontier.lastLog(place)
-        try frontier.settle(
-            completion.candidate.payload.request, at: place, identity: completion.candidate.identity,
-            depth: completion.candidate.depth,
-            completion.settlement, log: log, &batch)
-        if let (name, row) = completion.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
-        if end != .filtered, completion.tries.starts > 0 { frontier.counts.fetched += 1 }
-        if completion.settlement == .done, let record = completion.record, record.status > 0 {
-            frontier.count(page: record)
-        }
-        return log
-    }
-
-    private static func log(
-        _ completion: Completion, _ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch
-    ) -> UInt64? {
-        guard let record = completion.record, let place = completion.candidate.payload.place else {
-            return nil
-        }
-        let candidate = completion.candidate
-        var row = LogRow(
-            end: end, at: record.at,
-            node: frontier.modules.number(
-                module: candidate.payload.moduleIndex, node: candidate.payload.nodeIndex),
-            url: candidate.url.href)
-        row.status = record.status
-        row.error = record.error
-        row.bytes = record.bytes
-        row.wireBytes = record.wireBytes
-        row.fetchMs = record.fetchMs
-        row.depth = candidate.depth
-        row.attempt = completion.tries.starts
-        row.message = record.message
-        frontier.counts.receivedBytes += record.wireBytes
-        record.cookies?.write(&batch)
-        return frontier.log(row, of: place, &batch)
-    }
-}
-
-/// How a commit ended, on its way from the writer's thread to whoever waits for that.
-private final class CommitEnd: Sendable {
-    private enum State: Sendable {
-        case running
-        case awaited(Awaiter<StoreError?>)
-        case over(StoreError?)
-    }
-
-    private let state = Mutex(State.running)
-
-    func tell(_ error: StoreError?) {
-        let awaiter = state.withLock { state -> Awaiter<StoreError?>? in
-            if case .awaited(let awaiter) = state { return awaiter }
-            state = .over(error)
-            return nil
-        }
-        awaiter?.resume(error)
-    }
-
-    func wait() async -> StoreError? {
-        await Awaiter.wait { awaiter in
-            let known = state.withLock { state -> StoreError?? in
-                if case .over(let error) = state { return .some(error) }
-                state = .awaited(awaiter)
-                return nil
-            }
-            if let error = known { awaiter.resume(error) }
-        }
-    }
-}
-
-/// A result on its way from the writer's thread to whoever waits for the commit.
-///
-/// Guard of `@unchecked Sendable`: written before the commit is answered, read after.
-final class Box<Value: Sendable>: @unchecked Sendable {
-    var value: Value?
 }

@@ -138,19 +138,5 @@ struct RunContext: Sendable {
     }
 
     /// The lane of a host: the same in every run, so that a host has one owner.
-    ///
-    /// Source: FNV-1a, 64 bit.
-    static func lane(of url: WebURL, count: Int) -> Int {
-        count > 1 ? lane(ofHost: url.host, count: count) : 0
-    }
-
-    static func lane(ofHost host: Substring, count: Int) -> Int {
-        guard count > 1 else { return 0 }
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in host.utf8 {
-            hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3
-        }
-        // The low bits of FNV are its weakest for short names.
-        return Int((hash ^ (hash >> 32)) % UInt64(count))
-    }
+    static func lane(of url: WebURL, count: Int) -> Int { KeyLayout.lane(ofHost: url.host, count: count) }
 }

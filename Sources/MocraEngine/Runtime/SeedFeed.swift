@@ -47,7 +47,7 @@ final class SeedFeed {
         var row = RowWriter()
         row.sortable(UInt64(offset))
         let (key, value) = (key(file), row.bytes)
-        durable.submit { _, batch throws(StoreError) in batch.put(.meta, key, value) }
+        durable.submit(host: nil) { _, batch in batch.put(.meta, key, value) }
     }
 
     private func loadCheckpoint(of file: SeedFile) async throws(StoreError) -> Int {

@@ -1,7 +1,7 @@
 import MocraFastPath
 import Synchronization
 
-/// The one thread that writes a store. While a batch is being written the next one gathers, so one sync
+/// A thread that writes a store. While a batch is being written the next one gathers, so one sync
 /// serves all who wait for it.
 final class GroupCommitter: Sendable {
     enum Work: Sendable {

@@ -63,8 +63,8 @@ import CRocksDB
         unsafe rocksdb_options_set_wal_recovery_mode(result, recovery.rawValue)
         unsafe rocksdb_options_set_paranoid_checks(result, recovery == .skipDamage ? 0 : 1)
 
-        // One thread writes, so nothing is gained by letting several fill a memtable.
-        unsafe rocksdb_options_set_allow_concurrent_memtable_write(result, 0)
+        // Store threads whose batches share a log append insert their rows in parallel.
+        unsafe rocksdb_options_set_allow_concurrent_memtable_write(result, 1)
         unsafe rocksdb_options_set_enable_write_thread_adaptive_yield(result, 0)
         // One flush and one compaction beside it.
         unsafe rocksdb_options_set_max_background_jobs(result, 2)

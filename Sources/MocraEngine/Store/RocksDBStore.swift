@@ -7,9 +7,10 @@ import Synchronization
 
 /// Tables on disk that survive `kill -9` and, written durably, a power cut.
 ///
-/// Isolation: as `Store` says. A write holds `failure`, so that two at once would wait for one another.
+/// Isolation: as `Store` says. RocksDB combines concurrent writes into one log append and one sync, and each
+/// writer then inserts its own rows.
 /// Unchecked: the pointers are set once, by `init`, and freed once, by `close`; RocksDB's own objects may be
-/// used from any thread, except `batch`, which `failure` guards.
+/// used from any thread.
 @safe package final class RocksDBStore: Store, @unchecked Sendable {
     package let path: String
     /// Whether nothing can be written.
@@ -21,15 +22,14 @@ import Synchronization
     let families: [OpaquePointer?]
     /// Handles that are open because RocksDB wants all of them.
     private let otherFamilies: [OpaquePointer]
-    private let batch: OpaquePointer
     private let syncedWrite: OpaquePointer
     private let plainWrite: OpaquePointer
     private let directory: StoreDirectory
     /// Holds the directory for this process; -1 for a reader.
     private let lock: Int32
     private let failure = Mutex<StoreError?>(nil)
-    /// For `write`, under the lock of `failure`.
-    private var places: [UInt128] = []
+    /// The buffers that no write is using.
+    private let idleBuffers = Mutex<[WriteBuffer]>([])
     private let isClosed = Atomic<Bool>(false)
     private let logBytesLeftMax: Int
 
@@ -84,28 +84,28 @@ import Synchronization
         unsafe families = opened.families
         unsafe otherFamilies = opened.otherFamilies
         unsafe readOptions = rocksdb_readoptions_create()
-        unsafe batch = rocksdb_writebatch_create()
         unsafe plainWrite = rocksdb_writeoptions_create()
         unsafe syncedWrite = rocksdb_writeoptions_create()
         unsafe rocksdb_writeoptions_set_sync(syncedWrite, 1)
+        // Do not set memtable_insert_hint_per_batch. With it, RocksDB 7.8 failed a skip list assertion when
+        // concurrent batches had both puts and range deletes.
     }
 
     deinit { close() }
 
     package func write(_ changes: StoreBatch, durably: Bool) throws(StoreError) {
-        let error = failure.withLock { failure -> StoreError? in
-            if let failure { return failure }
-            do throws(StoreError) {
-                try writeLocked(changes, durably: durably)
-            } catch {
-                failure = error
+        if let error = failure.withLock({ $0 }) { throw error }
+        do throws(StoreError) {
+            try apply(changes, durably: durably)
+        } catch {
+            throw failure.withLock { failure in
+                failure = failure ?? error
+                return failure ?? error
             }
-            return failure
         }
-        if let error { throw error }
     }
 
-    private func writeLocked(_ changes: StoreBatch, durably: Bool) throws(StoreError) {
+    private func apply(_ changes: StoreBatch, durably: Bool) throws(StoreError) {
         try checkOpen()
         if isReadOnly { throw .readOnly(path: path, reason: "it was opened read-only") }
         if changes.isEmpty {
@@ -114,11 +114,14 @@ import Synchronization
             return
         }
         withoutCounters()
+        let buffer = idleBuffers.withLock { $0.popLast() } ?? WriteBuffer()
+        defer { idleBuffers.withLock { $0.append(buffer) } }
+        let batch = unsafe buffer.batch
         unsafe rocksdb_writebatch_clear(batch)
-        changes.forEachByKey(&places) { kind, table, key, value in
+        changes.forEachByKey(&buffer.places) { kind, table, key, value in
             unsafe key.withUnsafeBytes { key in
                 unsafe value.withUnsafeBytes { value in
-                    unsafe add(kind, families[table.index]!, Text(key), Text(value))
+                    unsafe add(kind, families[table.index]!, Text(key), Text(value), to: batch)
                 }
             }
         }
@@ -127,7 +130,9 @@ import Synchronization
         }
     }
 
-    private func add(_ kind: StoreBatch.Kind, _ family: OpaquePointer, _ key: Text, _ value: Text) {
+    private func add(
+        _ kind: StoreBatch.Kind, _ family: OpaquePointer, _ key: Text, _ value: Text, to batch: OpaquePointer
+    ) {
         switch kind {
         case .put:
             unsafe rocksdb_writebatch_put_cf(
@@ -169,7 +174,6 @@ import Synchronization
         }
         unsafe rocksdb_writeoptions_destroy(syncedWrite)
         unsafe rocksdb_writeoptions_destroy(plainWrite)
-        unsafe rocksdb_writebatch_destroy(batch)
         unsafe rocksdb_readoptions_destroy(readOptions)
         // RocksDB aborts when it is closed before its handles are.
         unsafe families.forEach { family in
@@ -224,6 +228,16 @@ import Synchronization
             }
         }
     }
+}
+
+/// The memory of one write, which later writes reuse.
+///
+/// Guard of `@unchecked Sendable`: one write at a time takes it out of `idleBuffers`.
+@safe private final class WriteBuffer: @unchecked Sendable {
+    let batch: OpaquePointer = unsafe rocksdb_writebatch_create()
+    var places: [UInt128] = []
+
+    deinit { unsafe rocksdb_writebatch_destroy(batch) }
 }
 
 /// Bytes as RocksDB's C API takes them: never a null pointer.

@@ -13,8 +13,6 @@ final class RunStore: Store {
     private let usedTables: Atomic<UInt32>
     private let isClosed = Atomic<Bool>(false)
 
-    /// Nil if the shared store is read-only.
-    var committer: GroupCommitter? { shared.committer }
     var bytesOnDisk: Int { shared.database.bytesOnDisk }
 
     /// Ownership: takes over one reference to `shared`, which `close` releases.
@@ -26,6 +24,9 @@ final class RunStore: Store {
     }
 
     deinit { close() }
+
+    /// Nil if the shared store is read-only.
+    func committer(_ thread: Int) -> GroupCommitter? { shared.committer(thread) }
 
     /// Call before a batch with changes to these tables is written.
     func noteChanges(to tables: UInt32) {

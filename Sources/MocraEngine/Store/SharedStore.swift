@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The one database that holds all runs of a node, with one group commit for them all.
+/// The one database that holds all runs of a node, whose commits share its threads.
 ///
 /// A run's keys start with its `KeyPrefix`. The store's own rows are in table `meta`:
 ///
@@ -15,6 +15,8 @@ package final class SharedStore: Sendable {
         var lastNumber: UInt64
         /// The owner and each open view. The last to release closes the database.
         var references = 1
+        /// By thread number. Each starts when a run first needs it.
+        var committers: [GroupCommitter] = []
     }
 
     /// The store is in this subdirectory of the node's, where no command takes it for a crawl's.
@@ -24,9 +26,9 @@ package final class SharedStore: Sendable {
     private static let pointDeletesMax = 256
 
     let database: RocksDBStore
-    /// Nil in a read-only store, as is `writer`.
-    let committer: GroupCommitter?
+    /// Uses thread 0. Nil in a read-only store.
     private let writer: StoreWriter?
+    private let onFailure: @Sendable (StoreError) -> Void
     private let state: Mutex<State>
 
     package static func path(in dataDirectory: String) -> String { "\(dataDirectory)/\(directoryName)/store" }
@@ -57,9 +59,13 @@ package final class SharedStore: Sendable {
             lastNumber = max(lastNumber, prefix?.number ?? 0)
             return true
         }
-        state = Mutex(State(lastNumber: lastNumber))
-        let committer = GroupCommitter(database, onFailure: onFailure)
-        self.committer = committer
+        let hasFailed = Atomic(false)
+        let reportOnce: @Sendable (StoreError) -> Void = { error in
+            if !hasFailed.exchange(true, ordering: .relaxed) { onFailure(error) }
+        }
+        self.onFailure = reportOnce
+        let committer = GroupCommitter(database, onFailure: reportOnce)
+        state = Mutex(State(lastNumber: lastNumber, committers: [committer]))
         writer = StoreWriter(owning: committer)
     }
 
@@ -69,14 +75,29 @@ package final class SharedStore: Sendable {
     }
 
     init(reader: RocksDBStore) {
-        (database, committer, writer) = (reader, nil, nil)
+        (database, writer) = (reader, nil)
+        onFailure = { _ in }
         state = Mutex(State(lastNumber: 0))
     }
 
     /// Writes what was submitted. The database closes once no view of a run is open.
     package func close() async {
+        for committer in state.withLock({ $0.committers.dropFirst() }) {
+            await StoreWriter(owning: committer).stop()
+        }
         await writer?.stop()
         release()
+    }
+
+    /// The store thread with this number. Nil in a read-only store.
+    func committer(_ thread: Int) -> GroupCommitter? {
+        guard writer != nil else { return nil }
+        return state.withLock { state in
+            while state.committers.count <= thread {
+                state.committers.append(GroupCommitter(database, onFailure: onFailure))
+            }
+            return state.committers[thread]
+        }
     }
 
     func release() {
@@ -121,7 +142,7 @@ package final class SharedStore: Sendable {
         guard let prefix = KeyPrefix(number: number) else {
             throw .corrupt(path: database.path, reason: "the run numbers are used up")
         }
-        // The run's own commits follow this one, and fail if it does.
+        // The run's first commit follows this one, and fails if it does.
         submit {
             $0.put(.meta, Self.numberKey(id), prefix.bytes)
         } then: { _ in

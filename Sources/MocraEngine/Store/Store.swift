@@ -3,8 +3,7 @@
 
 /// Ordered maps from bytes to bytes that survive the process.
 ///
-/// - Isolation: reads from any thread, also beside a write; writes from one thread at a time, which is
-///   `StoreWriter`'s.
+/// - Isolation: reads and writes from any thread. Writes that run at the same time have no defined order.
 /// - Errors: `StoreError`. After a write that failed, every later one fails too: what the disk holds is what
 ///   was written before.
 package protocol Store: AnyObject, Sendable {

@@ -1,7 +1,7 @@
 import Synchronization
 
-/// Submits changes to a store's group commit. The writers of all runs in a `SharedStore` use one thread and
-/// share its batches; any other writer has a thread of its own.
+/// Submits changes to a store's group commit. In a `SharedStore`, the writers of all runs with the same
+/// thread number use one thread and share its batches; any other writer has a thread of its own.
 ///
 /// Isolation: any thread submits. `apply`, `then` and `perform` run on the writer's thread, one at a time, in
 /// order of submission; what they alone touch needs no lock. They must not wait for another submission.
@@ -21,17 +21,20 @@ package final class StoreWriter: Sendable {
     /// - Parameters:
     ///   - batchBytesMax: a batch that is as large is written before more is added to it. Units: bytes.
     ///   - diskGuard: checks the disk after a write, if its interval has passed.
+    ///   - thread: which of a shared store's threads it uses.
     package init(
-        _ store: any Store, syncMode: StoreSyncMode, batchBytesMax: Int = 4 << 20, diskGuard: DiskGuard? = nil
+        _ store: any Store, syncMode: StoreSyncMode, batchBytesMax: Int = 4 << 20,
+        diskGuard: DiskGuard? = nil, thread: Int = 0
     ) {
         let run = store as? RunStore
-        committer = run?.committer ?? GroupCommitter(store, batchBytesMax: batchBytesMax)
-        ownsCommitter = run?.committer == nil
+        let shared = run?.committer(thread)
+        committer = shared ?? GroupCommitter(store, batchBytesMax: batchBytesMax)
+        ownsCommitter = shared == nil
         client = CommitClient(
             isDurable: syncMode == .fsync, run: ownsCommitter ? nil : run, diskGuard: diskGuard)
     }
 
-    /// The writer of a shared store's own rows. Stopping it stops the writers of all runs.
+    /// The owner of one of a shared store's threads. Stopping it stops all writers that use the thread.
     init(owning committer: GroupCommitter) {
         self.committer = committer
         ownsCommitter = true

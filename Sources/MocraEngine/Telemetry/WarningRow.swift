@@ -5,7 +5,7 @@
 /// value: code | subject | severity | count | example | cause | remedy
 /// ```
 enum WarningRow {
-    private static let prefix = "warning"
+    static let prefix = "warning"
 
     static func key(_ warning: CrawlWarning) -> [UInt8] { Array("\(prefix)/".utf8) + name(warning).bytes }
 

@@ -1,0 +1,167 @@
+import MocraFastPath
+import Synchronization
+
+/// The rows of one lane's hosts, with the store thread that changes them. Partition 0 also owns the rows that
+/// have no host.
+struct StorePartition: Sendable {
+    let writer: StoreWriter
+    let frontier: FrontierStore
+}
+
+/// Runs changes on a run's partitions, and carries transfers between them.
+///
+/// Isolation: any thread. The changes of one partition run on its thread, in the order of the calls.
+final class StorePartitions: Sendable {
+    typealias Admission = FrontierStore.Admission
+    typealias Change<Value> = @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> Value
+
+    /// One change and the transfers that follow from it.
+    private final class Chain: Sendable {
+        private let state = Mutex((pending: 1, result: Result<Admission, StoreError>.success(Admission())))
+        let completion: @Sendable (Result<Admission, StoreError>) -> Void
+
+        init(_ completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void) {
+            self.completion = completion
+        }
+
+        /// Call it before the admission's transfers are submitted.
+        func add(_ result: Result<Admission, StoreError>) {
+            let final = state.withLock { state -> Result<Admission, StoreError>? in
+                state.pending -= 1
+                switch (state.result, result) {
+                case (.success(let earlier), .success(var sum)):
+                    state.pending += sum.transfers.count
+                    sum.queued += earlier.queued
+                    sum.newCount += earlier.newCount
+                    sum.refusedStarts += earlier.refusedStarts
+                    sum.started += earlier.started
+                    state.result = .success(sum)
+                case (.failure, .success(let admission)): state.pending += admission.transfers.count
+                case (_, .failure): state.result = result
+                }
+                return state.pending == 0 ? state.result : nil
+            }
+            if let final { completion(final) }
+        }
+    }
+
+    let all: [StorePartition]
+    private let coordinator: RunCoordinator
+    /// What a change met half way. Its counts are not taken back, so nothing may be written after it.
+    private let fault = Mutex<StoreError?>(nil)
+    /// Calls that came before `open`; nil afterwards.
+    private let waiting = Mutex<[@Sendable () -> Void]?>([])
+    private let isOpen = Atomic(false)
+
+    init(_ all: [StorePartition], coordinator: RunCoordinator) {
+        (self.all, self.coordinator) = (all, coordinator)
+    }
+
+    func owner(ofHost name: Substring) -> Int { KeyLayout.lane(ofHost: name, count: all.count) }
+
+    /// Lets changes and queries begin. Until then the store stays as it was opened, for the resume to read.
+    func open() {
+        while true {
+            let calls = waiting.withLock { waiting in
+                let calls = waiting ?? []
+                waiting = calls.isEmpty ? nil : []
+                return calls
+            }
+            guard !calls.isEmpty else { return isOpen.store(true, ordering: .releasing) }
+            for call in calls { call() }
+        }
+    }
+
+    /// Runs a query once the partition's earlier changes are written.
+    func read(_ index: Int, _ query: @escaping @Sendable (FrontierStore) -> Void) {
+        let partition = all[index]
+        whenOpen { partition.writer.perform { query(partition.frontier) } }
+    }
+
+    /// Commits a change. `then` gets the error that kept it from the disk, or nil.
+    func submit(to index: Int, _ change: @escaping Change<Void>, then: @escaping StoreWriter.Then) {
+        let frontier = all[index].frontier
+        whenOpen { [self] in
+            all[index].writer.submit { batch throws(StoreError) in
+                try self.apply(change, frontier, &batch)
+            } then: { error in
+                if error == nil { frontier.batchWasWritten() }
+                then(error)
+            }
+        }
+    }
+
+    /// Commits a change, and then its transfers on their receivers.
+    ///
+    /// - Parameters:
+    ///   - written: Called on each partition's thread with what that partition has written.
+    ///   - completion: Called once, with the sum.
+    func admit(
+        to index: Int, _ change: @escaping Change<Admission>,
+        written: @escaping @Sendable (Admission) -> Void,
+        completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void
+    ) {
+        admit(to: index, change, written, Chain(completion))
+    }
+
+    /// The run's counters as last committed.
+    func counts() async -> StoredCounts {
+        var total = StoredCounts()
+        for partition in all {
+            let counts = await withCheckedContinuation { continuation in
+                let read: @Sendable () -> Void = { continuation.resume(returning: partition.frontier.counts) }
+                // Once the writer has ended nobody changes them.
+                if !partition.writer.perform(read) { read() }
+            }
+            total.add(counts)
+        }
+        return total
+    }
+
+    private func admit(
+        to index: Int, _ change: @escaping Change<Admission>,
+        _ written: @escaping @Sendable (Admission) -> Void, _ chain: Chain
+    ) {
+        let result = Box<Admission>()
+        submit(to: index) { frontier, batch throws(StoreError) in
+            result.value = try change(frontier, &batch)
+        } then: { [self] error in
+            if let error { return chain.add(.failure(error)) }
+            let admission = result.value ?? Admission()
+            written(admission)
+            chain.add(.success(admission))
+            for transfer in admission.transfers {
+                let receive: Change<Admission> = { frontier, batch throws(StoreError) in
+                    let admission = try frontier.receive(transfer, &batch)
+                    frontier.count(RunCounters(), &batch)
+                    return admission
+                }
+                admit(to: transfer.receiver, receive, written, chain)
+            }
+        }
+    }
+
+    private func whenOpen(_ call: @escaping @Sendable () -> Void) {
+        guard !isOpen.load(ordering: .acquiring), waiting.withLock({ $0?.append(call) != nil }) else {
+            return call()
+        }
+    }
+
+    private func apply(_ change: Change<Void>, _ frontier: FrontierStore, _ batch: inout StoreBatch)
+        throws(StoreError)
+    {
+        if let fault = fault.withLock({ $0 }) { throw fault }
+        do throws(StoreError) {
+            try change(frontier, &batch)
+            let ledger = frontier.counts.ledger
+            guard ledger.isBalanced else {
+                // Nothing of it is written: what the disk has stays right.
+                coordinator.end(.failed(.ledger(ledger)))
+                throw .closed(path: frontier.store.path)
+            }
+        } catch {
+            fault.withLock { $0 = $0 ?? error }
+            throw error
+        }
+    }
+}
