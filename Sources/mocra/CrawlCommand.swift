@@ -391,6 +391,7 @@ extension RunSummary {
         // Something is left to do, and a run that goes on does it.
         case .suspended: Ending.limited
         case .limited: Ending.limited
+        case .stopped where warnings.contains { $0.code == RunShards.absentWarningCode }: Ending.limited
         case .stopped: Ending.interrupted
         case .cancelled: Ending.forced
         }

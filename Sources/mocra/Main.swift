@@ -48,8 +48,7 @@ struct Mocra: AsyncParsableCommand {
                 name: "Maintenance",
                 subcommands: [
                     BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
-                    MigrateCommand.self,
-                    DiagnosticsCommand.self,
+                    MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self,
                 ]),
         ])
 }
