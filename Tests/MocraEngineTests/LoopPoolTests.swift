@@ -43,13 +43,15 @@ struct LoopPoolTests {
     @Test func aFreedSlotGoesToTheRunWithTheFewest() {
         var machine = FetchShareMachine(capacity: 8)
         #expect((0..<9).count { _ in machine.start(1) } == 8)
-        // The reserve is for runs with nothing in flight.
-        #expect([machine.start(2), machine.start(2), machine.start(3)] == [true, false, false])
-        for (run, ticket) in [(1, 10), (2, 11), (2, 12), (3, 13), (2, 14)] {
+        // The second run may take half of the reserve. The rest is for runs with nothing in flight.
+        #expect(
+            [2, 2, 2, 3, 3, 4, 5].map { machine.start($0) } == [true, true, false, true, false, true, false])
+        for (run, ticket) in [(1, 10), (2, 11), (2, 12), (5, 13), (2, 14)] {
             machine.wait(run, ticket: ticket)
         }
         #expect([machine.cancel(2, ticket: 12), machine.cancel(2, ticket: 12)] == [true, false])
-        #expect((0..<6).map { _ in machine.end(1) } == [13, nil, 11, 14, 10, nil])
+        #expect(
+            [1, 3, 4, 5, 1, 1, 1, 1, 1].map { machine.end($0) } == [13, nil, nil, nil, nil, 11, 14, 10, nil])
     }
 
     @Test func aCancelledFetchStopsWaiting() async {

@@ -10,13 +10,16 @@ struct FetchShareMachine: Sendable {
 
     init(capacity: Int) { self.capacity = capacity }
 
-    /// Slots beyond the capacity for runs that have nothing in flight, so that they need not wait for another
+    /// Slots beyond the capacity for runs that have little in flight, so that they need not wait for another
     /// run's slow hosts.
-    var reserve: Int { max(1, capacity / 8) }
+    var reserve: Int { max(min(capacity, 4), capacity / 8) }
 
     /// Takes a slot if the run may have one now.
     mutating func start(_ run: Int) -> Bool {
-        guard total < capacity + (inFlight[run] == nil ? reserve : 0) else { return false }
+        // Half of the reserve is only for a run's first fetch.
+        let count = inFlight[run, default: 0]
+        let extra = count == 0 ? reserve : count < reserve / 2 ? reserve / 2 : 0
+        guard total < capacity + extra else { return false }
         total += 1
         inFlight[run, default: 0] += 1
         return true
