@@ -43,6 +43,36 @@ struct SharedHostTests {
         #expect(host.begin(2, at: Self.at(5_000), delayMs: 0) == true)
     }
 
+    @Test func aHostIsIdleOnceItsLongestDelayAndTheGraceHavePassed() {
+        var host = SharedHostMachine()
+        #expect(host.begin(1, at: Self.at(0), delayMs: 100) == true)
+        #expect(!host.isIdle(at: Self.at(4_000_000)))
+        host.ended(at: Self.at(10), delayMs: 100)
+        #expect(!host.isIdle(at: Self.at(60_109)) && host.isIdle(at: Self.at(60_110)))
+        #expect(host.begin(2, at: Self.at(20), delayMs: 600_000) == false)
+        #expect(!host.isIdle(at: Self.at(660_009)) && host.isIdle(at: Self.at(660_010)))
+    }
+
+    @Test func idleHostsAreDroppedAndNoLaterRunIsEarly() async {
+        let hosts = SharedHosts(restartedAt: nil, graceMs: 0)
+        let (first, second) = (hosts.join(), hosts.join())
+        func isBlocked(_ host: String, delayMs: Int) async -> Bool {
+            if case .blocked = await hosts.begin(host, for: second, delayMs: delayMs) { true } else { false }
+        }
+        #expect(await !isBlocked("busy.test", delayMs: 600_000))
+        hosts.block("blocked.test", until: LoopInstant.now().advanced(byMs: 600_000))
+        for number in 0..<1_100 {
+            #expect(await hosts.begin("h\(number).test", for: first, delayMs: 0) == .begins)
+            hosts.ended("h\(number).test", delayMs: 0)
+        }
+        // A host with an entry would make the run wait its turn. Without one, it is told when to come back.
+        let dropped = Task { await isBlocked("h0.test", delayMs: 600_000) }
+        dropped.cancel()
+        #expect(await dropped.value)
+        #expect(await isBlocked("blocked.test", delayMs: 0))
+        #expect(await !isBlocked("busy.test", delayMs: 600_000))
+    }
+
     @Test("of many fetches of three runs none meets one of another run, and all get through")
     func crowd() async {
         let hosts = SharedHosts()

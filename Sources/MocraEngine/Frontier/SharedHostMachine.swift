@@ -19,8 +19,10 @@ struct SharedHostMachine: Sendable {
     private var owner: Run?
     private var underWay = 0
     /// Nil: nobody has asked the host.
-    private var endedAt: LoopInstant?
+    private(set) var endedAt: LoopInstant?
     private var owedMs = 0
+    /// The longest delay of any run that has asked for the host.
+    private var longestDelayMs = 0
     private var waiting: [Waiting] = []
     /// The host said how long nobody is to ask it.
     private(set) var blockedUntil = LoopInstant(nanoseconds: 0)
@@ -30,6 +32,7 @@ struct SharedHostMachine: Sendable {
 
     /// A fetch of `run` wants to begin at `now`, with that delay to any other one. False: it has to wait.
     mutating func begin(_ run: Run, at now: LoopInstant, delayMs: Int) -> Bool {
+        longestDelayMs = max(longestDelayMs, delayMs)
         guard waiting.isEmpty, now >= blockedUntil, owner == run || (underWay == 0 && now >= freeAt(delayMs))
         else { return false }
         owner = run
@@ -79,11 +82,11 @@ struct SharedHostMachine: Sendable {
         return next
     }
 
-    /// Whether nothing is lost when the host is forgotten.
-    func isIdle(at now: LoopInstant) -> Bool {
-        underWay == 0 && waiting.isEmpty && now >= freeAt(Self.delayMsMax)
+    /// Whether no run uses the host, and its delays and blocks ended at least `graceMs` ago.
+    func isIdle(at now: LoopInstant, graceMs: Int = SharedHostMachine.graceMs) -> Bool {
+        underWay == 0 && waiting.isEmpty && now >= freeAt(longestDelayMs).advanced(byMs: graceMs)
     }
 
-    /// No run owes a host more: a longer Crawl-delay counts as this one.
-    private static let delayMsMax = 3_600_000
+    /// The default limit of Crawl-delay, which a later run may find in robots.txt.
+    static let graceMs = 60_000
 }

@@ -42,6 +42,28 @@ public final class SharedHosts: Sendable {
         var runs = 0
         var tickets = 0
         var sweepAt = 1_024
+        /// The latest time at which a host without an entry may have been requested: by an earlier process,
+        /// or before its entry was dropped. A later run may have a longer delay than the entry knew of.
+        var unknownAskedAt: LoopInstant?
+
+        var newHost: Host { Host(machine: SharedHostMachine(askedAt: unknownAskedAt)) }
+
+        /// Changes a host's entry, which is created if there is none.
+        mutating func update<Result>(_ host: String, _ change: (inout Host) -> Result) -> Result {
+            let new = newHost
+            return change(&hosts[host, default: new])
+        }
+
+        mutating func dropIdleHosts(at now: LoopInstant, graceMs: Int) {
+            var latest = unknownAskedAt
+            hosts = hosts.filter { _, host in
+                guard host.machine.isIdle(at: now, graceMs: graceMs) else { return true }
+                if let endedAt = host.machine.endedAt { latest = max(latest ?? endedAt, endedAt) }
+                return false
+            }
+            unknownAskedAt = latest
+            sweepAt = max(1_024, hosts.count * 2)
+        }
     }
 
     /// Longer blocks are not waited for here. Units: milliseconds.
@@ -49,14 +71,20 @@ public final class SharedHosts: Sendable {
     /// What a login waits for, which has no other time to come back. Units: milliseconds.
     static let loginMsMax = 60_000
 
-    private let state = Mutex(State())
-    private let restartedAt: LoopInstant?
+    private let state: Mutex<State>
+    private let graceMs: Int
 
     /// - Parameter isRestart: Whether another process may have asked hosts until just now: each then waits
     ///   its delay first.
-    public init(isRestart: Bool = false) { restartedAt = isRestart ? .now() : nil }
+    public convenience init(isRestart: Bool = false) {
+        self.init(restartedAt: isRestart ? .now() : nil, graceMs: SharedHostMachine.graceMs)
+    }
 
-    private var newHost: Host { Host(machine: SharedHostMachine(askedAt: restartedAt)) }
+    /// - Parameter graceMs: How long a host's entry outlasts its delay.
+    init(restartedAt: LoopInstant?, graceMs: Int) {
+        state = Mutex(State(unknownAskedAt: restartedAt))
+        self.graceMs = graceMs
+    }
 
     /// A number for a run.
     func join() -> Int {
@@ -73,9 +101,9 @@ public final class SharedHosts: Sendable {
     ) async -> Answer {
         let now = LoopInstant.now()
         let (answer, ticket) = state.withLock { state -> (Answer?, Int) in
-            if state.hosts.count >= state.sweepAt { Self.sweep(&state, now) }
+            if state.hosts.count >= state.sweepAt { state.dropIdleHosts(at: now, graceMs: graceMs) }
             state.tickets += 1
-            let begins = state.hosts[host, default: newHost].machine.begin(run, at: now, delayMs: delayMs)
+            let begins = state.update(host) { $0.machine.begin(run, at: now, delayMs: delayMs) }
             if begins { return (.begins, 0) }
             let until = state.hosts[host]?.machine.refusesUntil(delayMs) ?? now
             return (now.milliseconds(to: until) > waitMsMax ? .blocked(until: until) : nil, state.tickets)
@@ -89,9 +117,10 @@ public final class SharedHosts: Sendable {
                     // Nor did a block that came meanwhile.
                     let until = state.hosts[host]?.machine.blockedUntil ?? now
                     if now.milliseconds(to: until) > waitMsMax { return .blocked(until: until) }
-                    state.hosts[host, default: newHost].machine.wait(run, delayMs: delayMs)
-                    state.hosts[host, default: newHost].waiters.append(
-                        Waiter(run: run, ticket: ticket, continuation: continuation))
+                    state.update(host) { host in
+                        host.machine.wait(run, delayMs: delayMs)
+                        host.waiters.append(Waiter(run: run, ticket: ticket, continuation: continuation))
+                    }
                     return nil
                 }
                 if let answer { continuation.resume(returning: answer) } else { watch(host) }
@@ -113,7 +142,7 @@ public final class SharedHosts: Sendable {
     /// Nobody asks the host before then: it has said so.
     func block(_ host: String, until instant: LoopInstant) {
         let sentAway = state.withLock { state -> [Waiter] in
-            state.hosts[host, default: newHost].machine.block(until: instant)
+            state.update(host) { $0.machine.block(until: instant) }
             guard LoopInstant.now().milliseconds(to: instant) > Self.blockMsMax,
                 let waiters = state.hosts[host]?.waiters
             else { return [] }
@@ -170,11 +199,6 @@ public final class SharedHosts: Sendable {
         }
         for waiter in served { waiter.continuation.resume(returning: .begins) }
         watch(host)
-    }
-
-    private static func sweep(_ state: inout State, _ now: LoopInstant) {
-        state.hosts = state.hosts.filter { !$0.value.machine.isIdle(at: now) }
-        state.sweepAt = max(1_024, state.hosts.count * 2)
     }
 }
 
