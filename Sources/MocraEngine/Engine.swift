@@ -35,6 +35,8 @@ public final class Engine: Sendable {
         var downloaders: [String: FunctionDownloader.Answer] = [:]
         /// Nil: the run starts its own.
         var sharedParsers: ParserPool?
+        /// Of the loops that the run has borrowed.
+        var loopSettings: LoopPool.Settings?
         var isBegun = false
         var running: Running?
         /// Sinks that take what a run left, once its lanes have ended.
@@ -175,7 +177,7 @@ public final class Engine: Sendable {
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
             let downloader = try pool.downloader(for: settings, isExclusive: options.needsOwnLoops)
-            state.withLock { $0.sharedParsers = downloader.parsers }
+            state.withLock { ($0.sharedParsers, $0.loopSettings) = (downloader.parsers, settings) }
             return downloader
         }
     }
@@ -301,6 +303,7 @@ public final class Engine: Sendable {
             throw error
         }
         let context = context(options, modules, sinks, state, cache, laneCount: downloader.lanes.count)
+            .sharing(options.runtime?.robots, self.state.withLock { $0.loopSettings })
         for (index, module) in modules.enumerated() {
             context.coordinator.addStartOrigins(module.trustedOrigins, module: index)
         }
@@ -439,7 +442,8 @@ public final class Engine: Sendable {
             archive: RunArchive(sinks, configuration, isDurable: state != nil),
             seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
             review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false),
-            fence: options.lease.map { RunFence($0, coordinator) }, cache: cache)
+            fence: options.lease.map { RunFence($0, coordinator) }, cache: cache,
+            addressLimiter: options.runtime?.addresses)
     }
 
     /// Makes the lanes known to one another, then gives each module its start.

@@ -13,10 +13,10 @@ struct SharedRuntimeTests {
             guard request.target == "/" else { return Script([.pause(ms: 600_000)]) }
             return .html("<h1>Slow</h1>" + (1...20).map { "<a href=/\($0)>x</a>" }.joined())
         }
-        let fast = try ScriptedOrigin { _ in .html("<h1>Fast</h1>") }
+        let fast = try ScriptedOrigin(address: "127.0.0.2") { _ in .html("<h1>Fast</h1>") }
         let modules =
             TestNode.titles(slow.url()).replacing("titles", with: "slow")
-            + TestNode.titles(fast.url().replacing("127.0.0.1", with: "localhost"))
+            + TestNode.titles(fast.url())
         let node = try await TestNode(
             modules, in: folder,
             environment: [
@@ -32,6 +32,21 @@ struct SharedRuntimeTests {
         #expect(try await node.ask("/runs/\(held)/cancel", method: "POST").status < 300)
         _ = try await node.run(held, reaches: .cancelled)
         try await node.stop()
+    }
+
+    @Test func onePageRunsFetchRobotsOnce() async throws {
+        let origin = try ScriptedOrigin { request in
+            .html(
+                request.target == "/" ? "<h1>Page</h1><a href=/private>x</a>" : "User-agent: *\nDisallow: /p")
+        }
+        let node = try await TestNode(
+            TestNode.titles(origin.url()), in: TemporaryDirectory(),
+            environment: ["MOCRA_POLITENESS__ROBOTS": "obey"])
+        var ids: [String] = []
+        for _ in 0..<30 { ids.append(try await node.dispatch("{\"module\": \"titles\"}")) }
+        for id in ids { _ = try await node.run(id, reaches: .completed) }
+        try await node.stop()
+        #expect(origin.requests.map(\.target) == ["/robots.txt"] + Array(repeating: "/", count: 30))
     }
 
     @Test func filesLostInAPowerCutAreRewrittenFromTheStore() async throws {

@@ -45,6 +45,9 @@ final class AddressPlaces: Sendable {
         self.restartedAt = restartedAt
     }
 
+    /// What the run's fetches ask of the process's `AddressLimiter`.
+    var limits: AddressLimitMachine.Limits { .init(concurrency: fetchesMax, delayMs: delayMs) }
+
     /// The same object for the same address, for as long as any host refers to it.
     func place(at address: InternetAddress, now: LoopInstant) -> AddressPlace {
         state.withLock { state in

@@ -432,13 +432,13 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// It is known what the robots.txt at `home` lets through; `freshMs`: for how long, by its own fields.
     mutating func robotsKnown(
-        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int? = nil, at now: LoopInstant
+        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int? = nil, ageMs: Int = 0, at now: LoopInstant
     ) {
         let host = hostIndex(of: home)
         if case .rules(let rules) = outcome, let delay = rules.crawlDelay {
             hosts[host].politeness.crawlDelay(ms: min(delay.millisecondsRoundedUp, limits.crawlDelayMaxMs))
         }
-        hosts[host].robotsKnown(outcome, of: home, freshMs: freshMs, limits, at: now)
+        hosts[host].robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, limits, at: now)
         reschedule(host)
     }
 

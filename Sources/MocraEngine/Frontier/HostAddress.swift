@@ -36,6 +36,11 @@ struct HostAddress: Sendable {
     /// When the address may let its next fetch begin, for which it keeps a place; nil: it was told no time.
     private(set) var turnAt: LoopInstant?
 
+    /// Nil if it is not known, or the host is reached through a proxy.
+    var value: InternetAddress? {
+        if case .known(let place) = knowledge { place.address } else { nil }
+    }
+
     /// Whether only an event can bring a fetch.
     var isHeld: Bool {
         if case .lookupRuns = knowledge { return true }

@@ -53,12 +53,12 @@ extension HostMachine {
     }
 
     mutating func robotsKnown(
-        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, _ limits: FrontierLimits,
+        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int, _ limits: FrontierLimits,
         at now: LoopInstant
     ) {
         let index = originIndex(of: home, obeysRobots: true)
         let ruling = origins[index].robotsMemory.settle(
-            outcome, freshMs: freshMs, ttlMs: limits.robotsTtlMs,
+            outcome, freshMs: freshMs, ageMs: ageMs, ttlMs: limits.robotsTtlMs,
             failureTtlMs: FrontierLimits.robotsFailureTtlMs, at: now)
         // Long enough for a page behind the errands of all origins: where the host's delay is longer than a
         // robots.txt may be kept, it would be asked for nothing else for ever.

@@ -29,14 +29,21 @@ struct RobotsMemory: Sendable {
     private(set) var failingSince: LoopInstant?
     private(set) var failures = 0
 
+    /// How long a successful response is used, from the time it was received.
+    static func lifetimeMs(freshMs: Int?, ttlMs: Int) -> Int {
+        min(ttlMs, freshMsMax, max(freshMs ?? .max, freshMsMin))
+    }
+
     /// Takes what came of a fetch at `now`.
     ///
     /// - Parameters:
     ///   - freshMs: How long the answer may be kept by its own fields; nil when it does not say.
+    ///   - ageMs: How long ago another run received it.
     ///   - ttlMs: How long the configuration believes an answer.
     ///   - failureTtlMs: The wait after the first failure in a row; it doubles with each that follows.
     mutating func settle(
-        _ outcome: RobotsOutcome, freshMs: Int?, ttlMs: Int, failureTtlMs: Int, at now: LoopInstant
+        _ outcome: RobotsOutcome, freshMs: Int?, ageMs: Int = 0, ttlMs: Int, failureTtlMs: Int,
+        at now: LoopInstant
     ) -> Ruling {
         let longest = min(ttlMs, Self.freshMsMax)
         switch outcome {
@@ -44,7 +51,7 @@ struct RobotsMemory: Sendable {
             known = outcome
             failingSince = nil
             failures = 0
-            let fresh = freshMs.map { min(longest, max($0, Self.freshMsMin)) } ?? longest
+            let fresh = max(0, Self.lifetimeMs(freshMs: freshMs, ttlMs: ttlMs) - ageMs)
             return Ruling(outcome: outcome, until: now.advanced(byMs: fresh))
         case .disallowAll, .failed:
             let since = failingSince ?? now

@@ -44,6 +44,10 @@ public final class ProxyPool: Sendable {
         var refilledAt: LoopInstant?
     }
 
+    private static let lastID = Atomic<Int>(0)
+
+    /// Unlike the pool's address in memory, this is never reused.
+    let id = ProxyPool.lastID.add(1, ordering: .relaxed).newValue
     private let options: Options
     private let refill: Refill?
     private let state: Mutex<State>

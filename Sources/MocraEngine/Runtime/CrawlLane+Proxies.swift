@@ -22,6 +22,8 @@ extension CrawlLane {
         let answer = await seat.hosts.begin(
             host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
             waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
+        let permit = answer == .begins ? await addressPermit(for: request.url) : nil
+        defer { permit?.release() }
         if let work { beginTurn(work) }
         switch answer {
         case .begins: break
@@ -47,6 +49,13 @@ extension CrawlLane {
             )
         }
         return try await fetchAlone(request, for: page, of: module, requested: requested)
+    }
+
+    /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
+    private func addressPermit(for url: WebURL) async -> AddressLimiter.Permit? {
+        let index = frontier.hostIndex(of: url)
+        guard let address = frontier.hosts[index].address.value else { return nil }
+        return await context.addressLimiter?.acquire(address, context.addressPlaces.limits)
     }
 
     /// Looks the host up each time, because that of a login can be evicted while the login waits.

@@ -7,10 +7,37 @@ extension CrawlLane {
     private struct RobotsAnswer {
         var rules = RobotsRules.allowAll
         var freshMs: Int?
+        var ageMs = 0
     }
 
-    /// Fetches what a ticket asks for. It took a place of the lane's errands.
+    /// Resolves a ticket from the runtime's cache, or else with a request. It holds a robots.txt slot.
     func fetchRobots(_ ticket: RobotsTicket) async {
+        guard let client = context.robotsCache else {
+            _ = await requestRobots(ticket)
+            return
+        }
+        let key = RobotsCache.Key(
+            ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.home.host))
+        switch await client.cache.lookup(key, ttlMs: context.frontierLimits.robotsTtlMs, at: .now()) {
+        case .miss:
+            client.cache.finish(key, with: await requestRobots(ticket), at: .now())
+        case .cancelled:
+            frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        case .hit(.rules(let rules, let freshMs), let ageMs):
+            frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            perform(.readRules, ticket, RobotsAnswer(rules: rules, freshMs: freshMs, ageMs: ageMs))
+            pump()
+        case .hit(.redirect(let url, let cookies), _):
+            frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            var next = ticket
+            (next.url, next.cookies, next.redirects) = (url, cookies, ticket.redirects + 1)
+            send(.ticket(next, notBefore: .now()), to: owner(of: url))
+            pump()
+        }
+    }
+
+    /// Sends a ticket's request and acts on the result. Returns the response if other runs may use it.
+    private func requestRobots(_ ticket: RobotsTicket) async -> RobotsCache.Response? {
         counters.requests += 1
         inFlight += 1
         // What an operator sets for pages is not meant for the file that says which of them may be fetched.
@@ -18,6 +45,7 @@ extension CrawlLane {
             policy: ErrorPolicy(requestMaxRetries: answers.errors.policy.requestMaxRetries))
         let step: OriginRobotsMachine.Step
         var found = RobotsAnswer()
+        var isShareable = false
         do throws(FetchError) {
             let download = try await fetch(
                 robotsRequest(ticket), of: nil, requested: departure(of: ticket))
@@ -32,19 +60,28 @@ extension CrawlLane {
             }
             step = machine.step(withCookies(ticket, of: download), answer, random: random.next())
             found.freshMs = freshMs(download)
+            // The response cache does not record which proxy or TLS identity a response came through.
+            isShareable = download.origin == .network
             if step == .readRules { found.rules = readRules(download) }
             warn(of: step, ticket, reason: "status \(download.status)")
         } catch {
             inFlight -= 1
             frontier.robotsFetchEnded(ticket, sentAt: .now())
             // The run is being broken off; the origin's pages stay where they are.
-            if error.kind == .cancelled { return }
+            if error.kind == .cancelled { return nil }
             if error.kind == .dns { meter.count(.lookupFailure) }
             step = machine.step(ticket, .failed(FetchFailure(error)), random: random.next())
             warn(of: step, ticket, reason: error.message)
         }
         perform(step, ticket, found)
         pump()
+        guard isShareable else { return nil }
+        switch step {
+        case .readRules, .allowAll: return .rules(found.rules, freshMs: found.freshMs)
+        case .fetch(let next, _, _) where next.redirects > ticket.redirects:
+            return .redirect(to: next.url, cookies: next.cookies)
+        case .fetch, .disallowAll, .failed: return nil
+        }
     }
 
     /// Reports a failure of robots.txt that keeps the crawl from an origin.
@@ -108,7 +145,7 @@ extension CrawlLane {
     private func perform(_ step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, _ found: RobotsAnswer) {
         func settle(_ outcome: RobotsOutcome) {
             send(
-                .robotsKnown(outcome, home: ticket.home, freshMs: found.freshMs),
+                .robotsKnown(outcome, home: ticket.home, freshMs: found.freshMs, ageMs: found.ageMs),
                 to: owner(of: ticket.home))
         }
         switch step {
@@ -137,8 +174,8 @@ extension CrawlLane {
     }
 
     /// It is known what an origin's robots.txt lets through.
-    func learn(_ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?) {
-        frontier.robotsKnown(outcome, of: home, freshMs: freshMs, at: LoopInstant.now())
+    func learn(_ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int) {
+        frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
         guard case .rules(let rules) = outcome, let delay = rules.crawlDelay else { return }
         noteHost(String(home.host)) { host in
             let ms = min(delay.millisecondsRoundedUp, context.frontierLimits.crawlDelayMaxMs)

@@ -7,7 +7,7 @@ extension CrawlLane {
     enum Message: Sendable {
         case candidates([FrontierCandidate<PendingRequest>])
         case ticket(RobotsTicket, notBefore: LoopInstant)
-        case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?)
+        case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?, ageMs: Int)
         case delivery(DurableRun.Delivery)
         /// The store has queued URLs from an earlier process, which now count as outstanding.
         case resumed

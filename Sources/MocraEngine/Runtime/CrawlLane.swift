@@ -513,8 +513,8 @@ actor CrawlLane<Lane: DownloadLane> {
             context.coordinator.removeOutstanding(candidates.count - admit(candidates))
         case .ticket(let ticket, let notBefore):
             frontier.enqueue(ticket, notBefore: notBefore)
-        case .robotsKnown(let outcome, let home, let freshMs):
-            learn(outcome, of: home, freshMs: freshMs)
+        case .robotsKnown(let outcome, let home, let freshMs, let ageMs):
+            learn(outcome, of: home, freshMs: freshMs, ageMs: ageMs)
         case .delivery(let delivery): take(delivery)
         case .resumed: windows.resume()
         case .generation(let generation): take(generation)

@@ -1,8 +1,10 @@
-/// What the runs of one process share: the store, and the I/O loops with their connections, DNS caches and
-/// parser threads.
+/// What the runs of one process share: the store, robots.txt files, per-IP limits, and the I/O loops with
+/// their connections, DNS caches and parser threads.
 package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
+    let robots = RobotsCache()
+    let addresses = AddressLimiter()
 
     /// Opens the store in the node's data directory. Loops start with the first run.
     ///
@@ -13,6 +15,12 @@ package final class CrawlRuntime: Sendable {
         store = try SharedStore(
             dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration.store),
             onFailure: onFailure)
+    }
+
+    /// Makes later runs read certificates and fetch robots.txt files again.
+    package func reload() async {
+        robots.removeAll()
+        await loops.retireAll()
     }
 
     /// Call after the last run has ended.

@@ -74,6 +74,10 @@ struct RunContext: Sendable {
     /// Nil for a run without a lease.
     let fence: RunFence?
     let cache: ModuleCache
+    /// Nil without a shared runtime.
+    let addressLimiter: AddressLimiter?
+    /// Nil without a shared runtime, and in a run with an archive, which must record robots.txt itself.
+    var robotsCache: RobotsCache.Client?
 
     /// What waits for a person.
     var suspensions: SuspensionMeter { durable?.suspensions ?? workflow.suspensions }
@@ -87,6 +91,14 @@ struct RunContext: Sendable {
         guard usesProxies else { return nil }
         guard let module else { return proxies ?? modules.lazy.compactMap(\.proxyPool).first }
         return modules[module].proxyPool ?? proxies
+    }
+
+    /// The context with the runtime's robots.txt cache, if the run may use it.
+    func sharing(_ robots: RobotsCache?, _ settings: LoopPool.Settings?) -> RunContext {
+        guard let robots, let settings, archive == nil else { return self }
+        var context = self
+        context.robotsCache = .init(cache: robots, scope: .init(settings, proxyPool: proxies(of: nil)))
+        return context
     }
 
     /// How the store names hosts.

@@ -118,8 +118,7 @@ actor RunOffice: RunDispatcher {
 
     /// Runs that begin, or go on, from now on are made of this.
     func take(_ setup: Setup) async {
-        // New loops read the system's certificates again.
-        await runtime.loops.retireAll()
+        await runtime.reload()
         current.withLock { $0 = setup }
         modulesByName = setup.modulesByName
         table.limits = RunTableMachine.Limits(setup)

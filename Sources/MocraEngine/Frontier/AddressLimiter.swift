@@ -1,0 +1,100 @@
+import MocraFastPath
+import Synchronization
+
+/// Enforces the per-IP limits across the runs of a process; the driver of `AddressLimitMachine`.
+///
+/// A slot belongs to one fetch, never to a queue, so a paused or finished run holds none.
+///
+/// Isolation: any thread.
+final class AddressLimiter: Sendable {
+    /// The slot of one fetch, which must release it once.
+    struct Permit: Sendable {
+        fileprivate let limiter: AddressLimiter
+        fileprivate let address: InternetAddress
+
+        func release() { limiter.update(address) { $0.machine.end() } }
+    }
+
+    private struct Entry {
+        var machine = AddressLimitMachine()
+        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+        var hasTimer = false
+    }
+
+    private struct State {
+        var entries: [InternetAddress: Entry] = [:]
+        /// Entries that were left only for their delay are dropped when the table reaches this size.
+        var sweepAt = 1_024
+    }
+
+    private let state = Mutex(State())
+    private let lastTicket = Atomic<Int>(0)
+
+    /// Waits for a slot at the address. Returns nil if the task is cancelled first.
+    func acquire(_ address: InternetAddress, _ limits: AddressLimitMachine.Limits) async -> Permit? {
+        let permit = Permit(limiter: self, address: address)
+        let hasStarted = state.withLock { state in
+            let now = LoopInstant.now()
+            if state.entries.count >= state.sweepAt {
+                state.entries = state.entries.filter { !$0.value.machine.isIdle(at: now) }
+                state.sweepAt = max(1_024, state.entries.count * 2)
+            }
+            return state.entries[address, default: Entry()].machine.start(limits, at: now)
+        }
+        if hasStarted { return permit }
+        let ticket = lastTicket.add(1, ordering: .relaxed).newValue
+        let isGranted = await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                let isQueued = update(address) { entry in
+                    // Checked under the lock, because the handler may already have found nothing to cancel.
+                    guard !Task.isCancelled else { return false }
+                    entry.machine.enqueue(ticket: ticket, limits)
+                    entry.waiters[ticket] = continuation
+                    return true
+                }
+                if !isQueued { continuation.resume(returning: false) }
+            }
+        } onCancel: {
+            update(address) { entry in
+                entry.machine.cancel(ticket: ticket)
+                return entry.waiters.removeValue(forKey: ticket)
+            }?.resume(returning: false)
+        }
+        return isGranted ? permit : nil
+    }
+
+    /// Applies an event, then starts the requests that can start.
+    private func update<Result: Sendable>(_ address: InternetAddress, _ event: (inout Entry) -> Result)
+        -> Result
+    {
+        var started: [CheckedContinuation<Bool, Never>] = []
+        var timer: LoopInstant?
+        let result = state.withLock { state in
+            let now = LoopInstant.now()
+            var entry = state.entries.removeValue(forKey: address) ?? Entry()
+            let result = event(&entry)
+            var action = entry.machine.next(at: now)
+            while case .start(let ticket) = action {
+                if let waiter = entry.waiters.removeValue(forKey: ticket) { started.append(waiter) }
+                action = entry.machine.next(at: now)
+            }
+            if case .wait(let until) = action, !entry.hasTimer { (entry.hasTimer, timer) = (true, until) }
+            if !entry.machine.isIdle(at: now) { state.entries[address] = entry }
+            return result
+        }
+        for waiter in started { waiter.resume(returning: true) }
+        if let timer { setTimer(for: address, at: timer) }
+        return result
+    }
+
+    private func setTimer(for address: InternetAddress, at instant: LoopInstant) {
+        Task {
+            let now = LoopInstant.now()
+            // Sleeping fails only on cancellation, and nothing cancels this task.
+            if instant > now {
+                try? await Task.sleep(for: .nanoseconds(instant.nanoseconds - now.nanoseconds))
+            }
+            update(address) { $0.hasTimer = false }
+        }
+    }
+}

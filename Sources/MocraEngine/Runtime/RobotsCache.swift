@@ -1,0 +1,171 @@
+import MocraFastPath
+import Synchronization
+
+/// The robots.txt responses that the runs of a process share.
+///
+/// One run fetches a file while the others wait. Failures are not shared: the next waiting run fetches the
+/// file itself, under its own retry policy. Each redirect is a fetch of its own, so no run depends on another
+/// run's queue.
+///
+/// Isolation: any thread.
+final class RobotsCache: Sendable {
+    /// Everything about a run that can change the response or the rules parsed from it. Runs share responses
+    /// only within a scope.
+    final class Scope: Hashable, Sendable {
+        /// Includes the user agent, and with it the product token.
+        private let settings: LoopPool.Settings
+        private let proxyPool: Int?
+
+        init(_ settings: LoopPool.Settings, proxyPool: ProxyPool?) {
+            self.settings = settings
+            self.proxyPool = proxyPool?.id
+        }
+
+        static func == (left: Scope, right: Scope) -> Bool {
+            left === right || (left.proxyPool == right.proxyPool && left.settings == right.settings)
+        }
+
+        func hash(into hasher: inout Hasher) {
+            hasher.combine(proxyPool)
+            hasher.combine(settings.fetch.userAgent)
+        }
+    }
+
+    /// One request on the way to an origin's robots.txt.
+    struct Key: Hashable, Sendable {
+        fileprivate let scope: Scope
+        fileprivate let home: String
+        fileprivate let usesSearchDomains: Bool
+        /// Both are nil in the key of the origin's final response.
+        fileprivate var url: String?
+        fileprivate var redirects: Int?
+
+        init(_ ticket: RobotsTicket, scope: Scope, usesSearchDomains: Bool) {
+            self.scope = scope
+            self.usesSearchDomains = usesSearchDomains
+            (home, url, redirects) = (ticket.home.href, ticket.url.href, ticket.redirects)
+        }
+
+        fileprivate var origin: Key {
+            var key = self
+            (key.url, key.redirects) = (nil, nil)
+            return key
+        }
+    }
+
+    /// A response that other runs may use.
+    enum Response: Sendable {
+        /// The origin's rules, and how long the response's headers say that they are fresh.
+        case rules(RobotsRules, freshMs: Int?)
+        /// With the cookies for the next request.
+        case redirect(to: WebURL, cookies: [String: String])
+    }
+
+    enum Lookup: Sendable {
+        case hit(Response, ageMs: Int)
+        /// The caller fetches the file, and must then call `finish`.
+        case miss
+        case cancelled
+    }
+
+    /// One run's access to the cache.
+    struct Client: Sendable {
+        let cache: RobotsCache
+        let scope: Scope
+    }
+
+    private struct Waiter {
+        let id: Int
+        let continuation: CheckedContinuation<Lookup, Never>
+    }
+
+    private struct State {
+        var responses: LRUCache<Key, (response: Response, receivedAt: LoopInstant)>
+        /// The fetches in flight, each with the runs that wait for it, oldest first.
+        var fetches: [Key: [Waiter]] = [:]
+
+        mutating func hit(_ key: Key, ttlMs: Int, at now: LoopInstant) -> Lookup? {
+            guard let (response, receivedAt) = responses.value(for: key) else { return nil }
+            let ageMs = max(0, receivedAt.milliseconds(to: now))
+            return ageMs < response.lifetimeMs(ttlMs: ttlMs) ? .hit(response, ageMs: ageMs) : nil
+        }
+    }
+
+    private let state: Mutex<State>
+    private let lastWaiter = Atomic<Int>(0)
+
+    init(bytesMax: Int = 32 << 20) { state = Mutex(State(responses: LRUCache(bytesMax: bytesMax))) }
+
+    /// Returns a response that is fresh for a run with this TTL. Waits while another run fetches it.
+    func lookup(_ key: Key, ttlMs: Int, at now: LoopInstant) async -> Lookup {
+        let id = lastWaiter.add(1, ordering: .relaxed).newValue
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                let result = state.withLock { state -> Lookup? in
+                    if Task.isCancelled { return .cancelled }
+                    if let hit = state.hit(key.origin, ttlMs: ttlMs, at: now) { return hit }
+                    if let hit = state.hit(key, ttlMs: ttlMs, at: now) { return hit }
+                    guard state.fetches[key] != nil else {
+                        state.fetches[key] = []
+                        return .miss
+                    }
+                    state.fetches[key]?.append(Waiter(id: id, continuation: continuation))
+                    return nil
+                }
+                if let result { continuation.resume(returning: result) }
+            }
+        } onCancel: {
+            state.withLock { state in
+                let index = state.fetches[key]?.firstIndex { $0.id == id }
+                return index.flatMap { state.fetches[key]?.remove(at: $0) }
+            }?.continuation.resume(returning: .cancelled)
+        }
+    }
+
+    /// Ends the fetch that followed a miss. Without a response, the first waiting run takes it over.
+    func finish(_ key: Key, with response: Response?, at now: LoopInstant) {
+        let waiters = state.withLock { state -> [Waiter] in
+            var waiters = state.fetches.removeValue(forKey: key) ?? []
+            guard let response else {
+                guard !waiters.isEmpty else { return [] }
+                let successor = waiters.removeFirst()
+                state.fetches[key] = waiters
+                return [successor]
+            }
+            let stored = if case .rules = response { key.origin } else { key }
+            // The fixed part covers the table entry, and a scope that only this entry retains.
+            let bytes = 1_024 + stored.home.utf8.count + (stored.url?.utf8.count ?? 0) + response.bytes
+            state.responses.insert((response, now), for: stored, bytes: bytes)
+            return waiters
+        }
+        for waiter in waiters {
+            waiter.continuation.resume(returning: response.map { .hit($0, ageMs: 0) } ?? .miss)
+        }
+    }
+
+    /// Drops the cached responses. Fetches in flight continue.
+    func removeAll() {
+        state.withLock { $0.responses = LRUCache(bytesMax: $0.responses.bytesMax) }
+    }
+}
+
+extension RobotsCache.Response {
+    /// A redirect only has to last until its target is fetched, and its cookies may soon expire.
+    private static let redirectLifetimeMs = 60_000
+
+    fileprivate func lifetimeMs(ttlMs: Int) -> Int {
+        switch self {
+        case .rules(_, let freshMs): RobotsMemory.lifetimeMs(freshMs: freshMs, ttlMs: ttlMs)
+        case .redirect: min(ttlMs, Self.redirectLifetimeMs)
+        }
+    }
+
+    fileprivate var bytes: Int {
+        switch self {
+        case .rules(let rules, _):
+            rules.sitemaps.reduce(rules.patterns.count + 16 * rules.rules.count) { $0 + 48 + $1.utf8.count }
+        case .redirect(let url, let cookies):
+            cookies.reduce(url.href.utf8.count) { $0 + 96 + $1.key.utf8.count + $1.value.utf8.count }
+        }
+    }
+}
