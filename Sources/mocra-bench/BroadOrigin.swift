@@ -188,10 +188,21 @@ enum BroadOrigin {
 
     /// A timer fires at most once in a turn of the event loop, and nginx needs at most three turns to accept
     /// and read a request. So a request arrived after the fourth last tick, however busy nginx is.
+    ///
+    /// The script must not call `ngx.update_time`. That advances the clock by which nginx expires timers, so
+    /// a backlog of responses would let many ticks pass in one turn while requests wait unread. The script's
+    /// own clock is monotonic, so that a step of the system time cannot shorten an interval.
     private static func handlerScript(_ web: BroadWeb, log: String) -> String {
         """
         local log = assert(io.open([==[\(log)]==], 'w'))
-        local function now() ngx.update_time() return math.floor(ngx.now() * 1000 + 0.5) end
+        ffi.cdef 'int origin_clock(int, long *) __asm__("clock_gettime");'
+        local timespec = ffi.new('long[2]')
+        local function read_clock(id)
+            ffi.C.origin_clock(id, timespec)
+            return tonumber(timespec[0]) * 1000 + tonumber(timespec[1]) / 1000000
+        end
+        local epoch = read_clock(\(CLOCK_REALTIME)) - read_clock(\(CLOCK_MONOTONIC))
+        local function now() return math.floor(epoch + read_clock(\(CLOCK_MONOTONIC))) end
         local ticks = {now(), now(), now(), now()}
         function tick() table.remove(ticks, 1) ticks[4] = now() end
         function serve()
