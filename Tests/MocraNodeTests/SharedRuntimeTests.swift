@@ -72,6 +72,39 @@ struct SharedRuntimeTests {
         #expect(origin.requests.count == 2)
     }
 
+    @Test func aRunWhoseItemsFileWasDeletedFailsAlone() async throws {
+        let folder = try TemporaryDirectory()
+        let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1><a href=/next>x</a>") }
+        var node = try await TestNode(
+            TestNode.titles(origin.url()), in: folder, environment: ["MOCRA_POLITENESS__DELAY_MS": "600000"])
+        let id = try await node.dispatch("{\"module\": \"titles\"}")
+        let items = folder.file("data/runs/\(id)/items.jsonl")
+        #expect(try await eventually { (try? readText(items))?.contains("Page") == true })
+        try await node.stop()
+        try FileManager.default.removeItem(atPath: items)
+
+        node = try await TestNode(TestNode.titles(origin.url()), in: folder)
+        let failed = try await node.run(id, reaches: .failed)
+        #expect(failed.reason?.contains("no longer contains") == true)
+        #expect(try await node.items(node.crawl().id).count == 2)
+        try await node.stop()
+    }
+
+    @Test(arguments: [false, true])
+    func aBackupRefusesALinkToAMissingStore(isOfOneRun: Bool) async throws {
+        let folder = try TemporaryDirectory()
+        let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
+        let node = try await TestNode(TestNode.titles(origin.url()), in: folder)
+        let run = try await node.crawl()
+        try await node.stop()
+        try FileManager.default.removeItem(atPath: folder.file("data/shared/store"))
+        let snapshot = try DirectorySnapshot(folder.file(isOfOneRun ? "data/runs/\(run.id)" : "data"))
+        let error = #expect(throws: StoreError.self) {
+            try BackupFolder.write(snapshot, in: folder.file("b"), at: .now()) { _ in }
+        }
+        #expect(error?.description.contains("the shared store that it links to is missing") == true)
+    }
+
     @Test func aBackupOfOneRunHasItsRows() async throws {
         let folder = try TemporaryDirectory()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }
