@@ -28,6 +28,8 @@ extension Engine {
         if context.durable != nil, progress.ledger.dead == 0 {
             progress.counters.warnings.remove(code: CrawlWarning.hostBlockedCode)
         }
+        progress.seedsUnread = await context.coordinator.seedProgress.unreadCount(
+            of: context.modules, durable: context.durable)
         progress.missingFields = context.fieldWatch.report()
         progress.suspended = context.suspensions.waiting
         let rejected = context.suspensions.rejected
@@ -48,6 +50,12 @@ extension Engine {
         for stop in context.errorWatch.heldStops.reversed() {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
+        if progress.seedsUnread > 0 {
+            summary.progress.counters.warnings.add(
+                .seedsUnread(
+                    progress.seedsUnread, outcome: summary.outcome,
+                    directory: context.durable == nil ? nil : configuration.node.dataDirectory))
+        }
         return summary
     }
 
@@ -66,8 +74,8 @@ extension Engine {
             case .asked, nil: return .stopped
             }
         case .completed:
-            let refusesPages = context.coordinator.isPageBudgetUsed && progress.skips[.budget, default: 0] > 0
-            if refusesPages { return .limited(.maxPages) }
+            let hasPagesLeft = progress.skips[.budget, default: 0] > 0 || progress.seedsUnread > 0
+            if context.coordinator.isPageBudgetUsed, hasPagesLeft { return .limited(.maxPages) }
             if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
             if context.durable?.frontier.absent.isEmpty == false { return .stopped }
             return progress.suspended > 0 ? .suspended : .completed

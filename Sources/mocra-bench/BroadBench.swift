@@ -5,6 +5,7 @@ struct BroadBench {
     private struct Summary: Decodable {
         var outcome: String
         var ledger: LinkAudit.Ledger
+        var seedsUnread: Int?
     }
 
     let options: CrawlBenchOptions
@@ -50,14 +51,16 @@ struct BroadBench {
             MeasuredProcess.cpuSeconds(of: origin.server) - originBefore + (own.userUs + own.systemUs) / 1e6
         origin.stop()
 
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
         // Exit code 3 means dead letters, and 4 the time limit.
         guard [0, 3, 4].contains(exit.code),
             let line = crawler.output.split(separator: "\n").last(where: { $0.hasPrefix("{") }),
-            let summary = try? JSONDecoder().decode(Summary.self, from: Data(line.utf8))
+            let summary = try? decoder.decode(Summary.self, from: Data(line.utf8))
         else { throw crawler.failure("mocra crawl exited with \(exit.code)") }
         // After the time limit the crawler only waits for slow and silent hosts.
         let activeSeconds = summary.outcome == "limited" ? min(Double(seconds), exit.seconds) : exit.seconds
-        var sample = try audit(folder, summary.ledger, startedMs: startedMs)
+        var sample = try audit(folder, summary, startedMs: startedMs)
         let pages = sample.figures[.pages] ?? 1
         sample.figures[.pagesPerSecond] = pages / activeSeconds
         sample.figures[.cpuUsPerPage] = exit.cpuSeconds * 1e6 / pages
@@ -69,9 +72,11 @@ struct BroadBench {
         return sample
     }
 
-    private func audit(_ folder: String, _ ledger: LinkAudit.Ledger, startedMs: Double) throws -> CrawlSample
-    {
-        let links = LinkAudit(web, seeds: seedCount, itemsPath: folder + "/items.jsonl", ledger: ledger)
+    private func audit(_ folder: String, _ summary: Summary, startedMs: Double) throws -> CrawlSample {
+        // The list is read in order, so a stopped crawl must account for all but its last seeds.
+        let unread = summary.outcome == "limited" ? summary.seedsUnread ?? 0 : 0
+        let read = max(0, seedCount - unread)
+        let links = LinkAudit(web, seeds: read, itemsPath: folder + "/items.jsonl", ledger: summary.ledger)
         var requests = RequestAudit(web, seeds: seedCount)
         BroadOrigin.forEachRequest(in: folder) { requests.add($0) }
         guard let firstMs = requests.firstMs, links.pages > 0, requests.pageRequests >= links.pages else {

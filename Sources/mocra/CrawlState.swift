@@ -220,7 +220,11 @@ final class CrawlState {
     deinit { close(lock) }
 
     /// What was asked for here before; nil in a new directory.
-    func plan() throws -> CrawlPlan? {
+    func plan() throws -> CrawlPlan? { try Self.plan(in: path) }
+
+    /// As `plan()`, for a directory that another process may be using.
+    static func plan(in path: String) throws -> CrawlPlan? {
+        let planPath = planPath(in: path)
         guard let data = FileManager.default.contents(atPath: planPath) else { return nil }
         do {
             var plan = try JSONDecoder().decode(CrawlPlan.self, from: data)
@@ -344,7 +348,9 @@ final class CrawlState {
         return unsafe mkdir(path, 0o700) == 0 || errno == EEXIST ? 0 : errno
     }
 
-    private var planPath: String { path + "/crawl.json" }
+    private var planPath: String { Self.planPath(in: path) }
+
+    private static func planPath(in path: String) -> String { path + "/crawl.json" }
 
     private static func reason(_ error: any Error) -> String {
         (error as NSError).localizedDescription.trimmingCharacters(in: CharacterSet(charactersIn: "."))

@@ -36,12 +36,22 @@ struct WhyCommand: AsyncParsableCommand {
         if state == nil, node.isGiven { return try await askNode(url) }
         let path = try StatePath.find(state, near: [url])
         let histories: [URLHistory]
-        do throws(StoreError) {
+        var seedsUnread = 0
+        do {
             let run = try KeptRun(reading: path)
             histories = try run.history(of: url)
+            if histories.isEmpty, let files = try CrawlState.plan(in: path)?.seedFiles {
+                seedsUnread = try run.unreadSeedCount(of: files)
+            }
             await run.close()
-        } catch {
+        } catch let error as StoreError {
             throw Ending(error.exitCode, error.description)
+        }
+        guard seedsUnread == 0 else {
+            throw Ending(
+                Ending.failed,
+                "\(url.href): not found so far, but the crawl has not read its whole seed list (unread seeds:"
+                    + " \(seedsUnread)); if it has stopped, resume with `mocra crawl --resume \(path)`")
         }
         guard !histories.isEmpty else {
             throw Ending(

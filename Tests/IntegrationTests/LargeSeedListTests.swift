@@ -41,6 +41,25 @@ struct LargeSeedListTests {
         #expect(try copies(crawl) == [])
     }
 
+    @Test("the summary and mocra why report unread seeds until the list is read")
+    func unreadSeeds() async throws {
+        let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }
+        let crawl = try KeptCrawl()
+        let path = try crawl.directory.write("seeds.txt", list(origin, "/a"))
+        let first = try await Mocra.run(crawl.begin(["--from", path], ["--max-time", "1ms", "--json"]))
+        expectEnded(first, ExitCode.limited)
+        let resume = "mocra crawl --resume \(crawl.state)"
+        #expect(first.standardOutput.contains("\"seeds_unread\":"))
+        #expect(first.standardError.contains("seeds_unread") && first.standardError.contains(resume))
+        let why = ["why", origin.url("/other"), "--state", crawl.state]
+        expectOneClearLine(try await Mocra.run(why), mentions: ["not read its whole seed list", resume])
+
+        let last = try await Mocra.run(crawl.resume(["--json"]))
+        expectEnded(last, ExitCode.done)
+        #expect(!last.standardOutput.contains("seeds_unread"))
+        expectOneClearLine(try await Mocra.run(why), mentions: ["never found"])
+    }
+
     @Test("--cookie reaches the last host, also without a state directory")
     func cookieInMemory() async throws {
         let origin = try ScriptedOrigin { .html("<title>\($0.target)</title>") }

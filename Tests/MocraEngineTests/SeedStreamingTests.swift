@@ -195,9 +195,30 @@ struct SeedStreamingTests {
         // Beside the list's own duplicates, each start input repeats the first seed.
         #expect(summary.ledger.duplicates < 5_000)
         let repeated = try await run(site, seeds, store: store, options: again)
+        #expect(!summary.json().contains("seeds_unread") && !repeated.json().contains("seeds_unread"))
         #expect(repeated.ledger.duplicates == summary.ledger.duplicates + 1)
         _ = try await run(site, seeds, store: store, sitemaps: true, options: again)
         #expect(site.urls.count { $0.hasSuffix("/robots.txt") } == Self.distinct.count)
+    }
+
+    @Test(arguments: [false, true])
+    func `a run that stops within its list reports the unread seeds`(isPersistent: Bool) async throws {
+        // The run is stopped between two batches, whichever those are.
+        let seeds = try streamed((0..<30_000).map { "http://h.test/\($0)" })
+        let store = isPersistent ? MemoryStore() : nil
+        let summary = try await run(FakeSite(), seeds, store: store) { $0.frontier.maxPages = 1 }
+        let unread = summary.progress.seedsUnread
+        #expect(summary.outcome == .limited(.maxPages))
+        #expect(unread > 0 && summary.ledger.discovered + unread == 30_001)
+        #expect(summary.json().contains("\"seeds_unread\":\(unread),"))
+        #expect(summary.warnings.map(\.count) == [unread])
+        #expect(summary.text().contains(isPersistent ? "and a higher --max-pages" : "without --no-state"))
+        guard let store else { return }
+        #expect(try SeedCheckpoint.unreadCount(of: seeds.files.map(\.record), in: store) == unread)
+
+        // This run has no pages left, and may stop before it opens the list.
+        let resumed = try await run(FakeSite(), seeds, store: store) { $0.frontier.maxPages = 1 }
+        #expect(resumed.ledger.discovered + resumed.progress.seedsUnread == 30_001)
     }
 
     @Test func `start origins are stored one by one, beside the released format`() throws {

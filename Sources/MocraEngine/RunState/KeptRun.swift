@@ -101,6 +101,11 @@ package final class KeptRun: Sendable {
         return histories
     }
 
+    /// The number of seeds in the run's streamed lists that it has not queued yet.
+    package func unreadSeedCount(of files: [SeedFile.Record]) throws(StoreError) -> Int {
+        try SeedCheckpoint.unreadCount(of: files, in: store)
+    }
+
     private func history(_ url: WebURL, _ module: String, _ row: SeenRow) throws(StoreError) -> URLHistory {
         var last = row.lastLog
         let fate: URLHistory.Fate

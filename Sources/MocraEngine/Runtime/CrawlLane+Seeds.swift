@@ -10,7 +10,8 @@ extension CrawlLane {
     func enqueue(_ seeds: StreamedSeeds, of generation: Generation, _ lineages: RequestLineages) async -> Bool
     {
         let module = context.modules[generation.moduleIndex]
-        let feed = SeedFeed(seeds, of: module, durable: context.durable)
+        let feed = SeedFeed(
+            seeds, of: module, progress: context.coordinator.seedProgress, durable: context.durable)
         // Another worker takes this one's place.
         streamsWaiting += 1
         defer { streamsWaiting -= 1 }

@@ -66,6 +66,7 @@ final class RunCoordinator: Sendable {
     private let streams = Atomic<Int>(0)
     /// The streamed seeds, by module. Their origins are not in `Gate.startOrigins`.
     private let seedIndexes: [SeedIndex?]
+    let seedProgress = SeedProgress()
 
     init(
         laneCount: Int, moduleCount: Int, pagesMax: Int?, bytesMax: Int? = nil,

@@ -39,6 +39,16 @@ extension CrawlWarning {
             remedy: "to include a host, crawl again with --allow-host \(host) (in a module: options.hosts)")
     }
 
+    /// - Parameter directory: Where the crawl is stored; nil for a crawl in memory.
+    static func seedsUnread(_ count: Int, outcome: RunOutcome, directory: String?) -> CrawlWarning {
+        let limit = outcome == .limited(.maxPages) ? " and a higher --max-pages" : ""
+        return CrawlWarning(
+            code: "seeds_unread", count: count,
+            cause: "the crawl stopped before the end of its seed list, and the ledger omits the unread seeds",
+            remedy: directory.map { "resume with `mocra crawl --resume \($0)`\(limit)" }
+                ?? "crawl again without --no-state, so that you can resume")
+    }
+
     /// A host name may contain shell syntax, which must not end up in a suggested command.
     private static func isPlain(_ character: Character) -> Bool {
         character.isLetter || character.isNumber || character == "." || character == "-"

@@ -152,6 +152,8 @@ public struct RunProgress: Sendable, Equatable {
     /// Queued URLs in memory whose hosts rest, or were told to wait beyond their delay.
     package var blocked = 0
     var outOfScope = OutOfScopeHosts()
+    /// Rows of streamed seed lists that are not queued yet.
+    var seedsUnread = 0
 
     /// The most hosts that `slowestHosts` lists.
     static let slowestHostsMax = 5

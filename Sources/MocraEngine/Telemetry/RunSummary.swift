@@ -128,6 +128,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("wire_bytes", wireBytes)
         Self.write("status_classes", statusClasses.named.map { ($0.name, $0.count) }, to: &writer)
         if progress.suspended > 0 { writer.field("suspended", progress.suspended) }
+        if progress.seedsUnread > 0 { writer.field("seeds_unread", progress.seedsUnread) }
         Self.write("errors", sortedErrors, to: &writer)
         Self.write("skipped", sortedSkips, to: &writer)
         if !progress.missingFields.isEmpty { writeMissingFields(to: &writer) }
