@@ -125,14 +125,13 @@ extension Engine {
     ) async throws(StoreError) -> AddedURLs? {
         let module =
             request.module.map { name in context.modules.firstIndex { $0.name == name } } ?? 0
-        guard let module, let durable = context.durable else { return nil }
+        guard let module else { return nil }
         let node = request.node.map { key in
             context.modules[module].nodes.firstIndex { $0.key.name == key }
         }
         guard let node = node ?? 0, context.coordinator.addOutstandingFromOutside() else { return nil }
         defer { context.coordinator.removeOutstanding(1) }
-        return try await lanes[0].add(
-            request.urls, module: module, node: node, isAgain: request.isAgain, in: durable)
+        return try await lanes[0].add(request.urls, module: module, node: node, refetches: request.isAgain)
     }
 
     static func statistics<Lane>(of lanes: [CrawlLane<Lane>]) async -> [LoopStatistics] {

@@ -34,7 +34,7 @@ extension Engine {
     private static func failure(
         _ context: RunContext, _ body: @escaping @Sendable () async throws -> Void
     ) async -> String? {
-        let reason = await LaneWatch.result(withinMs: context.moduleTurnMs) { () -> String in
+        let reason = await LaneWatch.result(withinMs: context.limits.moduleTimeoutMs) { () -> String in
             do {
                 try await body()
                 return ""
@@ -43,14 +43,14 @@ extension Engine {
             }
         }
         guard let reason else {
-            return "it did not return within \(HumanText.duration(ms: context.moduleTurnMs))"
+            return "it did not return within \(HumanText.duration(ms: context.limits.moduleTimeoutMs))"
         }
         return reason.isEmpty ? nil : reason
     }
 
     private static func place(of module: CompiledModule, _ context: RunContext) -> ModuleContext {
         ModuleContext(
-            run: context.run, module: module.name, isResumed: context.restartedAt != nil,
+            run: context.run, module: module.name, isResumed: context.politeness.restartedAt != nil,
             moduleCache: context.cache)
     }
 }

@@ -30,9 +30,9 @@ extension Engine {
         }
         progress.seedsUnread = await context.coordinator.seedProgress.unreadCount(
             of: context.modules, durable: context.durable)
-        progress.missingFields = context.fieldWatch.report()
-        progress.suspended = context.suspensions.waiting
-        let rejected = context.suspensions.rejected
+        progress.missingFields = context.telemetry.fieldWatch.report()
+        progress.suspended = context.storage.suspensions.waiting
+        let rejected = context.storage.suspensions.rejected
         if rejected > 0 { progress.skips[.rejected, default: 0] += rejected }
         progress.elapsedMs = startedAt.milliseconds(to: .now())
         return progress
@@ -80,5 +80,16 @@ extension Engine {
             if context.durable?.frontier.absent.isEmpty == false { return .stopped }
             return progress.suspended > 0 ? .suspended : .completed
         }
+    }
+}
+
+extension ErrorThresholdMachine.Stop {
+    /// The first notice of a run that reached this error limit.
+    fileprivate func notice(_ limit: RunOutcome.Limit, _ modules: [CompiledModule]) -> RunNotice {
+        var text = "\(self)"
+        if let index = module { text = "module \"\(modules[index].name)\": " + text }
+        return RunNotice(
+            url: "", kind: limit.rawValue,
+            message: text + "; its remaining work is queued: fix the errors below, then resume")
     }
 }

@@ -249,12 +249,12 @@ extension Engine {
                 context.coordinator.addStartOrigins(
                     try state.frontier.origins(module: index), module: index)
             }
-            if let domains = context.domains { try state.frontier.restore(domains) }
+            if let domains = context.politeness.domains { try state.frontier.restore(domains) }
             var items: [(sequence: UInt64, items: ItemBatch)] = []
             try opening.forEachItem { items.append(($0, $1)) }
             context.durable?.outbox.restore(items)
             let held = try state.frontier.held().get()
-            context.suspensions.began(Array(held.values))
+            context.storage.suspensions.began(Array(held.values))
             if context.waitsForDecisions {
                 // Nobody can decide on one whose node is gone.
                 context.coordinator.addOutstanding(
@@ -265,7 +265,7 @@ extension Engine {
             context.coordinator.addOutstanding(queued + tasks.count)
             if context.coordinator.isByteBudgetUsed, queued + tasks.count > 0 { return stop(.maxBytes) }
             if queued <= Self.rowsCounted { try state.frontier.checkRowCount(queued) }
-            if queued > 0 { for lane in lanes { lane.post(.resumed) } }
+            if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
             context.coordinator.removeOutstanding(1)
         } catch {
@@ -283,8 +283,8 @@ extension Engine {
         do {
             // Before it is asked for what it must have.
             _ = try state.opening.modules.position(task.node)
-            let generation = try CrawlLane<Lane>.generation(of: task, at: place, context)
-            lanes[generation.moduleIndex % lanes.count].post(.generation(generation))
+            let input = try StepInput(task, at: place, context)
+            lanes[input.moduleIndex % lanes.count].post(.input(input))
         } catch {
             throw .corrupt(path: state.store.path, reason: "a queued step input: \(error)")
         }

@@ -8,35 +8,37 @@ extension Engine {
 
     /// Lets joins that still wait, and nodes that nobody started, start before the run completes.
     func watchWorkflows<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) {
-        let rest = WorkflowRest(context.modules) { context.number(module: $0, node: $1) }
+        let rest = WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) }
         let isEmpty = Atomic(false)
         // A second look at that moment finds what the first one took counted.
         let look = Mutex(())
         context.coordinator.beforeCompletion {
             let rest = rest.without(context.errorWatch.heldModules)
-            guard let durable = context.durable else {
+            switch context.storage {
+            case .inMemory(let workflow):
                 return look.withLock { _ in
                     // What waits for a person comes first: more may come of it.
-                    var tasks = context.workflow.release(.due(.now())).tasks
-                    if tasks.isEmpty, context.suspensions.waiting == 0, !rest.isEmpty {
-                        tasks = context.workflow.takeRest(rest)
+                    var tasks = workflow.release(.due(.now())).tasks
+                    if tasks.isEmpty, workflow.suspensions.waiting == 0, !rest.isEmpty {
+                        tasks = workflow.takeRest(rest)
                     }
                     Self.begin(tasks.map { ($0, nil) }, lanes, context)
                     return !tasks.isEmpty
                 }
+            case .persistent(let durable, _):
+                // The second look finds what the first one left for it: that there is nothing.
+                if isEmpty.exchange(false, ordering: .relaxed) { return false }
+                if rest.isEmpty, durable.suspensions.waiting == 0 { return false }
+                context.coordinator.addOutstanding(1)
+                durable.takeRest(rest) { tasks in
+                    isEmpty.store(tasks.isEmpty, ordering: .relaxed)
+                    Self.begin(tasks.map { ($0.0, $0.1) }, lanes, context)
+                    // Looks again before it returns, where nothing began meanwhile.
+                    context.coordinator.removeOutstanding(1)
+                    isEmpty.store(false, ordering: .relaxed)
+                }
+                return true
             }
-            // The second look finds what the first one left for it: that there is nothing.
-            if isEmpty.exchange(false, ordering: .relaxed) { return false }
-            if rest.isEmpty, context.suspensions.waiting == 0 { return false }
-            context.coordinator.addOutstanding(1)
-            durable.takeRest(rest) { tasks in
-                isEmpty.store(tasks.isEmpty, ordering: .relaxed)
-                Self.begin(tasks.map { ($0.0, $0.1) }, lanes, context)
-                // Looks again before it returns, where nothing began meanwhile.
-                context.coordinator.removeOutstanding(1)
-                isEmpty.store(false, ordering: .relaxed)
-            }
-            return true
         }
     }
 
@@ -46,8 +48,8 @@ extension Engine {
         context.coordinator.addOutstanding(tasks.count)
         for (task, place) in tasks {
             do {
-                let generation = try CrawlLane<Lane>.generation(of: task, at: place, context)
-                lanes[generation.moduleIndex % lanes.count].post(.generation(generation))
+                let input = try StepInput(task, at: place, context)
+                lanes[input.moduleIndex % lanes.count].post(.input(input))
             } catch {
                 context.coordinator.end(
                     .failed(.store(.corrupt(path: "", reason: "a queued step input: \(error)"))))
@@ -72,7 +74,7 @@ extension Engine {
                 let held = await Self.held(context)
                 return held.keys.sorted().compactMap { number in
                     held[number].map { input in
-                        let names = context.names(input.task.node)
+                        let names = context.steps.names(input.task.node)
                         return input.suspension(number, module: names.module, node: names.node)
                     }
                 }
@@ -103,9 +105,11 @@ extension Engine {
     }
 
     private static func held(_ context: RunContext) async -> [Int: HeldInput] {
-        guard let durable = context.durable else { return context.workflow.held() }
         do throws(StoreError) {
-            return try await durable.held()
+            switch context.storage {
+            case .inMemory(let workflow): return workflow.held()
+            case .persistent(let durable, _): return try await durable.held()
+            }
         } catch {
             context.coordinator.end(.failed(.store(error)))
             return [:]
@@ -120,18 +124,20 @@ extension Engine {
         // The run is not to complete between the decision and what comes of it; after its end that would not
         // begin any more.
         guard context.coordinator.addOutstandingFromOutside() else { return then(false) }
-        guard let durable = context.durable else {
-            let release = context.workflow.release(choice)
+        switch context.storage {
+        case .inMemory(let workflow):
+            let release = workflow.release(choice)
             begin(release.tasks.map { ($0, nil) }, lanes, context)
             settle(release, context)
             context.coordinator.removeOutstanding(1)
-            return then(release.isFound)
-        }
-        durable.release(choice) { release, tasks in
-            begin(tasks.map { ($0.0, $0.1) }, lanes, context)
-            if let release { settle(release, context) }
-            context.coordinator.removeOutstanding(1)
-            then(release?.isFound ?? false)
+            then(release.isFound)
+        case .persistent(let durable, _):
+            durable.release(choice) { release, tasks in
+                begin(tasks.map { ($0.0, $0.1) }, lanes, context)
+                if let release { settle(release, context) }
+                context.coordinator.removeOutstanding(1)
+                then(release?.isFound ?? false)
+            }
         }
     }
 
@@ -146,8 +152,10 @@ extension Engine {
     func watchSuspensions<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> Task<Void, Never> {
         Task {
             while !Task.isCancelled {
-                context.board?.beat(at: .now())
-                if context.suspensions.isDue(at: .now()) { Self.release(.due(.now()), lanes, context) }
+                context.storage.heartbeat()
+                if context.storage.suspensions.isDue(at: .now()) {
+                    Self.release(.due(.now()), lanes, context)
+                }
                 // Cancelled, it does not sleep, and the loop ends.
                 try? await Task.sleep(for: .seconds(1))
             }

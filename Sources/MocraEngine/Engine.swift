@@ -303,7 +303,6 @@ public final class Engine: Sendable {
             throw error
         }
         let context = context(options, modules, sinks, state, cache, laneCount: downloader.lanes.count)
-            .sharing(options.runtime?.robots, self.state.withLock { $0.loopSettings })
         for (index, module) in modules.enumerated() {
             context.coordinator.addStartOrigins(module.trustedOrigins, module: index)
         }
@@ -388,62 +387,63 @@ public final class Engine: Sendable {
         let errorPolicy = ErrorPolicy(
             requestMaxRetries: configuration.crawler.requestMaxRetries,
             overrides: configuration.policy.overrides)
-        let (frontier, politeness) = (configuration.frontier, configuration.politeness)
+        let (frontier, download) = (configuration.frontier, configuration.download)
         // A page counts once it is dealt with: what the last process had begun is begun again.
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
         let coordinator = RunCoordinator(
             laneCount: laneCount, moduleCount: modules.count, pagesMax: pagesMax,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
             seedIndexes: modules.map(\.scope.seedIndex))
-        let restartedAt = state?.hostsLeftAt
-        let (download, fetch) = (configuration.download, configuration.download.fetch)
-        let productToken = RunContext.productToken(of: download.effectiveUserAgent)
-        let pageRobots = modules.map { module in
-            PageRobotsPolicy(
-                obeysDirectives: (module.robots ?? politeness.robots) == .obey, productToken: productToken)
+        let (downloaders, proxies, parsers) = self.state.withLock {
+            ($0.downloaders, $0.proxies, $0.sharedParsers)
         }
-        let proxies = self.state.withLock { $0.proxies }
+        let fetchRouter = FetchRouter(
+            modules, downloaders: downloaders, proxies: proxies, timeoutMs: download.fetch.timeoutMs)
+        let archive = RunArchive(sinks, configuration, isDurable: state != nil)
+        let politeness = RunPoliteness(
+            configuration, modules, options,
+            robotsCache: archive == nil ? robotsCache(options, fetchRouter) : nil,
+            restartedAt: state?.hostsLeftAt)
         let poolSize = poolSize(loops: laneCount)
         let workersMax = min(poolSize, RunContext.workersLimit)
-        let sessions =
+        let frontierLimits = frontierLimits(
+            obeysRobots: modules.indices.contains(where: politeness.obeysRobots), workersMax: workersMax,
+            poolSize: poolSize)
+        let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
+        let itemSinks = RunArchive.others(sinks)
         return RunContext(
             run: state?.opening.run ?? options.run ?? RunIdentifier(using: &system), modules: modules,
-            frontierLimits: frontierLimits(
-                obeysRobots: pageRobots.contains { $0.obeysDirectives }, workersMax: workersMax,
-                poolSize: poolSize),
-            // A host that is asked so often at a time is meant to be, whatever its address.
-            addressPlaces: AddressPlaces(
-                fetchesMax: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),
-                delayMs: politeness.perAddressDelayMs, restartedAt: restartedAt),
-            domains: frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) },
+            steps: StepNumbering(modules, stored: state?.opening.modules), coordinator: coordinator,
+            storage: state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
+                ?? .inMemory(WorkflowKeeper()),
+            limits: RunLimits(
+                configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits),
+            politeness: politeness,
+            urlRules: URLRules(
+                canonicalization: frontier.canonicalization,
+                seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
+                review: PageReview(
+                    configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)),
+            sessions: RunSessions(modules, cookies: cookies),
+            fetchRouter: fetchRouter,
+            telemetry: RunTelemetry(
+                events: bus, fieldWatch: FieldWatch(bus), isMetered: configuration.telemetry.metricsEnabled),
             answers: AnswerMachine(
                 errors: ErrorPolicyMachine(errorPolicy, budget: RunContext.retryBudget),
-                maxRedirects: configuration.download.maxRedirects),
-            productToken: productToken, pageRobots: pageRobots, canonicalization: frontier.canonicalization,
-            sinks: RunArchive.others(sinks),
-            coordinator: coordinator, errorWatch: ErrorWatch(configuration.crawler, modules),
-            parserPool: self.state.withLock { $0.sharedParsers }
-                ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
-            moduleTurnMs: configuration.crawler.moduleTurnMs, fetchTimeoutMs: fetch.timeoutMs,
-            workersMax: workersMax, seed: options.seed ?? system.next(),
-            heldMax: (frontier.memoryBudgetMb << 20) / RunContext.heldBytes / laneCount,
-            seenCacheBytes: (frontier.memoryBudgetMb << 20) / 8 / laneCount,
-            durable: state?.durableRun(RunArchive.others(sinks), coordinator),
-            restartedAt: restartedAt, board: state?.board, sessions: sessions,
-            sessionPools: SessionPoolKeeper.all(of: modules, sessions),
-            logins: LoginKeeper(moduleCount: modules.count),
-            downloaders: self.state.withLock { $0.downloaders }, proxies: proxies,
-            usesProxies: proxies != nil || modules.contains { $0.proxyPool != nil },
-            sharedHosts: options.sharedHosts.map(SharedHostsSeat.init),
-            hasPaces: modules.contains { $0.pace != nil },
-            waitsForDecisions: options.waitsForDecisions,
-            isMetered: configuration.telemetry.metricsEnabled, events: bus, fieldWatch: FieldWatch(bus),
-            archive: RunArchive(sinks, configuration, isDurable: state != nil),
-            seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
-            review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false),
-            fence: options.lease.map { RunFence($0, coordinator) }, cache: cache,
-            addressLimiter: options.runtime?.addresses)
+                maxRedirects: download.maxRedirects),
+            seed: options.seed ?? system.next(), fence: options.lease.map { RunFence($0, coordinator) },
+            sinks: itemSinks, archive: archive,
+            parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
+            cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
+            waitsForDecisions: options.waitsForDecisions)
+    }
+
+    /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
+    private func robotsCache(_ options: RunOptions, _ router: FetchRouter) -> RobotsCache.Client? {
+        guard let cache = options.runtime?.robots, let settings = state.withLock({ $0.loopSettings })
+        else { return nil }
+        return .init(cache: cache, scope: .init(settings, proxyPool: router.proxies(of: nil)))
     }
 
     /// Makes the lanes known to one another, then gives each module its start.
@@ -452,7 +452,7 @@ public final class Engine: Sendable {
         _ orders: HostOrders?
     ) async {
         for lane in lanes { await lane.connect(lanes) }
-        context.durable?.connect(lanes.map { lane in { lane.post(.delivery($0)) } })
+        context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
         let running = Running(
             coordinator: context.coordinator, startedAt: startedAt,
             stopLanes: { for lane in lanes { lane.requestStop() } },
@@ -460,8 +460,8 @@ public final class Engine: Sendable {
                 await context.laneWatch.unlessStuck { await Self.report(lanes, startedAt, context) }
                     ?? RunProgress()
             }, desk: desk(lanes, context), intake: state?.intake)
-        context.laneWatch.start(lanes.map(\.pulse), turnMs: context.moduleTurnMs) {
-            context.coordinator.end(.failed(.stuck(afterMs: context.moduleTurnMs)))
+        context.laneWatch.start(lanes.map(\.pulse), turnMs: context.limits.moduleTimeoutMs) {
+            context.coordinator.end(.failed(.stuck(afterMs: context.limits.moduleTimeoutMs)))
         }
         state?.intake?.start { for lane in lanes { lane.resume() } }
         // All starts are outstanding before the first of them can be dealt with.
@@ -477,11 +477,9 @@ public final class Engine: Sendable {
         if let state { return beginRestore(state, to: lanes, context) }
         for (index, module) in context.modules.enumerated() {
             // Posted: a module before it may have taken the lane's thread for good.
-            lanes[index % lanes.count].post(
-                .generation(
-                    CrawlLane<Lane>.Generation(
-                        moduleIndex: index, nodeIndex: module.start.node, input: module.start.input, depth: 0)
-                ))
+            let input = StepInput(
+                moduleIndex: index, nodeIndex: module.start.node, value: module.start.input, depth: 0)
+            lanes[index % lanes.count].post(.input(input))
         }
     }
 
@@ -499,12 +497,13 @@ public final class Engine: Sendable {
     /// run keeps is safe; of another one the sinks get what they can take.
     private func leave(_ context: RunContext, _ sinks: [any Sink]) async -> EngineError {
         if context.durable != nil {
-            Supervisor.startAgain(since: EngineError.stuck(afterMs: context.moduleTurnMs).description)
+            Supervisor.startAgain(
+                since: EngineError.stuck(afterMs: context.limits.moduleTimeoutMs).description)
         } else {
             _ = await LaneWatch.result(withinMs: 5_000) { await Self.close(sinks) }
         }
         finish(RunProgress())
-        return .stuck(afterMs: context.moduleTurnMs)
+        return .stuck(afterMs: context.limits.moduleTimeoutMs)
     }
 
     /// Ends the threads that fetch and parse. `isHeld`: a module does not give its response back, which holds

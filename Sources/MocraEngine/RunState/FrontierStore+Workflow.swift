@@ -63,11 +63,11 @@ extension FrontierStore {
     }
 
     /// A page as a row, without what it has gone through.
-    func originRow(of entry: RequestEntry<PendingRequest>) -> [UInt8] {
+    static func originRow(of entry: RequestEntry<PendingRequest>, _ modules: ModuleNumbers) -> [UInt8] {
         var candidate = Candidate(entry, scope: .any)
         candidate.payload.place = nil
         var writer = RowWriter(capacity: 128)
-        frontierRow(candidate, RequestTries(), notBefore: nil).write(to: &writer)
+        frontierRow(candidate, RequestTries(), notBefore: nil, modules).write(to: &writer)
         return writer.bytes
     }
 

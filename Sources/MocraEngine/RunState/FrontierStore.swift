@@ -457,6 +457,12 @@ final class FrontierStore: @unchecked Sendable {
     func frontierRow(
         _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?
     ) -> FrontierRow {
+        Self.frontierRow(candidate, tries, notBefore: notBefore, modules)
+    }
+
+    static func frontierRow(
+        _ candidate: Candidate, _ tries: RequestTries, notBefore: WallClockInstant?, _ modules: ModuleNumbers
+    ) -> FrontierRow {
         let pending = candidate.payload
         return FrontierRow(
             node: modules.number(module: pending.moduleIndex, node: pending.nodeIndex),

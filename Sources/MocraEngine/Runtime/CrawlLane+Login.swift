@@ -1,4 +1,4 @@
-// Signing in: one worker does it for a module, those that need it wait.
+// Logins and rejected sessions. One worker signs in for a module, and those that need the login wait.
 
 import MocraFastPath
 
@@ -19,7 +19,7 @@ extension CrawlLane {
         let module = frontier.entry(id).payload.moduleIndex
         var isOwn = false
         while true {
-            switch await context.logins.turn(module) {
+            switch await context.sessions.logins.turn(module) {
             case .signedIn(let number): return LoginTurn(number: number, isOwn: isOwn)
             case .yours:
                 isOwn = await signIn(id, module)
@@ -47,14 +47,14 @@ extension CrawlLane {
         }
         var tries = 1
         while true {
-            beginTurn(.login(id))
+            deadlines.begin(.login(id))
             do {
                 let headers = try await login.signIn(client)
-                guard endTurn() else { return false }
-                context.logins.ended(module, headers)
+                guard endCall() else { return false }
+                context.sessions.logins.ended(module, headers)
                 return true
             } catch {
-                guard endTurn() else { return false }
+                guard endCall() else { return false }
                 if tries < Self.triesMax, !isClosing, (error as? FetchError)?.isRetryable == true {
                     // Cancelled with the run, which the next try notices.
                     try? await Task.sleep(for: .seconds(tries))
@@ -75,7 +75,7 @@ extension CrawlLane {
             context.coordinator.end(.failed(.moduleStep(module: name, step: "login", reason: reason)))
             stopRun()
         }
-        context.logins.ended(module, nil)
+        context.sessions.logins.ended(module, nil)
         putBackUnfetched(id)
     }
 
@@ -87,22 +87,26 @@ extension CrawlLane {
         request.headers.append(HeaderField("Cache-Control", "no-store"))
         var pending = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
         while true {
-            counters.requests += 1
+            statistics.counters.requests += 1
             let begunAt = LoopInstant.now()
             let download = try await self.fetch(
-                fetchRequest(pending, isPaced: false, isLogin: true), of: module, requested: nil)
+                requestBuilder.request(for: pending, isPaced: false, isLogin: true), of: module,
+                requested: nil)
             let response = Response(
                 download, pending: pending, depth: 0, fetchMs: begunAt.milliseconds(to: .now()),
-                fetchedAt: .now(), robotsPolicy: context.pageRobots[module])
-            if let changes = takeCookies(response, module: module) { context.durable?.note(changes) }
+                fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
+            if let changes = context.sessions.takeCookies(response, module: module) {
+                commitPath.save(changes)
+            }
             guard let target = response.redirectTarget, pending.redirectChain.count < answers.maxRedirects
             else { return response }
-            pending = redirect(pending, asked: pending.request, status: response.status, to: target)
+            pending = reviewer.redirect(
+                pending, sent: pending.request, status: response.status, to: target, &statistics)
         }
     }
 
     /// How often a page is refused under logins of others before it counts as forbidden.
-    static var refusalsMax: Int { 3 }
+    private static var authRetriesMax: Int { 3 }
 
     /// What is to be done about a page whose answer may have been for nobody. False: it is like any other.
     ///
@@ -113,22 +117,44 @@ extension CrawlLane {
         at now: LoopInstant
     ) -> Bool {
         let module = frontier.entry(id).payload.moduleIndex
-        let refusalCount = refusals.removeValue(forKey: id) ?? 0
+        let refusalCount = authRetries.removeValue(forKey: id) ?? 0
         guard context.modules[module].login?.isNeeded(after: response) == true else {
-            if login.isOwn { context.logins.helped(module, true) }
+            if login.isOwn { context.sessions.logins.helped(module, true) }
             return false
         }
-        let isForbidden = login.isOwn || refusalCount == Self.refusalsMax
-        if isForbidden { context.logins.helped(module, false) }
-        guard !isForbidden, context.logins.refused(module, number: login.number, at: now) else {
+        let isForbidden = login.isOwn || refusalCount == Self.authRetriesMax
+        if isForbidden { context.sessions.logins.helped(module, false) }
+        guard !isForbidden, context.sessions.logins.refused(module, number: login.number, at: now) else {
             // With a status of its own it is an answer; else it is a page that only says to sign in.
             if record.error != nil { return false }
             bury(id, .parse, "the response is still logged out after login", record)
             pump()
             return true
         }
-        refusals[id] = refusalCount + 1
+        authRetries[id] = refusalCount + 1
         // At no cost: the page is not to blame.
+        retry(id, record, at: now, afterMs: 0, after: .machine)
+        pump()
+        return true
+    }
+
+    /// Returns a fetch's session to its pool. True if the site rejected the session.
+    func releaseSession(_ request: Request, module: Int, status: Int?) -> Bool {
+        let (isRejected, deleted) = context.sessions.release(request, module: module, status: status)
+        if let deleted { commitPath.save(deleted) }
+        return isRejected
+    }
+
+    /// Releases a page's session. If the site rejected it, retries the page with another and returns true.
+    func retriedWithOtherSession(
+        _ id: RequestID, _ record: FetchRecord, _ request: Request, at now: LoopInstant
+    ) -> Bool {
+        let module = frontier.entry(id).payload.moduleIndex
+        guard releaseSession(request, module: module, status: record.status) else { return false }
+        let count = authRetries.removeValue(forKey: id) ?? 0
+        guard count < Self.authRetriesMax else { return false }
+        authRetries[id] = count + 1
+        // The page is not at fault, so this costs none of its retries.
         retry(id, record, at: now, afterMs: 0, after: .machine)
         pump()
         return true

@@ -1,8 +1,23 @@
-// What operators see and change of a lane's hosts while it crawls.
+// What the engine and operators read and change in a running lane.
 
 import MocraFastPath
 
 extension CrawlLane {
+    /// The lane's part of the run's progress. Complexity: O(hosts).
+    func report() -> RunProgress {
+        var progress = statistics.progress(frontier, context)
+        if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
+        commitPath.report(to: &progress)
+        return progress
+    }
+
+    /// Whether the ledger balances, and agrees with what the frontier holds.
+    func isLedgerRight() -> Bool {
+        let ledger = frontier.ledger
+        return ledger.isBalanced && ledger.queued + ledger.leased == frontier.requestsHeld
+            && frontier.skips.values.reduce(0, +) == ledger.filtered
+    }
+
     /// The hosts that a query asks for. Complexity: O(hosts), or O(1) for a name.
     func hosts(_ query: HostQuery) -> [HostLook] {
         if let name = query.name { return frontier.hostIndices[name[...]].map { [look(at: $0)] } ?? [] }
@@ -18,11 +33,11 @@ extension CrawlLane {
     private func look(at index: Int) -> HostLook {
         let now = LoopInstant.now()
         var look = frontier.look(at: index, now)
-        look.hasMore = context.durable != nil && windows.hasMore(context.keyLayout.hostKey(look.host[...]))
-        let fetches = hostTimings[index]
+        look.hasMore = commitPath.hasStoredURLs(host: look.host)
+        let fetches = statistics.hostTimings[index]
         (look.fetches, look.meanMs, look.maxMs) = (fetches.count, fetches.meanMs, fetches.maxMs)
         if look.queued > 0 || look.hasMore {
-            look.ageMs = (fetches.answeredAt ?? startedAt).milliseconds(to: now)
+            look.ageMs = (fetches.answeredAt ?? statistics.startedAt).milliseconds(to: now)
         }
         return look
     }
@@ -38,34 +53,15 @@ extension CrawlLane {
                     delayMs: order.delayMs,
                     blockedUntil: waitMs > 0 ? now.advanced(byMs: Int(waitMs)) : nil,
                     isDropped: order.droppedFor != nil), host: name)
-            if order.droppedFor != nil { read(windows.expedite(context.keyLayout.hostKey(name[...]))) }
+            if order.droppedFor != nil { commitPath.expedite(host: name, &frontier) }
         }
     }
 
-    /// Adds URLs to the run as if its module had started with them; in a run that is kept.
-    ///
-    /// - Parameter isAgain: Whether those that were dealt with are fetched again.
+    /// As `CommitPath.add`.
     func add(
-        _ urls: [WebURL], module: Int, node: Int, isAgain: Bool, in durable: DurableRun
-    ) async throws(StoreError) -> AddedURLs {
-        // Without a look into what this lane knows, where that is to count for nothing.
-        let requests = urls.map { url in
-            var request = Request(url)
-            request.dontFilter = isAgain
-            return request
-        }
-        let candidates = candidates(requests, from: RequestSource(module: module, node: node), nil)
-        let found = candidates.found.map { candidate in
-            var pending = candidate.payload
-            pending.request.dontFilter = false
-            let known = isAgain ? self.candidate(pending, depth: 0) : candidate
-            return (known, frontier.refusal(of: known))
-        }
-        let admission = try await durable.add(found, known: candidates.known, isAgain: isAgain)
-        var added = AddedURLs()
-        added.queued = admission.newCount
-        added.refused = admission.refusedStarts.map { ($0.candidate.url.href, $0.reason) }
-        added.known = urls.count - added.queued - added.refused.count
-        return added
+        _ urls: [WebURL], module: Int, node: Int, refetches: Bool
+    ) async throws(StoreError) -> AddedURLs? {
+        try await commitPath.add(
+            urls, from: RequestSource(module: module, node: node), refetches: refetches, on: self)
     }
 }

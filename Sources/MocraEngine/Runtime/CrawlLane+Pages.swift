@@ -36,28 +36,28 @@ extension CrawlLane {
             startedAt = .now()
             login = turn
         }
-        context.events.tell(.request(eventPage(id)))
-        counters.requests += 1
-        if entry.starts == 1 { meter.began(module: entry.payload.moduleIndex) }
-        inFlight += 1
+        context.telemetry.events.tell(.request(eventPage(id)))
+        statistics.counters.requests += 1
+        if entry.starts == 1 { statistics.meter.began(module: entry.payload.moduleIndex) }
+        statistics.inFlight += 1
         let download: Download
-        let pending = withSession(entry.payload)
-        var request = fetchRequest(pending, isPaced: frontier.isPaced(id))
+        let pending = context.sessions.acquire(for: entry.payload)
+        var request = requestBuilder.request(for: pending, isPaced: frontier.isPaced(id))
         module.middleware?.send(&request, module.nodes[entry.payload.nodeIndex].key)
         // The author's code, which may end the process.
-        let slot = pending.request.downloader == nil ? nil : mark(pending.place.map { .request($0.key) })
+        let slot = pending.request.downloader == nil ? nil : mark(pending)
         do throws(FetchError) {
             defer {
                 module.places?.leave()
-                clear(slot)
+                if let slot { commitPath.clearMark(slot) }
             }
             download = try await fetch(
                 request, for: pending.request, of: pending.moduleIndex, requested: departure(of: id))
         } catch {
-            _ = sessionEnded(pending.request, module: pending.moduleIndex, status: nil)
+            _ = releaseSession(pending.request, module: pending.moduleIndex, status: nil)
             return await ended(id, FetchFailure(error), startedAt: startedAt)
         }
-        inFlight -= 1
+        statistics.inFlight -= 1
         let now = LoopInstant.now()
         let penaltyMs = frontier.hosts[entry.host].politeness.penaltyMs
         if download.origin == .cache {
@@ -69,34 +69,34 @@ extension CrawlLane {
         }
         notePenalty(entry.host, before: penaltyMs)
         // Behind proxies all hosts would seem to be at one address.
-        if context.proxies(of: pending.moduleIndex) == nil {
+        if context.fetchRouter.proxies(of: pending.moduleIndex) == nil {
             frontier.found(entry.host, at: download.remoteAddress)
         }
         if !context.coordinator.takeBytes(download.wireBytes) { stopRun(.maxBytes) }
         pump()
         let fetchMs = fetchMs(download.timing, startedAt: startedAt, at: now)
-        hostTimings.record(entry.host, fetchMs: fetchMs, at: now)
-        meter.fetched(download.timing)
+        statistics.hostTimings.record(entry.host, fetchMs: fetchMs, at: now)
+        statistics.meter.fetched(download.timing)
         let response = Response(
             download, pending: pending, depth: entry.depth, fetchMs: fetchMs, fetchedAt: .now(),
-            robotsPolicy: context.pageRobots[pending.moduleIndex])
+            robotsPolicy: context.politeness.pageRobots[pending.moduleIndex])
         await answered(id, response, login: login, at: now)
     }
 
     /// What a fetch took. What it waited for another run at the same host is not the host's.
     private func fetchMs(_ timing: DownloadTiming, startedAt: LoopInstant, at now: LoopInstant) -> Int {
         let ms = startedAt.milliseconds(to: now)
-        guard context.sharedHosts != nil, timing.totalUs > 0 else { return ms }
+        guard context.politeness.sharedHosts != nil, timing.totalUs > 0 else { return ms }
         return min(ms, (timing.totalUs + 500) / 1_000)
     }
 
     /// A leased page got no answer.
     private func ended(_ id: RequestID, _ failure: FetchFailure, startedAt: LoopInstant) async {
-        inFlight -= 1
+        statistics.inFlight -= 1
         let now = LoopInstant.now()
         let host = frontier.entry(id).host
         let penaltyMs = frontier.hosts[host].politeness.penaltyMs
-        if failure.kind == .dns { meter.count(.lookupFailure) }
+        if failure.kind == .dns { statistics.meter.count(.lookupFailure) }
         // How far it got is not known, so the delay counts from here.
         frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
         notePenalty(host, before: penaltyMs)
@@ -134,11 +134,11 @@ extension CrawlLane {
         var response = response
         var record = FetchRecord(response)
         let module = frontier.entry(id).payload.moduleIndex
-        if context.sessions != nil { record.cookies = takeCookies(response, module: module) }
-        context.events.tell(
+        record.cookies = context.sessions.takeCookies(response, module: module)
+        context.telemetry.events.tell(
             .response(eventPage(id), status: record.status, bytes: record.bytes, fetchMs: record.fetchMs))
         if let login, signedOut(id, record, response, login: login, at: now) { return }
-        if turnedAway(id, record, response.request, at: now) { return }
+        if retriedWithOtherSession(id, record, response.request, at: now) { return }
         let retryAfterMs = Self.retryAfterMs(response.status, response.header("retry-after"))
         if let retryAfterMs {
             // The host asked for it, whether or not this URL is tried again.
@@ -147,46 +147,46 @@ extension CrawlLane {
         var verdict = answers.answered(
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
-        verdict.step = watchForBlock(withInputs(verdict.step, id, record), id, status: record.status, at: now)
-        if verdict.isAlert { alert(verdict.step, record, response.url) }
-        if context.archive != nil {
-            file(id, response, verdict.step)
-            if verdict.step.endsWithoutModule(isKept: context.durable != nil), await !isFiled(id) { return }
+        verdict.step = withInputs(verdict.step, id, record)
+        if let block = blockedHosts.check(id, status: record.status, verdict.step, &frontier, at: now) {
+            backOff(from: frontier.entry(id).url, block, at: now)
+            verdict.step = .status(isDeadLetter: true)
         }
+        if verdict.isAlert { alert(verdict.step, record, response.url) }
+        archiver?.add(response, of: id, frontier.entry(id), verdict.step)
+        if archiver?.endsWithoutModule(verdict.step) == true, await !isArchived(id) { return }
         meterAnswer(response, id, verdict.step)
         switch verdict.step {
         case .parse:
-            trouble = nil
+            statistics.trouble = nil
             // A page that is fetched again for its module's sake was counted.
-            if frontier.entry(id).moduleRetries == 0 { count(record) }
+            if frontier.entry(id).moduleRetries == 0 {
+                commitPath.countResponse(record, in: &statistics.counters)
+            }
             showTrapGuard(id, response)
             await process(id, response, .parse, record, redirect: nil)
-        case .status(isDeadLetter: true) where context.durable != nil:
-            var record = record
+        case .status(isDeadLetter: true) where policy.keepsDeadLetters:
             record.message = "the server returned status \(record.status)"
             bury(id, record)
         case .status:
-            count(record)
+            commitPath.countResponse(record, in: &statistics.counters)
             if response.parent == nil, response.status >= 400 {
-                note(
-                    url: response.url.href, kind: "status",
-                    "the server returned status \(response.status)")
+                alert(response.url, nil, "the server returned status \(response.status)")
             }
             await process(id, response, .handleStatus, record, redirect: nil)
         case .redirect(let target):
-            count(record)
-            let next = self.redirect(
-                frontier.entry(id).payload, asked: response.request, status: response.status, to: target)
+            commitPath.countResponse(record, in: &statistics.counters)
+            let next = reviewer.redirect(
+                frontier.entry(id).payload, sent: response.request, status: response.status, to: target,
+                &statistics)
             await process(id, response, .handleStatus, record, redirect: next)
         case .fail(let failure, let isDeadLetter):
-            counters.warnings.add(.tooManyRedirects(response.url, limit: answers.maxRedirects))
+            statistics.warn(.tooManyRedirects(response.url, limit: answers.maxRedirects))
             let failed = FetchRecord(failure, of: record)
-            if isDeadLetter, context.durable != nil { return bury(id, failed) }
-            count(record)
-            count(failure.kind)
-            if response.parent == nil {
-                note(url: response.url.href, kind: failure.kind.rawValue, failure.message)
-            }
+            if isDeadLetter, policy.keepsDeadLetters { return bury(id, failed) }
+            commitPath.countResponse(record, in: &statistics.counters)
+            statistics.count(failure.kind)
+            if response.parent == nil { alert(response.url, failure.kind, failure.message) }
             response.failure = failure
             await process(id, response, .handleStatus, failed, redirect: nil)
         case .retry(let afterMs, let blocksHost):
@@ -199,20 +199,47 @@ extension CrawlLane {
         pump()
     }
 
+    /// Pauses a host that returns 403 for everything.
+    private func backOff(from url: WebURL, _ block: BlockedHostWatch.Block, at now: LoopInstant) {
+        statistics.warn(.hostBlocked(url, count: block.pageCount, isPersistent: policy.keepsDeadLetters))
+        hold(url, forMs: block.pauseMs, from: now)
+        deadLetter(block.committedPages)
+    }
+
+    /// Dead-letters pages that were done before their host turned out to be blocked.
+    func deadLetter(_ pages: [ForbiddenPage]) {
+        guard !pages.isEmpty else { return }
+        for page in pages {
+            let module = context.modules[page.candidate.payload.moduleIndex].name
+            statistics.meter.count(.deadLetter(module: module, .http4xx))
+        }
+        commitPath.deadLetter(pages)
+    }
+
+    /// Records a host's adaptive delay if it has grown from `penaltyMs`, or has returned to zero.
+    private func notePenalty(_ host: Int, before penaltyMs: Int) {
+        let currentMs = frontier.hosts[host].politeness.penaltyMs
+        guard currentMs > penaltyMs || currentMs == 0 && penaltyMs > 0 else { return }
+        let name = frontier.hosts[host].name
+        commitPath.updateHost(name, &frontier) { $0.penaltyMs = currentMs }
+    }
+
     /// Each page once, with the answer that ends it.
     private func meterAnswer(_ response: borrowing Response, _ id: RequestID, _ step: AnswerMachine.Step) {
         switch step {
         case .retry, .retryLocally, .skip: break
         case .parse, .status, .redirect, .fail:
             let entry = frontier.entry(id)
-            if entry.moduleRetries == 0 { meter.answered(response, module: entry.payload.moduleIndex) }
+            if entry.moduleRetries == 0 {
+                statistics.meter.answered(response, module: entry.payload.moduleIndex)
+            }
         }
     }
 
     /// Whether inputs were dropped since they would come again with this page. Where it fails they are lost
     /// with it, so it is a dead letter whatever the policy says.
     private func isAskedForInputs(_ id: RequestID) -> Bool {
-        context.durable != nil && frontier.entry(id).payload.fallsBackFor > 0
+        policy.keepsDeadLetters && frontier.entry(id).payload.fallsBackFor > 0
     }
 
     private func withInputs(
@@ -241,7 +268,7 @@ extension CrawlLane {
         case .retryLocally(let afterMs):
             retry(id, record, at: now, afterMs: afterMs, after: .machine)
         case .fail(_, let isDeadLetter)
-        where context.durable != nil && (isDeadLetter || isAskedForInputs(id)):
+        where policy.keepsDeadLetters && (isDeadLetter || isAskedForInputs(id)):
             bury(id, record)
         case .fail, .skip, .parse, .status, .redirect:
             await end(id, failure, record)
@@ -255,7 +282,7 @@ extension CrawlLane {
         let record = FetchRecord(failure, fetchMs: 0, at: .now())
         let isLost = failure.kind != .blocked && !wasTried
         let isLetter = isLost || isAskedForInputs(id) || answers.isDeadLetter(failure, progress(id))
-        guard context.durable != nil, isLetter else {
+        guard policy.keepsDeadLetters, isLetter else {
             return await end(id, failure, record)
         }
         bury(id, record)
@@ -271,21 +298,23 @@ extension CrawlLane {
 
     /// Tells the operator of a failure of which the policy says so.
     private func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
-        note(url: url.href, kind: kind?.rawValue ?? "status", message)
+        statistics.note(url: url.href, kind: kind?.rawValue ?? "status", message)
     }
 
-    /// Gives a leased page up as a dead letter, for which a run that keeps nothing has no place.
+    /// Dead-letters a leased page. Only if the policy keeps dead letters.
     private func bury(_ id: RequestID, _ record: FetchRecord) {
-        guard let durable = context.durable, let kind = record.error else {
+        guard policy.keepsDeadLetters, let kind = record.error else {
             preconditionFailure("a dead letter without a place or an error")
         }
         let pending = frontier.entry(id).payload
-        context.events.tell(.failure(eventPage(id), kind, message: record.message))
-        count(kind)
-        weigh(kind, module: pending.moduleIndex)
-        if pending.isStart { note(url: pending.request.url.href, kind: kind.rawValue, record.message) }
+        context.telemetry.events.tell(.failure(eventPage(id), kind, message: record.message))
+        statistics.count(kind)
+        checkErrorLimits(kind, module: pending.moduleIndex)
+        if pending.isStart {
+            statistics.note(url: pending.request.url.href, kind: kind.rawValue, record.message)
+        }
         reviewFailure(id, record, isRecorded: true)
-        settle(id, .dead(kind), record, in: durable)
+        commitPath.fail(id, kind, record, on: self)
     }
 
     /// Puts a leased page back for another try.
@@ -294,33 +323,29 @@ extension CrawlLane {
         after cause: RetryCause = .target
     ) {
         let notBefore = now.advanced(byMs: afterMs)
-        if cause != .machine { counters.retries += 1 }
-        if let kind = record.error { trouble = "\(frontier.entry(id).url.host): \(kind.rawValue)" }
+        if cause != .machine { statistics.counters.retries += 1 }
+        if let kind = record.error { statistics.trouble = "\(frontier.entry(id).url.host): \(kind.rawValue)" }
         if blocksHost { hold(frontier.entry(id).url, forMs: afterMs, from: now) }
-        if let durable = context.durable {
-            noteRetry(id, record, notBeforeMs: afterMs, after: cause, in: durable)
-        }
+        commitPath.recordRetry(id, record, afterMs: afterMs, cause: cause, on: self)
         frontier.retry(id, notBefore: notBefore, after: cause)
         let pending = frontier.entry(id).payload
         let module = context.modules[pending.moduleIndex].name
-        meter.count(.retry(module: module, cause == .module ? .parse : .fetch, record.error))
+        statistics.meter.count(.retry(module: module, cause == .module ? .parse : .fetch, record.error))
         guard context.errorWatch.isHeld(pending.moduleIndex) else { return }
         frontier.leave(id)
-        left(pending)
+        setAside(pending)
     }
 
     /// Refuses a leased page.
     func skip(_ id: RequestID, _ reason: SkipReason) {
         let entry = frontier.entry(id)
-        if entry.payload.isStart { note(entry.url, skipped: reason) }
-        if reason == .trap { counters.warnings.add(.trap(entry.url, isPersistent: context.durable != nil)) }
-        if context.durable != nil, entry.payload.fallsBackFor > 0 {
+        if entry.payload.isStart { statistics.note(seed: entry.url, skipped: reason) }
+        if reason == .trap { statistics.warn(.trap(entry.url, isPersistent: policy.isResumable)) }
+        if isAskedForInputs(id) {
             let failure = FetchFailure(kind: .generate, message: reason.explanation, isRetryable: false)
             return bury(id, FetchRecord(failure, fetchMs: 0, at: .now()))
         }
-        if let durable = context.durable { return settle(id, .filtered(reason), nil, in: durable) }
-        frontier.refuse(id, reason)
-        context.coordinator.removeOutstanding(1)
+        commitPath.filter(id, reason, on: self)
     }
 
     // MARK: The module's turn
@@ -335,16 +360,16 @@ extension CrawlLane {
         let parseContext = parseContext(id, at: response.fetchedAt, fetchMs: response.fetchMs)
         let output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
-        beginTurn(.page(id, record, mark: mark(pending.place.map { .request($0.key) }), turn: turn))
-        let begunAt = meter.parseStart()
+        deadlines.begin(.page(id, record, mark: mark(pending), turn: turn))
+        let begunAt = statistics.meter.parseStart()
         do {
             output = try await run(pending, work, response, parseContext, turn)
-            meter.parsed(pending, since: begunAt)
-            guard endTurn() else { return }
-            if isBrokenOff { return frontier.putBack(id) }
+            statistics.meter.parsed(pending, since: begunAt)
+            guard endCall() else { return }
+            if isAborted { return frontier.putBack(id) }
             if work == .parse { context.errorWatch.succeeded(module: pending.moduleIndex) }
         } catch {
-            guard endTurn() else { return }
+            guard endCall() else { return }
             // It may have heeded its cancellation.
             if isClosing { return frontier.putBack(id) }
             return await moduleFailed(id, error, record)
@@ -369,7 +394,7 @@ extension CrawlLane {
             var output = try await body(response, parseContext)
             for warning in response.extractionWarnings { output.warn(warning) }
             if let fault = response.extractionFault { throw fault }
-            review(&output, of: response, module: module, node: index)
+            reviewer.review(&output, of: response, module: module, node: index)
             return output
         }
         guard let turn else { return try await parse(response) }
@@ -380,22 +405,22 @@ extension CrawlLane {
     func end(_ id: RequestID, _ failure: FetchFailure, _ record: FetchRecord) async {
         if failure.kind == .blocked { return skip(id, .blocked) }
         let pending = frontier.entry(id).payload
-        context.events.tell(.failure(eventPage(id), failure.kind, message: failure.message))
-        count(failure.kind)
-        weigh(failure.kind, module: pending.moduleIndex)
+        context.telemetry.events.tell(.failure(eventPage(id), failure.kind, message: failure.message))
+        statistics.count(failure.kind)
+        checkErrorLimits(failure.kind, module: pending.moduleIndex)
         if pending.isStart {
-            note(url: pending.request.url.href, kind: failure.kind.rawValue, failure.message)
+            statistics.note(url: pending.request.url.href, kind: failure.kind.rawValue, failure.message)
         }
         let node = context.modules[pending.moduleIndex].nodes[pending.nodeIndex]
-        beginTurn(.failure(id, record, mark: mark(pending.place.map { .request($0.key) })))
+        deadlines.begin(.failure(id, record, mark: mark(pending)))
         do {
             let output = try await node.handleFailure(
                 failure, pending.request, parseContext(id, at: record.at, fetchMs: record.fetchMs))
-            guard endTurn() else { return }
-            if isBrokenOff { return frontier.putBack(id) }
+            guard endCall() else { return }
+            if isAborted { return frontier.putBack(id) }
             await deliver(output, id, record, redirect: nil)
         } catch {
-            guard endTurn() else { return }
+            guard endCall() else { return }
             if isClosing { return frontier.putBack(id) }
             bury(id, .parse, "\(error)", record)
         }
@@ -405,8 +430,8 @@ extension CrawlLane {
     /// A module threw: the page is fetched once more, and then given up.
     private func moduleFailed(_ id: RequestID, _ error: any Error, _ record: FetchRecord) async {
         let pending = frontier.entry(id).payload
-        countFault(.parse, module: pending.moduleIndex, node: pending.nodeIndex)
-        if context.archive != nil, await !isFiled(id) { return }
+        statistics.countModuleError(.parse, context.modules[pending.moduleIndex], node: pending.nodeIndex)
+        if context.archive != nil, await !isArchived(id) { return }
         let decision = decideOnModule(id, .parse, at: .now())
         let failure = FetchFailure(kind: .parse, message: "\(error)", isRetryable: false)
         let record = FetchRecord(failure, of: record)
@@ -435,14 +460,14 @@ extension CrawlLane {
     }
 
     /// Goes on with what a module has not given back in its time: again later, and then no more.
-    func takeBack(_ work: ModuleWork) {
+    func takeBack(_ call: ModuleCall) {
+        let timeout = HumanText.duration(ms: context.limits.moduleTimeoutMs)
         let message =
-            "it did not return within \(HumanText.duration(ms: context.moduleTurnMs)): limit what it"
-            + " waits for, or raise crawler.module_locker_ttl"
-        switch work {
-        case .input(let generation, _):
+            "it did not return within \(timeout): limit what it waits for, or raise crawler.module_locker_ttl"
+        switch call {
+        case .input(let input, _):
             if isClosing { return }
-            generationFailed(generation, .hang, message)
+            inputFailed(input, .hang, message)
         case .login(let id): loginFailed(id, message)
         case .failure(let id, let record, _):
             if isClosing { return frontier.putBack(id) }
@@ -462,67 +487,54 @@ extension CrawlLane {
         let pending = frontier.entry(id).payload
         let module = context.modules[pending.moduleIndex]
         let message = "module \"\(module.name)\", step \"\(module.nodes[pending.nodeIndex].key)\": \(reason)"
-        context.events.tell(.failure(eventPage(id), kind, message: message))
-        count(kind)
-        weigh(kind, module: pending.moduleIndex)
-        note(url: pending.request.url.href, kind: kind.rawValue, message)
-        if let durable = context.durable {
-            var record = record
-            record.error = kind
-            record.message = message
-            return settle(id, .dead(kind), record, in: durable)
-        }
-        frontier.bury(id)
-        context.coordinator.removeOutstanding(1)
+        context.telemetry.events.tell(.failure(eventPage(id), kind, message: message))
+        statistics.count(kind)
+        checkErrorLimits(kind, module: pending.moduleIndex)
+        statistics.note(url: pending.request.url.href, kind: kind.rawValue, message)
+        var record = record
+        record.error = kind
+        record.message = message
+        commitPath.fail(id, kind, record, on: self)
     }
 
-    /// Items to the sinks, then requests and inputs to their lanes, then the page is done: what a page led to
-    /// is counted as outstanding before the page itself is not.
+    /// Commits a page, once the archive has its response.
     private func deliver(
         _ output: NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?
     ) async {
-        if context.archive != nil, await !isFiled(id) { return }
+        if context.archive != nil, await !isArchived(id) { return }
         reviewFailure(id, record, isRecorded: !output.items.isEmpty)
-        if let durable = context.durable {
-            return await commit(output, id, record, redirect: redirect, in: durable)
+        await commitPath.commit(
+            ParsedPage(id: id, output: output, record: record, redirect: redirect), on: self)
+    }
+
+    /// Waits until the archive has the page's response. If the write fails, the page stays queued and the run
+    /// ends.
+    private func isArchived(_ id: RequestID) async -> Bool {
+        for receipt in archiver?.takeReceipts(of: id) ?? [] {
+            guard let failure = await receipt.wait() else { continue }
+            frontier.putBack(id)
+            context.coordinator.end(.failed(.sink(failure)))
+            return false
         }
-        let source = itemSource(frontier.entry(id).payload)
-        if !output.items.isEmpty {
-            var items = output.items
-            items.source = source
-            do throws(SinkError) {
-                for sink in context.sinks { try await sink.write(items) }
-            } catch {
-                frontier.putBack(id)
-                return context.coordinator.end(.failed(.sink(error)))
-            }
-            counters.items += output.items.count
-            context.events.tell(.items(eventPage(id), count: output.items.count))
-        }
-        counters.skips.merge(output.skips) { $0 + $1 }
-        counters.warnings.add(contentsOf: output.warnings)
-        let entry = frontier.entry(id)
-        // Before the links, so that none of them is begun here.
-        if output.stopsRun { stopRun() }
-        if let redirect { route(redirect, depth: entry.depth) }
-        if !output.isFinished {
-            let found = candidates(of: output, from: entry, RequestLineages(parent: source.page)).found
-            route(found)
-            if entry.repetition != nil {
-                showTrapGuard(id, discovered: found.filter { frontier.refusal(of: $0) == nil }.map(\.url))
-            }
-        }
-        goOn(onward(from: entry, with: output, record, isRedirected: redirect != nil))
-        frontier.finish(id)
-        context.coordinator.removeOutstanding(1)
+        return true
     }
 
     // MARK: Helpers
 
-    func itemSource(_ pending: PendingRequest) -> ItemBatch.Source {
-        let module = context.modules[pending.moduleIndex]
-        return ItemBatch.Source(
-            run: context.run, page: module.identity(of: pending), hasCrawlFields: module.listsPages)
+    private func reviewFailure(_ id: RequestID, _ record: FetchRecord, isRecorded: Bool) {
+        guard record.error != nil,
+            let warning = reviewer.warning(for: frontier.entry(id).payload, record, isRecorded: isRecorded)
+        else { return }
+        statistics.warn(warning)
+    }
+
+    /// A leased page, as events describe it.
+    func eventPage(_ id: RequestID) -> CrawlEvent.Page {
+        let entry = frontier.entry(id)
+        let module = context.modules[entry.payload.moduleIndex]
+        return CrawlEvent.Page(
+            url: entry.url, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
+            depth: entry.depth)
     }
 
     private func progress(_ id: RequestID) -> AnswerMachine.Progress {
@@ -539,45 +551,7 @@ extension CrawlLane {
             run: context.run, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
-            fieldWatch: entry.moduleRetries == 0 ? context.fieldWatch : nil)
-    }
-
-    /// The request as the downloader gets it: the module's header fields below the request's own.
-    func fetchRequest(_ pending: PendingRequest, isPaced: Bool, isLogin: Bool = false) -> FetchRequest {
-        let request = pending.request
-        let module = context.modules[pending.moduleIndex]
-        var headers = request.headers
-        if !isLogin, module.login != nil,
-            context.coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
-        {
-            let fields = context.logins.headers(pending.moduleIndex)
-            let names = Set(fields.map { $0.name.lowercased() })
-            headers.removeAll { names.contains($0.name.lowercased()) }
-            headers += fields
-        }
-        for field in module.headers {
-            let name = field.name.lowercased()
-            if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
-            if Redirects.isBoundToOrigin(name),
-                !context.coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
-            {
-                continue
-            }
-            headers.append(field)
-        }
-        if let field = request.idempotencyField { headers.append(field) }
-        if context.sessions != nil { addCookies(to: &headers, of: pending) }
-        var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
-        fetch.timeoutMs = request.timeoutMs ?? module.timeoutMs
-        fetch.bodyBytesMax = module.nodes[pending.nodeIndex].bodyBytesMax
-        if fetch.bodyBytesMax == nil, context.archive == nil {
-            fetch.mediaBytesMax = context.review.mediaBytesMax(for: module)
-        }
-        fetch.usesSearchDomains = context.coordinator.isSeedHost(request.url.host)
-        // A request that is sent twice in a row would come without the host's delay; the frontier tries
-        // again.
-        fetch.resendsOverFreshConnection = !isPaced
-        return fetch
+            fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil)
     }
 
     /// Retry-After counts with 429 and 503 alone.

@@ -12,13 +12,13 @@ extension CrawlLane {
 
     /// Resolves a ticket from the runtime's cache, or else with a request. It holds a robots.txt slot.
     func fetchRobots(_ ticket: RobotsTicket) async {
-        guard let client = context.robotsCache else {
+        guard let client = context.politeness.robotsCache else {
             _ = await requestRobots(ticket)
             return
         }
         let key = RobotsCache.Key(
             ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.home.host))
-        switch await client.cache.lookup(key, ttlMs: context.frontierLimits.robotsTtlMs, at: .now()) {
+        switch await client.cache.lookup(key, ttlMs: context.limits.frontier.robotsTtlMs, at: .now()) {
         case .miss:
             client.cache.finish(key, with: await requestRobots(ticket), at: .now())
         case .cancelled:
@@ -38,8 +38,8 @@ extension CrawlLane {
 
     /// Sends a ticket's request and acts on the result. Returns the response if other runs may use it.
     private func requestRobots(_ ticket: RobotsTicket) async -> RobotsCache.Response? {
-        counters.requests += 1
-        inFlight += 1
+        statistics.counters.requests += 1
+        statistics.inFlight += 1
         // What an operator sets for pages is not meant for the file that says which of them may be fetched.
         let machine = OriginRobotsMachine(
             policy: ErrorPolicy(requestMaxRetries: answers.errors.policy.requestMaxRetries))
@@ -49,8 +49,8 @@ extension CrawlLane {
         do throws(FetchError) {
             let download = try await fetch(
                 robotsRequest(ticket), of: nil, requested: departure(of: ticket))
-            inFlight -= 1
-            if context.archive != nil { file(robotsRequest(ticket), download) }
+            statistics.inFlight -= 1
+            context.archive?.add(download, robotsRequest(ticket))
             frontier.robotsFetchEnded(
                 ticket, sentAt: download.timing.requestLeft(before: .now()),
                 isSpared: download.origin == .cache)
@@ -65,11 +65,11 @@ extension CrawlLane {
             if step == .readRules { found.rules = readRules(download) }
             warn(of: step, ticket, reason: "status \(download.status)")
         } catch {
-            inFlight -= 1
+            statistics.inFlight -= 1
             frontier.robotsFetchEnded(ticket, sentAt: .now())
             // The run is being broken off; the origin's pages stay where they are.
             if error.kind == .cancelled { return nil }
-            if error.kind == .dns { meter.count(.lookupFailure) }
+            if error.kind == .dns { statistics.meter.count(.lookupFailure) }
             step = machine.step(ticket, .failed(FetchFailure(error)), random: random.next())
             warn(of: step, ticket, reason: error.message)
         }
@@ -100,7 +100,7 @@ extension CrawlLane {
             ]
             if ticket.url.origin == ticket.home.origin, unreachable.contains(failure.kind) { return }
         }
-        counters.warnings.add(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
+        statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
     private func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
@@ -125,7 +125,7 @@ extension CrawlLane {
         request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         // As for a page: a second request in a row would come without the host's delay.
         request.resendsOverFreshConnection = !frontier.isPaced(hostOf: url)
-        request.timeoutMs = context.frontierLimits.robotsTimeoutMs
+        request.timeoutMs = context.limits.frontier.robotsTimeoutMs
         // One byte more than is read shows that there was more.
         request.bodyBytesMax = RobotsParser.bytesMax + 1
         return request
@@ -156,7 +156,7 @@ extension CrawlLane {
         case .fetch(let next, let afterMs, let blocksHost):
             let now = LoopInstant.now()
             let notBefore = now.advanced(byMs: afterMs)
-            if next.url == ticket.url { counters.retries += 1 }
+            if next.url == ticket.url { statistics.counters.retries += 1 }
             if blocksHost { hold(ticket.url, forMs: afterMs, from: now) }
             send(.ticket(next, notBefore: notBefore), to: owner(of: next.url))
         }
@@ -165,8 +165,8 @@ extension CrawlLane {
     /// Nothing of the URL's host starts for so long, not even in another process.
     func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant) {
         frontier.block(hostOf: url, until: now.advanced(byMs: ms))
-        context.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
-        noteHost(String(url.host)) { host in
+        context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
+        commitPath.updateHost(String(url.host), &frontier) { host in
             let until = WallClockInstant.now().milliseconds + Int64(ms)
             host.blockedUntil = max(
                 host.blockedUntil ?? .init(milliseconds: until), .init(milliseconds: until))
@@ -177,21 +177,10 @@ extension CrawlLane {
     func learn(_ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int) {
         frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
         guard case .rules(let rules) = outcome, let delay = rules.crawlDelay else { return }
-        noteHost(String(home.host)) { host in
-            let ms = min(delay.millisecondsRoundedUp, context.frontierLimits.crawlDelayMaxMs)
+        commitPath.updateHost(String(home.host), &frontier) { host in
+            let ms = min(delay.millisecondsRoundedUp, context.limits.frontier.crawlDelayMaxMs)
             host.crawlDelayMs = max(host.crawlDelayMs, ms)
         }
-    }
-
-    /// Changes what a durable run remembers of a host.
-    func noteHost(_ name: String, _ change: (inout StoredHost) -> Void) {
-        guard let durable = context.durable else { return }
-        var host = hostNotes[name, default: StoredHost()]
-        change(&host)
-        guard hostNotes.updateValue(host, forKey: name) != host else { return }
-        // Writing now would replace the row that is being read. `remember` merges the two.
-        if let index = frontier.hostIndices[name[...]], frontier.hosts[index].isLoading { return }
-        durable.note(name, host)
     }
 
     private func answer(_ download: borrowing Download, _ url: WebURL) -> OriginRobotsMachine.Answer {
@@ -214,7 +203,7 @@ extension CrawlLane {
         download.withBody { body in
             unsafe body.withUnsafeBytes { bytes in
                 unsafe RobotsRules.parse(
-                    bytes.bindMemory(to: UInt8.self).span, productToken: context.productToken)
+                    bytes.bindMemory(to: UInt8.self).span, productToken: context.politeness.productToken)
             }
         }
     }

@@ -30,7 +30,7 @@ extension CrawlLane {
     }
 
     private func persist(_ finding: TrapGuardMachine.Finding, of url: WebURL) {
-        noteHost(String(url.host)) { host in
+        commitPath.updateHost(String(url.host), &frontier) { host in
             switch finding {
             case .closed(let shape):
                 host.closedShapes.append(shape)

@@ -39,7 +39,7 @@ struct LaneMeter {
     private var tallies: [Tally: Int] = [:]
 
     init(_ context: RunContext) {
-        isOn = context.isMetered
+        isOn = context.telemetry.isMetered
         modules = context.modules.map { Module(parses: $0.nodes.map { _ in DurationHistogram() }) }
     }
 
@@ -72,7 +72,8 @@ struct LaneMeter {
         (progress.phases, progress.tallies) = (phases, tallies)
         for (index, counts) in modules.enumerated() {
             let module = context.modules[index]
-            progress.tallies[.robotsPassed(isObeyed: context.obeysRobots(index)), default: 0] += counts.begun
+            progress.tallies[.robotsPassed(isObeyed: context.politeness.obeysRobots(index)), default: 0] +=
+                counts.begun
             for place in counts.answers.indices where counts.answers[place] > 0 {
                 let tally = Tally.answer(module: module.name, statusClass: place % 6, isHTTP2: place >= 6)
                 progress.tallies[tally] = counts.answers[place]

@@ -22,7 +22,7 @@ struct RequestSource {
         (depth, stayDepth, parent) = (page.depth + 1, page.depth, pending.request.url)
     }
 
-    init<Lane>(_ input: CrawlLane<Lane>.Generation) {
+    init(_ input: StepInput) {
         (module, node, laps) = (input.moduleIndex, input.nodeIndex, UInt16(clamping: input.laps))
         (depth, stayDepth, parent) = (input.depth, input.depth, input.parent)
     }
@@ -33,4 +33,5 @@ struct FoundRequests {
     var found: [FrontierCandidate<PendingRequest>] = []
     /// How many were dropped.
     var known = 0
+    var errors: [StepError] = []
 }

@@ -1,30 +1,31 @@
-// Every fetch of a lane: through a proxy of the pool, where the run has one, or by a downloader with a name.
+// What every fetch of a lane waits for: other runs at the same host, and the node's cluster lease.
 
 import MocraFastPath
 
 extension CrawlLane {
-    /// As the lane's own `fetch`. A proxy that the request names goes before the pool's.
+    /// Fetches once no other run of the process keeps the host busy.
     ///
     /// - Parameters:
-    ///   - page: What the fetch is for. It may name another downloader, which goes its own ways, and a
-    ///     session, which keeps its proxy.
-    ///   - module: Whose it is; nil: nobody's, a robots.txt.
+    ///   - page: Nil for a login or a robots.txt.
+    ///   - module: Nil for a robots.txt.
     func fetch(
         _ request: FetchRequest, for page: Request? = nil, of module: Int?,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
-        guard let seat = context.sharedHosts else {
-            return try await fetchAlone(request, for: page, of: module, requested: requested)
+        guard let seat = context.politeness.sharedHosts else {
+            return try await context.fetchRouter.fetch(
+                request, for: page, of: module, on: lane, requested: requested
+            ) { () throws(FetchError) in try checkLease() }
         }
         let host = String(request.url.host)
         // A login waits in its module's time otherwise.
-        let work = turns.ended(worker: LaneWorker.number)
+        let call = deadlines.end()
         let answer = await seat.hosts.begin(
             host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
             waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
         let permit = answer == .begins ? await addressPermit(for: request.url) : nil
         defer { permit?.release() }
-        if let work { beginTurn(work) }
+        if let call { deadlines.begin(call) }
         switch answer {
         case .begins: break
         case .cancelled:
@@ -48,14 +49,17 @@ extension CrawlLane {
                 kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
             )
         }
-        return try await fetchAlone(request, for: page, of: module, requested: requested)
+        return try await context.fetchRouter.fetch(
+            request, for: page, of: module, on: lane, requested: requested
+        ) { () throws(FetchError) in try checkLease() }
     }
 
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
     private func addressPermit(for url: WebURL) async -> AddressLimiter.Permit? {
         let index = frontier.hostIndex(of: url)
         guard let address = frontier.hosts[index].address.value else { return nil }
-        return await context.addressLimiter?.acquire(address, context.addressPlaces.limits)
+        let limits = context.politeness.addressPlaces.limits
+        return await context.politeness.addressLimiter?.acquire(address, limits)
     }
 
     /// Looks the host up each time, because that of a login can be evicted while the login waits.
@@ -72,46 +76,5 @@ extension CrawlLane {
         throw FetchError(
             kind: .cancelled, code: "CANCELLED", message: "the node's cluster lease has expired",
             isRetryable: false)
-    }
-
-    /// As above, where the host is this run's.
-    private func fetchAlone(
-        _ request: FetchRequest, for page: Request?, of module: Int?, requested: (@Sendable () -> Void)?
-    ) async throws(FetchError) -> Download {
-        try checkLease()
-        if let name = page?.downloader {
-            guard let answer = context.downloaders[name] else {
-                throw FetchError(
-                    kind: .config, code: "NO_DOWNLOADER",
-                    message: "no downloader is named \"\(name)\": register it with use(_:named:)",
-                    isRetryable: false)
-            }
-            requested?()
-            return try await FunctionLane.fetch(
-                request, within: request.timeoutMs ?? context.fetchTimeoutMs, answer)
-        }
-        let cache = page?.responseCache ?? module.flatMap { context.modules[$0].responseCache }
-        guard let pool = context.proxies(of: module), request.proxy == .asConfigured else {
-            return try await lane.fetch(request, cache: cache, requested: requested)
-        }
-        let host = request.url.host
-        guard let turn = await pool.take(for: page?.session.map { "\(host) \($0)" } ?? host) else {
-            // Never without one: who uses a pool does not want to be seen. The page is not to blame, so it is
-            // tried again for as long as where this machine is at fault.
-            throw FetchError(
-                kind: .internal, code: "NO_PROXY", message: "no proxy in the pool works", isRetryable: true)
-        }
-        var request = request
-        request.proxy = .through(turn.proxy)
-        do throws(FetchError) {
-            // Taking a proxy may have waited for its rate limit.
-            try checkLease()
-            let download = try await lane.fetch(request, cache: cache, requested: requested)
-            pool.answered(turn, status: download.status, isKept: download.origin == .cache)
-            return download
-        } catch {
-            pool.failed(turn, error)
-            throw error
-        }
     }
 }

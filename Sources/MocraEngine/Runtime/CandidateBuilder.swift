@@ -1,0 +1,181 @@
+import MocraFastPath
+
+/// Tells a `CandidateBuilder` which URLs it can drop as duplicates.
+protocol SeenFilter {
+    /// Announces the fingerprints that `isKnown` is about to be asked for.
+    mutating func prefetch(_ identities: [URLFingerprint?])
+
+    /// Whether the URL was found before, and `depth` is no improvement that matters.
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool
+}
+
+extension FrontierMachine: SeenFilter {
+    /// A dictionary cannot be prefetched.
+    mutating func prefetch(_ identities: [URLFingerprint?]) {}
+}
+
+/// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
+/// and without known duplicates.
+struct CandidateBuilder {
+    private let modules: [CompiledModule]
+    private let rules: URLRules
+    private let politeness: RunPoliteness
+    private let filteredLane: Int?
+    private let laneCount: Int
+
+    /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts.
+    init(_ context: RunContext, filtersOnlyLane filteredLane: Int?) {
+        modules = context.modules
+        rules = context.urlRules
+        politeness = context.politeness
+        self.filteredLane = filteredLane
+        laneCount = context.limits.laneCount
+    }
+
+    /// The candidates for a page's requests and links.
+    func candidates(
+        of output: NodeOutput, from page: RequestEntry<PendingRequest>, _ lineages: RequestLineages,
+        seen: inout some SeenFilter
+    ) -> FoundRequests {
+        let source = RequestSource(page)
+        var result = candidates(output.listedRequests, from: source, lineages, seen: &seen)
+        if let links = output.links { add(links, from: source, to: &result, &seen) }
+        return result
+    }
+
+    func candidates(
+        _ requests: [Request], from source: RequestSource, _ lineages: RequestLineages?,
+        seen: inout some SeenFilter
+    ) -> FoundRequests {
+        var result = FoundRequests()
+        var lineages = lineages
+        for (index, request) in requests.enumerated() {
+            var node = source.node
+            if let key = request.node {
+                guard let index = modules[source.module].nodeIndex(key) else {
+                    result.errors.append(unknownStep(key, of: modules[source.module], request.url))
+                    continue
+                }
+                node = index
+            }
+            var pending = pending(request, node: node, from: source)
+            if request.dontFilter {
+                pending.lineage = lineages?.next(pending.request.identity(namespace: 0), at: index) ?? .root
+            }
+            add(pending, depth: request.isStep ? source.depth : source.stayDepth, to: &result, &seen)
+        }
+        return result
+    }
+
+    /// The candidate for a request that is not canonicalized further, such as a redirect target.
+    func candidate(_ pending: PendingRequest, depth: Int) -> FrontierCandidate<PendingRequest> {
+        let isInScope = isInScope(pending.request.url, module: pending.moduleIndex)
+        return candidate(pending, identity(of: pending), depth: depth, isInScope)
+    }
+
+    /// Most links lead where the crawl has been. Those that are plain references are dropped unparsed.
+    private func add(
+        _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
+        _ seen: inout some SeenFilter
+    ) {
+        let namespace = modules[source.module].namespace
+        let hasFingerprints = rules.canonicalization == .default
+        let isBaseFiltered = isFiltered(links.base)
+        let isBaseInScope = isInScope(links.base, module: source.module)
+        var scratch: [UInt8] = []
+        let identities = links.indices.map { index -> URLFingerprint? in
+            guard hasFingerprints, let url = links.plainFingerprint(at: index, &scratch) else { return nil }
+            return Request.identity(ofGet: url, namespace: namespace)
+        }
+        seen.prefetch(identities)
+        for index in links.indices {
+            guard let identity = identities[index] else {
+                let pending = pending(Request(links[index].url), node: source.node, from: source)
+                add(pending, depth: source.depth, to: &result, &seen)
+                continue
+            }
+            if isBaseFiltered, seen.isKnown(identity, depth: source.depth) {
+                result.known += 1
+            } else {
+                let pending = pending(Request(links.target(at: index)), node: source.node, from: source)
+                result.found.append(candidate(pending, identity, depth: source.depth, isBaseInScope))
+            }
+        }
+    }
+
+    private func add(
+        _ pending: PendingRequest, depth: Int, to result: inout FoundRequests, _ seen: inout some SeenFilter
+    ) {
+        let (identity, url) = (identity(of: pending), pending.request.url)
+        if let identity, isFiltered(url), seen.isKnown(identity, depth: depth) {
+            result.known += 1
+        } else {
+            let isInScope = isInScope(url, module: pending.moduleIndex)
+            result.found.append(candidate(pending, identity, depth: depth, isInScope))
+        }
+    }
+
+    private func isFiltered(_ url: WebURL) -> Bool {
+        filteredLane == nil || RunContext.lane(of: url, count: laneCount) == filteredLane
+    }
+
+    private func pending(_ request: Request, node: Int, from source: RequestSource) -> PendingRequest {
+        var request = request
+        // Credentials in a URL are not sent, and would make two URLs of one.
+        request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
+        var pending = PendingRequest(
+            request: request, moduleIndex: source.module, nodeIndex: node, parent: source.parent)
+        pending.laps = source.laps
+        return pending
+    }
+
+    private func identity(of pending: PendingRequest) -> URLFingerprint? {
+        guard !pending.request.dontFilter else { return nil }
+        return pending.request.identity(namespace: modules[pending.moduleIndex].namespace)
+    }
+
+    private func isInScope(_ url: WebURL, module: Int) -> Bool {
+        modules[module].scope.allows(url.host) || rules.seedScope?.allows(url, module: module) == true
+    }
+
+    private func candidate(
+        _ pending: PendingRequest, _ identity: URLFingerprint?, depth: Int, _ isInScope: Bool
+    ) -> FrontierCandidate<PendingRequest> {
+        let module = pending.moduleIndex
+        let (pending, depth) =
+            identity != nil && isStreamedSeed(pending) ? (seed(for: pending), 0) : (pending, depth)
+        var candidate = FrontierCandidate(
+            url: pending.request.url, identity: identity, depth: depth,
+            priority: Self.saturatingSum(pending.request.priority, modules[module].priority),
+            scope: isInScope ? .any : modules[module].scope, obeysRobots: politeness.obeysRobots(module),
+            parent: pending.parent, payload: pending)
+        // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
+        let isList = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
+        candidate.isLink = pending.parent != nil && !isList
+        return candidate
+    }
+
+    /// Whether a link or a redirect leads to a streamed seed, which may not have been admitted yet.
+    private func isStreamedSeed(_ pending: PendingRequest) -> Bool {
+        guard pending.parent != nil || !pending.redirectChain.isEmpty else { return false }
+        return modules[pending.moduleIndex].scope.seedIndex?.contains(pending.request.url) == true
+    }
+
+    /// The seed that replaces such a request, so that depth and filters do not depend on which came first.
+    private func seed(for pending: PendingRequest) -> PendingRequest {
+        PendingRequest(
+            request: Request(pending.request.url), moduleIndex: pending.moduleIndex, nodeIndex: 0, parent: nil
+        )
+    }
+
+    private func unknownStep(_ key: NodeKey, of module: CompiledModule, _ url: WebURL) -> StepError {
+        let problem = "module \"\(module.name)\" has no step \"\(key)\""
+        return StepError(url: url, message: problem + ": the request must name a workflow step")
+    }
+
+    /// Priorities come from modules, so their sum must not trap.
+    private static func saturatingSum(_ left: Int, _ right: Int) -> Int {
+        let (sum, overflows) = left.addingReportingOverflow(right)
+        return overflows ? (left < 0 ? .min : .max) : sum
+    }
+}

@@ -1,0 +1,135 @@
+import MocraFastPath
+
+/// Records the results of one lane's work, in memory or in a store. The lane does not know which.
+///
+/// Work that a function ends stops counting as outstanding only after the work that it led to is counted.
+/// When a sink or the store fails, the commit path ends the run.
+///
+/// Isolation: the lane that owns it.
+protocol CommitPath: AnyObject {
+    var policy: CommitPolicy { get }
+
+    // MARK: Pages
+
+    /// Finishes a leased page: delivers its items, queues its requests and starts its step inputs.
+    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async
+
+    /// Ends a leased page that must not be fetched.
+    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>)
+
+    /// Ends a leased page that failed.
+    func fail<Lane>(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>)
+
+    /// Records a failed attempt, before the lane queues the page again.
+    func recordRetry<Lane>(
+        _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
+        on lane: isolated CrawlLane<Lane>)
+
+    /// Counts a page's final response, unless its commit does that.
+    func countResponse(_ record: FetchRecord, in counters: inout RunCounters)
+
+    /// Turns pages of one host that were committed as done into dead letters.
+    func deadLetter(_ pages: [ForbiddenPage])
+
+    // MARK: Requests and step inputs
+
+    /// Queues requests of a step input. `isLast` also completes the input. Returns false if the store failed.
+    ///
+    /// - Parameter origins: New origins that may receive the module's credentials.
+    func enqueue<Lane>(
+        _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
+        isLast: Bool, on lane: isolated CrawlLane<Lane>
+    ) async -> Bool
+
+    /// Ends a step input that has no retries left. The page that it came from is fetched again, once.
+    func fail<Lane>(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>)
+
+    /// Queues an operator's URLs as seeds. Returns nil if the run does not support that.
+    ///
+    /// - Parameter refetches: Whether URLs that are already done are fetched again.
+    func add<Lane>(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    ) async throws(StoreError) -> AddedURLs?
+
+    /// Takes URLs that another lane or the store sent.
+    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>)
+
+    func makeSeedFeed(_ seeds: StreamedSeeds, of module: CompiledModule) -> SeedFeed
+
+    // MARK: Hosts
+
+    /// Moves hosts and their URLs in and out of memory. Called after every event.
+    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>)
+
+    /// The frontier dropped a request of a suspended module. It stays queued for a later process.
+    func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier)
+
+    /// The frontier has delayed requests for their module's rate limit.
+    func requestsPostponed(_ frontier: inout LaneFrontier)
+
+    /// Changes what a later process will know about a host.
+    func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void)
+
+    /// Whether a host has queued URLs that are not in memory.
+    func hasStoredURLs(host: String) -> Bool
+
+    /// Loads a host's queued URLs ahead of its turn.
+    func expedite(host: String, _ frontier: inout LaneFrontier)
+
+    // MARK: Other state
+
+    /// Records cookie changes that belong to no page's commit.
+    func save(_ cookies: CookieChanges)
+
+    /// Marks work as inside module code, so that the next process can attribute a crash to it. Returns the
+    /// slot for `clearMark`, or nil if nothing was marked.
+    func mark(_ mark: LeaseMark) -> Int?
+
+    func clearMark(_ slot: Int)
+
+    /// The lane is stopping: its workers must no longer wait for slow sinks.
+    func stop()
+
+    func report(to progress: inout RunProgress)
+}
+
+/// The crawl rules that depend on where a run's state lives.
+struct CommitPolicy: Sendable {
+    /// What happens to queued URLs once the page budget is used.
+    enum PageBudget: Sendable {
+        /// They are filtered, and the run completes.
+        case filtersRest
+        /// They stay queued for a resume with a larger budget, and the run stops.
+        case keepsRest
+    }
+
+    let pageBudget: PageBudget
+    /// Whether a failed page can become a dead letter. Otherwise its step handles the failure.
+    let keepsDeadLetters: Bool
+    /// Whether a later process can continue with interrupted or deferred work.
+    let isResumable: Bool
+    /// Whether the lane's frontier is only a buffer, with the full queue and the seen set elsewhere.
+    let buffersFrontier: Bool
+}
+
+typealias LaneFrontier = FrontierMachine<PendingRequest>
+
+/// A leased page whose module has returned.
+struct ParsedPage {
+    let id: RequestID
+    let output: NodeOutput
+    let record: FetchRecord
+    /// The request for its redirect target.
+    let redirect: PendingRequest?
+}
+
+/// URLs for a lane's frontier, which already count as outstanding. Only its commit path reads them.
+enum FrontierUpdate: Sendable {
+    /// From a lane of an in-memory run.
+    case candidates([FrontierCandidate<PendingRequest>])
+    case delivery(DurableRun.Delivery)
+    /// The store has queued URLs from an earlier process.
+    case resumed
+}

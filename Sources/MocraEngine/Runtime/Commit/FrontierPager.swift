@@ -1,0 +1,140 @@
+import MocraFastPath
+
+/// Moves queued URLs between the store and a lane's frontier, as `FrontierWindowMachine` decides.
+struct FrontierPager {
+    private let durable: DurableRun
+    private let lane: Int
+    private let layout: KeyLayout
+    private let coordinator: RunCoordinator
+    private let errorWatch: ErrorWatch
+    private let politeness: RunPoliteness
+    private var windows: FrontierWindowMachine
+    /// What to read next, once no query is in flight.
+    private var query = FrontierStore.Query()
+    private var isQuerying = false
+    /// The key sequences of suspended modules' rows, which this process no longer counts as outstanding.
+    private var setAsideRows: Set<UInt64> = []
+
+    init(_ durable: DurableRun, lane: Int, _ context: RunContext) {
+        self.durable = durable
+        self.lane = lane
+        layout = durable.frontier.layout
+        coordinator = context.coordinator
+        errorWatch = context.errorWatch
+        politeness = context.politeness
+        windows = FrontierWindowMachine(budget: context.limits.bufferedURLsMax)
+    }
+
+    // MARK: Events from the store
+
+    /// The store has queued URLs from an earlier process.
+    mutating func resume() { windows.resume() }
+
+    /// A commit queued these URLs, or found a shorter path to them.
+    mutating func committed(_ rows: [FrontierStore.Queued], _ frontier: inout LaneFrontier) {
+        for row in rows {
+            if row.isMoved {
+                // It may be settled by now.
+                if windows.holds(row.key) { restore(row, &frontier) }
+            } else if windows.found(row.key) {
+                load(row, &frontier)
+            }
+        }
+    }
+
+    /// The query in flight has returned.
+    mutating func loaded(_ result: FrontierStore.QueryResult, _ frontier: inout LaneFrontier) {
+        for rows in result.rows {
+            let isNew = windows.read(rows.queued.map(\.key), host: rows.host, next: rows.next)
+            for (row, isNew) in zip(rows.queued, isNew) where isNew { load(row, &frontier) }
+            read(windows.more(rows.host), &frontier)
+        }
+        if let page = result.page { windows.scanned(page.hosts, next: page.next) }
+        isQuerying = false
+    }
+
+    // MARK: Events from the lane
+
+    /// Loads waiting hosts if the working set has capacity for them.
+    mutating func refill(_ frontier: inout LaneFrontier) {
+        let readings = windows.promote(standby: frontier.workingSet.waitingCount)
+        if let scan = windows.scan() { query.scan = scan }
+        frontier.workingSet.hasHostsOnDisk = windows.hasWaitingHosts
+        read(readings, &frontier)
+    }
+
+    /// Drops the queued URLs of a host whose visit is over, unless more of them are being read.
+    ///
+    /// - Parameter authRetries: Loses its entries for the dropped requests.
+    mutating func unload(_ host: Int, _ frontier: inout LaneFrontier, authRetries: inout [RequestID: Int]) {
+        let key = layout.hostKey(frontier.hosts[host].name[...])
+        guard !windows.isReading(key) else { return }
+        let requests = frontier.unload(host)
+        if !authRetries.isEmpty { for request in requests { authRetries[request.id] = nil } }
+        windows.unload(key, requests.compactMap { $0.payload.place?.key })
+    }
+
+    /// A request has left memory, so more of its host's URLs may be loaded.
+    mutating func settled(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
+        guard let place = pending.place else { preconditionFailure("a request without a place in the store") }
+        read(windows.settled(place.key), &frontier)
+    }
+
+    /// A suspended module's request has left memory. Its row stays, and may be read again.
+    mutating func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
+        guard let place = pending.place else { return }
+        setAsideRows.insert(place.key.sequence)
+        read(windows.settled(place.key), &frontier)
+    }
+
+    /// URLs that wait for their module's rate limit make way for those that could be fetched.
+    mutating func requestsPostponed(_ frontier: inout LaneFrontier) {
+        for pending in frontier.takeSentAway() {
+            if let place = pending.place, windows.holds(place.key) {
+                read(windows.waits(place.key), &frontier)
+            }
+        }
+    }
+
+    mutating func expedite(host: String, _ frontier: inout LaneFrontier) {
+        read(windows.expedite(layout.hostKey(host[...])), &frontier)
+    }
+
+    func hasStoredURLs(host: String) -> Bool { windows.hasMore(layout.hostKey(host[...])) }
+
+    // MARK: Helpers
+
+    /// Sends readings to the store, with whatever else is due. One query is in flight at a time, because each
+    /// ends the writer's batch.
+    private mutating func read(_ readings: [FrontierWindowMachine.Reading], _ frontier: inout LaneFrontier) {
+        if !readings.isEmpty { query.readings += readings }
+        guard !isQuerying, !query.isEmpty || !frontier.hostsToLoad.isEmpty else { return }
+        swap(&query.hosts, &frontier.hostsToLoad)
+        isQuerying = true
+        durable.read(query, for: lane)
+        query = FrontierStore.Query()
+    }
+
+    private mutating func load(_ row: FrontierStore.Queued, _ frontier: inout LaneFrontier) {
+        if setAsideRows.contains(row.key.sequence) {
+            read(windows.settled(row.key), &frontier)
+        } else if errorWatch.isHeld(row.module) {
+            setAside(row.candidate.payload, &frontier)
+            coordinator.removeOutstanding(1)
+        } else {
+            restore(row, &frontier)
+        }
+    }
+
+    private mutating func restore(_ row: FrontierStore.Queued, _ frontier: inout LaneFrontier) {
+        var notBefore = row.notBefore?.futureLoopInstant
+        // A clock that was set back must not delay a retry for longer than a server may ask.
+        if row.tries != RequestTries() {
+            notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
+        }
+        var candidate = row.candidate
+        candidate.obeysRobots = politeness.obeysRobots(candidate.payload.moduleIndex)
+        frontier.restore(candidate, tries: row.tries, notBefore: notBefore)
+        if notBefore != nil, row.tries == RequestTries() { read(windows.waits(row.key), &frontier) }
+    }
+}

@@ -1,0 +1,80 @@
+import MocraFastPath
+
+/// A write-through cache of the `hosts` table, for the hosts that a lane has in memory.
+struct HostRecords {
+    private let durable: DurableRun
+    private let restartedAt: LoopInstant?
+    private var rows: [String: StoredHost] = [:]
+
+    init(_ durable: DurableRun, restartedAt: LoopInstant?) {
+        self.durable = durable
+        self.restartedAt = restartedAt
+    }
+
+    /// Changes a host's row, and writes it if it differs.
+    mutating func update(
+        _ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void
+    ) {
+        var row = rows[name, default: StoredHost()]
+        change(&row)
+        guard rows.updateValue(row, forKey: name) != row else { return }
+        // Writing now would replace the row that is being read. `loaded` merges the two.
+        if let index = frontier.hostIndices[name[...]], frontier.hosts[index].isLoading { return }
+        durable.note(name, row)
+    }
+
+    /// Charges a fetched page to its host's budget. Returns the row to commit with the page, or nil if the
+    /// host has no budget.
+    mutating func charge(
+        _ entry: RequestEntry<PendingRequest>, _ budget: HostBudget
+    ) -> (name: String, row: StoredHost)? {
+        guard budget.isLimited, entry.starts > 0 else { return nil }
+        let (name, tries) = (String(entry.url.host), entry.tries)
+        var row = rows[name, default: StoredHost()]
+        // A page counts once, with its first fetch.
+        if tries.starts == 1, tries.retries + tries.localRetries + tries.moduleRetries == 0 { row.pages += 1 }
+        row.bytes = budget.bytes
+        row.timeMs = budget.timeMs(at: .now())
+        rows[name] = row
+        return (name, row)
+    }
+
+    /// Takes a host's row from the store, or its absence.
+    mutating func loaded(_ name: String, _ stored: StoredHost?, _ frontier: inout LaneFrontier) {
+        let (moment, instant) = (WallClockInstant.now(), LoopInstant.now())
+        var row = stored ?? StoredHost()
+        let waitMs = row.blockedUntil.map { $0.milliseconds - moment.milliseconds } ?? 0
+        // A clock that was set back must not block a host for longer than a server may ask.
+        let blockMs = min(max(0, Int(waitMs)), RetryAfter.waitMsMax)
+        if waitMs > Int64(blockMs) {
+            row.blockedUntil = WallClockInstant(milliseconds: moment.milliseconds + Int64(blockMs))
+        }
+        var blockedUntil = instant.advanced(byMs: blockMs)
+        if let restartedAt {
+            blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: max(row.crawlDelayMs, row.penaltyMs)))
+        }
+        frontier.remember(name[...], row, blockedUntil: blockedUntil)
+        // A login or a robots.txt that was in flight may have added to the row while it was being read.
+        if let early = rows[name] {
+            row.blockedUntil = [row.blockedUntil, early.blockedUntil].compactMap(\.self).max()
+            row.crawlDelayMs = max(row.crawlDelayMs, early.crawlDelayMs)
+        }
+        rows[name] = stored
+        if row != stored ?? StoredHost() { update(name, &frontier) { $0 = row } }
+    }
+
+    /// Persists what the next visit of an evicted host must know, and drops its row from memory.
+    mutating func evicted(_ host: EvictedHost, _ frontier: inout LaneFrontier) {
+        if host.blockedUntil != nil || host.penaltyMs != rows[host.name]?.penaltyMs ?? 0 {
+            update(host.name, &frontier) { row in
+                row.penaltyMs = host.penaltyMs
+                guard let until = host.blockedUntil else { return }
+                // Both conversions between the clocks round down.
+                let waitMs = Int64(LoopInstant.now().milliseconds(to: until)) + 3
+                row.blockedUntil = WallClockInstant(
+                    milliseconds: WallClockInstant.now().milliseconds + waitMs)
+            }
+        }
+        if rows.removeValue(forKey: host.name) != nil { frontier.hasStoredHosts = true }
+    }
+}

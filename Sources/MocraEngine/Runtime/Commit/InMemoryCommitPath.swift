@@ -1,0 +1,207 @@
+import MocraFastPath
+
+/// The commit path of a run without a store. Items go straight to the sinks, and links to the lane that
+/// owns their host, whose frontier holds the whole queue and seen set.
+final class InMemoryCommitPath: CommitPath {
+    let policy = CommitPolicy(
+        pageBudget: .filtersRest, keepsDeadLetters: false, isResumable: false, buffersFrontier: false)
+
+    private let context: RunContext
+    private let workflow: WorkflowKeeper
+    private let builder: CandidateBuilder
+    private let router: StepRouter
+    private var outOfScope = OutOfScopeHosts()
+
+    init(_ workflow: WorkflowKeeper, lane: Int, _ context: RunContext) {
+        self.context = context
+        self.workflow = workflow
+        builder = CandidateBuilder(context, filtersOnlyLane: lane)
+        router = StepRouter(context, encodesInputs: false)
+    }
+
+    // MARK: Pages
+
+    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async {
+        let source = context.itemSource(lane.frontier.entry(page.id).payload)
+        if !page.output.items.isEmpty {
+            var items = page.output.items
+            items.source = source
+            do throws(SinkError) {
+                for sink in context.sinks { try await sink.write(items) }
+            } catch {
+                lane.frontier.putBack(page.id)
+                return context.coordinator.end(.failed(.sink(error)))
+            }
+            lane.statistics.counters.items += items.count
+            context.telemetry.events.tell(.items(lane.eventPage(page.id), count: items.count))
+        }
+        lane.statistics.count(page.output)
+        let entry = lane.frontier.entry(page.id)
+        // Before the links are queued, so that this lane starts none of them.
+        if page.output.stopsRun { lane.stopRun() }
+        if let redirect = page.redirect { route([builder.candidate(redirect, depth: entry.depth)], on: lane) }
+        if !page.output.isFinished {
+            let candidates = builder.candidates(
+                of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)
+            lane.statistics.count(candidates.errors)
+            route(candidates.found, on: lane)
+            if entry.repetition != nil {
+                let accepted = candidates.found.filter { lane.frontier.refusal(of: $0) == nil }
+                lane.showTrapGuard(page.id, discovered: accepted.map(\.url))
+            }
+            start(router.route(page, from: entry), on: lane)
+        }
+        lane.frontier.finish(page.id)
+        context.coordinator.removeOutstanding(1)
+    }
+
+    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>) {
+        lane.frontier.refuse(id, reason)
+        context.coordinator.removeOutstanding(1)
+    }
+
+    func fail<Lane>(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>
+    ) {
+        lane.frontier.bury(id)
+        context.coordinator.removeOutstanding(1)
+    }
+
+    func countResponse(_ record: FetchRecord, in counters: inout RunCounters) { counters.count(record) }
+
+    // MARK: Requests
+
+    /// This and `add` never suspend, but Swift 6.3.1 crashes on their witnesses unless they are `async`.
+    func enqueue<Lane>(
+        _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
+        isLast: Bool, on lane: isolated CrawlLane<Lane>
+    ) async -> Bool {
+        let candidates = builder.candidates(
+            requests, from: RequestSource(input), lineages, seen: &lane.frontier)
+        lane.statistics.count(candidates.errors)
+        route(candidates.found, on: lane)
+        return true
+    }
+
+    func add<Lane>(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    ) async -> AddedURLs? {
+        nil
+    }
+
+    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>) {
+        guard case .candidates(let candidates) = update else {
+            preconditionFailure("an in-memory run received rows from a store")
+        }
+        var queued = 0
+        for candidate in candidates {
+            let notBefore = candidate.payload.request.notBefore?.futureLoopInstant
+            switch lane.frontier.discover(candidate, notBefore: notBefore) {
+            case .queued: queued += 1
+            case .duplicate: break
+            case .filtered(let reason): count(candidate, filtered: reason, in: &lane.statistics)
+            }
+        }
+        let suspended = context.errorWatch.heldModules
+        if candidates.contains(where: { suspended.contains($0.payload.moduleIndex) }) { lane.setAsideHeld() }
+        context.coordinator.removeOutstanding(candidates.count - queued)
+    }
+
+    func makeSeedFeed(_ seeds: StreamedSeeds, of module: CompiledModule) -> SeedFeed {
+        SeedFeed(seeds, of: module, progress: context.coordinator.seedProgress, durable: nil)
+    }
+
+    func report(to progress: inout RunProgress) { progress.outOfScope = outOfScope }
+
+    /// Sends candidates to the lanes that own their hosts, as one message per lane.
+    private func route<Lane>(
+        _ candidates: [FrontierCandidate<PendingRequest>], on lane: isolated CrawlLane<Lane>
+    ) {
+        guard !candidates.isEmpty else { return }
+        context.coordinator.addOutstanding(candidates.count)
+        let laneCount = lane.peers.count
+        guard laneCount > 1 else { return lane.send(.frontier(.candidates(candidates)), to: lane) }
+        let batches = Dictionary(grouping: candidates) { RunContext.lane(of: $0.url, count: laneCount) }
+        for (owner, batch) in batches { lane.send(.frontier(.candidates(batch)), to: lane.peers[owner]) }
+    }
+
+    private func count(
+        _ candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason,
+        in statistics: inout LaneStatistics
+    ) {
+        if reason == .scope { outOfScope.count(candidate.url.host) }
+        if reason == .trap {
+            let limit = context.limits.frontier.maxURLLength
+            statistics.warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: limit))
+        }
+        if candidate.payload.isStart { statistics.note(seed: candidate, filtered: reason) }
+    }
+
+    // MARK: Step inputs
+
+    func fail<Lane>(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>
+    ) {
+        if !refetchOrigin(of: input, on: lane) {
+            lane.statistics.count(kind)
+            lane.checkErrorLimits(kind, module: input.moduleIndex)
+        }
+        context.coordinator.removeOutstanding(1)
+    }
+
+    private func start<Lane>(_ routed: RoutedInputs, on lane: isolated CrawlLane<Lane>) {
+        lane.statistics.count(routed)
+        for input in routed.inputs {
+            context.coordinator.addOutstanding(1)
+            lane.start(input)
+        }
+        if !routed.held.isEmpty {
+            if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
+            workflow.hold(routed.held)
+        }
+        guard !routed.parts.isEmpty || !routed.followers.isEmpty else { return }
+        let started = workflow.take(routed.parts, routed.followers)
+        if started.late > 0 { lane.statistics.counters.skips[.late, default: 0] += started.late }
+        for task in started.tasks {
+            context.coordinator.addOutstanding(1)
+            do throws(UnreadableInput) {
+                try lane.start(task, at: nil)
+            } catch {
+                lane.statistics.count(.generate)
+                context.coordinator.removeOutstanding(1)
+            }
+        }
+    }
+
+    /// Fetches the page that a failed input came from once more, since the input may have become stale.
+    /// Returns false if that was already tried, or if no page led to the input.
+    private func refetchOrigin<Lane>(of input: StepInput, on lane: isolated CrawlLane<Lane>) -> Bool {
+        guard let origin = input.origin else { return false }
+        let page = origin.page.request.identity(namespace: context.modules[input.moduleIndex].namespace)
+        let step = context.steps.number(module: input.moduleIndex, node: input.nodeIndex)
+        let outcome = workflow.fallBack(step, page, from: origin.at)
+        if outcome == .asksAgain {
+            let request = origin.page.askedAgain(for: input.nodeIndex)
+            route([builder.candidate(request, depth: origin.depth)], on: lane)
+        }
+        return outcome != .isOver
+    }
+
+    // MARK: State that only a later process or a store would need
+
+    func recordRetry<Lane>(
+        _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
+        on lane: isolated CrawlLane<Lane>
+    ) {}
+    func deadLetter(_ pages: [ForbiddenPage]) {}
+    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>) {}
+    func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
+    func requestsPostponed(_ frontier: inout LaneFrontier) {}
+    func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}
+    func hasStoredURLs(host: String) -> Bool { false }
+    func expedite(host: String, _ frontier: inout LaneFrontier) {}
+    func save(_ cookies: CookieChanges) {}
+    func mark(_ mark: LeaseMark) -> Int? { nil }
+    func clearMark(_ slot: Int) {}
+    func stop() {}
+}

@@ -1,0 +1,322 @@
+import MocraFastPath
+
+/// The commit path of a run with a store. Work counts only once it is committed, and new URLs reach their
+/// lane from the store.
+final class PersistentCommitPath: CommitPath {
+    /// With this many queued URLs and workers, nothing waits for one page's links or for its worker.
+    private static let gatheringMin = 256
+
+    let policy = CommitPolicy(
+        pageBudget: .keepsRest, keepsDeadLetters: true, isResumable: true, buffersFrontier: true)
+
+    private let context: RunContext
+    private let durable: DurableRun
+    private let builder: CandidateBuilder
+    private let router: StepRouter
+    private var pager: FrontierPager
+    private var hosts: HostRecords
+    private var submitted: SubmittedURLs
+    private var leases: ModuleLeases?
+
+    init(_ durable: DurableRun, _ board: LeaseBoard?, lane: Int, _ context: RunContext) {
+        self.context = context
+        self.durable = durable
+        builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        router = StepRouter(context, encodesInputs: true)
+        pager = FrontierPager(durable, lane: lane, context)
+        hosts = HostRecords(durable, restartedAt: context.politeness.restartedAt)
+        submitted = SubmittedURLs(context.limits)
+        leases = board.map(ModuleLeases.init)
+    }
+
+    // MARK: Pages
+
+    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async {
+        let entry = lane.frontier.entry(page.id)
+        // Before the links are queued, so that this lane starts none of them.
+        if page.output.stopsRun { lane.stopRun() }
+        let (completion, inputs) = prepare(page, entry, on: lane)
+        if lane.frontier.ledger.queued >= Self.gatheringMin, context.limits.workersMax >= Self.gatheringMin {
+            durable.allowGathering(lane: lane.index)
+        }
+        let commit: DurableRun.Commit
+        do throws(StoreError) {
+            commit = try await durable.complete(completion, on: lane.lane.taskExecutor)
+        } catch {
+            lane.frontier.putBack(page.id)
+            return context.coordinator.end(.failed(.store(error)))
+        }
+        if !page.output.items.isEmpty {
+            context.telemetry.events.tell(.items(lane.eventPage(page.id), count: page.output.items.count))
+        }
+        for (candidate, reason) in commit.refusedStarts {
+            lane.statistics.note(seed: candidate, filtered: reason)
+        }
+        start(inputs, of: commit, on: lane)
+        if entry.repetition != nil {
+            lane.showTrapGuard(page.id, discovered: commit.queued.filter { !$0.isMoved }.map(\.url))
+        }
+        if page.record.status == 403 { lane.deadLetter(lane.blockedHosts.committed(entry, page.record)) }
+        lane.frontier.finish(page.id)
+        pager.settled(entry.payload, &lane.frontier)
+        context.coordinator.removeOutstanding(1)
+        // The page is safe. Slow sinks hold up only the worker.
+        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
+    }
+
+    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>) {
+        let entry = lane.frontier.entry(id)
+        durable.settle(completion(entry, .filtered(reason), nil, on: lane))
+        lane.frontier.refuse(id, reason)
+        pager.settled(entry.payload, &lane.frontier)
+    }
+
+    func fail<Lane>(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>
+    ) {
+        let entry = lane.frontier.entry(id)
+        durable.settle(completion(entry, .dead(kind), record, on: lane))
+        lane.frontier.bury(id)
+        let module = context.modules[entry.payload.moduleIndex].name
+        lane.statistics.meter.count(.deadLetter(module: module, kind))
+        pager.settled(entry.payload, &lane.frontier)
+    }
+
+    func recordRetry<Lane>(
+        _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
+        on lane: isolated CrawlLane<Lane>
+    ) {
+        var completion = completion(lane.frontier.entry(id), .done, record, on: lane)
+        switch cause {
+        case .target: completion.tries.retries += 1
+        case .machine: completion.tries.localRetries += 1
+        case .module: completion.tries.moduleRetries += 1
+        }
+        let dueMs = WallClockInstant.now().milliseconds + Int64(afterMs)
+        durable.retry(completion, notBefore: WallClockInstant(milliseconds: dueMs))
+    }
+
+    /// The store counts the response when it settles the page.
+    func countResponse(_ record: FetchRecord, in counters: inout RunCounters) {}
+
+    func deadLetter(_ pages: [ForbiddenPage]) {
+        guard let host = pages.first?.candidate.url.host else { return }
+        durable.submit(host: host) { frontier, batch throws(StoreError) in
+            for page in pages {
+                try frontier.deadLetter(
+                    done: page.candidate, .http4xx, page.record, tries: page.tries, &batch)
+            }
+            frontier.count(RunCounters(), &batch)
+        }
+    }
+
+    /// Builds a page's transaction. The inputs start once their rows, `completion.tasks`, are committed.
+    private func prepare<Lane>(
+        _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane<Lane>
+    ) -> (completion: DurableRun.Completion, inputs: [StepInput]) {
+        let source = context.itemSource(entry.payload)
+        var candidates = FoundRequests()
+        var routed = RoutedInputs()
+        if !page.output.isFinished {
+            candidates = builder.candidates(
+                of: page.output, from: entry, RequestLineages(parent: source.page), seen: &submitted)
+            routed = router.route(page, from: entry)
+            lane.statistics.count(candidates.errors)
+            lane.statistics.count(routed)
+        }
+        lane.statistics.count(page.output)
+        if let redirect = page.redirect {
+            candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
+        }
+        if !routed.tasks.isEmpty {
+            let origin = FrontierStore.originRow(of: entry, durable.frontier.modules)
+            for index in routed.tasks.indices { routed.tasks[index].origin = origin }
+        }
+        if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
+        var completion = completion(entry, .done, page.record, on: lane)
+        completion.items = page.output.items
+        completion.items.source = source
+        completion.found = lane.frontier.withRefusals(candidates.found)
+        completion.known = candidates.known
+        completion.tasks = routed.tasks
+        completion.parts = routed.parts
+        completion.followers = routed.followers
+        completion.held = routed.held
+        return (completion, routed.inputs)
+    }
+
+    /// What every change to a page carries, including the lane's counters since its last commit.
+    private func completion<Lane>(
+        _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?,
+        on lane: isolated CrawlLane<Lane>
+    ) -> DurableRun.Completion {
+        var completion = DurableRun.Completion(
+            candidate: FrontierCandidate(entry, scope: .any), tries: entry.tries, settlement: settlement,
+            record: record)
+        completion.host = hosts.charge(entry, lane.frontier.hosts[entry.host].budget)
+        completion.delta = lane.statistics.takeCounters()
+        return completion
+    }
+
+    // MARK: Requests
+
+    func enqueue<Lane>(
+        _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
+        isLast: Bool, on lane: isolated CrawlLane<Lane>
+    ) async -> Bool {
+        let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &submitted)
+        lane.statistics.count(candidates.errors)
+        do throws(StoreError) {
+            let refused = try await durable.complete(
+                row(of: input), isLast: isLast, found: lane.frontier.withRefusals(candidates.found),
+                known: candidates.known, origins: origins.sorted(), module: input.moduleIndex,
+                delta: lane.statistics.takeCounters(), on: lane.lane.taskExecutor)
+            for (candidate, reason) in refused { lane.statistics.note(seed: candidate, filtered: reason) }
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
+            return false
+        }
+        return true
+    }
+
+    func add<Lane>(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    ) async throws(StoreError) -> AddedURLs? {
+        // A refetch bypasses the lane's cache as an unfiltered request, and then gets its identity back.
+        let requests = urls.map { url in
+            var request = Request(url)
+            request.dontFilter = refetches
+            return request
+        }
+        let candidates = builder.candidates(requests, from: source, nil, seen: &submitted)
+        let found = candidates.found.map { candidate in
+            var pending = candidate.payload
+            pending.request.dontFilter = false
+            return refetches ? builder.candidate(pending, depth: 0) : candidate
+        }
+        let admission = try await durable.add(
+            lane.frontier.withRefusals(found), known: candidates.known, isAgain: refetches)
+        var added = AddedURLs()
+        added.queued = admission.newCount
+        added.refused = admission.refusedStarts.map { ($0.candidate.url.href, $0.reason) }
+        added.known = urls.count - added.queued - added.refused.count
+        return added
+    }
+
+    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>) {
+        switch update {
+        case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
+        case .resumed: pager.resume()
+        case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
+        case .delivery(.result(let result)):
+            for (name, row) in result.hosts { hosts.loaded(name, row, &lane.frontier) }
+            pager.loaded(result, &lane.frontier)
+        }
+    }
+
+    func makeSeedFeed(_ seeds: StreamedSeeds, of module: CompiledModule) -> SeedFeed {
+        SeedFeed(seeds, of: module, progress: context.coordinator.seedProgress, durable: durable)
+    }
+
+    // MARK: Step inputs
+
+    func fail<Lane>(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>
+    ) {
+        let module = input.moduleIndex
+        let letter = Tally.deadLetter(module: context.modules[module].name, kind)
+        durable.bury(row(of: input), kind, message, delta: lane.statistics.takeCounters()) {
+            lane.post { lane in
+                lane.statistics.meter.count(letter)
+                lane.checkErrorLimits(kind, module: module)
+            }
+        }
+    }
+
+    private func start<Lane>(
+        _ inputs: [StepInput], of commit: DurableRun.Commit, on lane: isolated CrawlLane<Lane>
+    ) {
+        for (var input, place) in zip(inputs, commit.tasks) {
+            input.task = place
+            context.coordinator.addOutstanding(1)
+            lane.start(input)
+        }
+        for (task, place) in commit.started {
+            context.coordinator.addOutstanding(1)
+            do throws(UnreadableInput) {
+                try lane.start(task, at: place)
+            } catch {
+                let letter = Tally.deadLetter(module: error.module, .generate)
+                durable.bury(place, .generate, error.message, delta: lane.statistics.takeCounters()) {
+                    lane.post { $0.statistics.meter.count(letter) }
+                }
+            }
+        }
+    }
+
+    private func row(of input: StepInput) -> StoredTask.Place {
+        guard let place = input.task else { preconditionFailure("a step input without a row") }
+        return place
+    }
+
+    // MARK: Hosts
+
+    /// Complexity: O(1) if no host enters or leaves memory.
+    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>) {
+        for host in lane.frontier.workingSet.finished {
+            pager.unload(host, &lane.frontier, authRetries: &lane.authRetries)
+        }
+        while lane.frontier.hasExcessHosts, let host = lane.frontier.evictHost(at: .now()) {
+            hosts.evicted(host, &lane.frontier)
+            lane.blockedHosts.evict(host.index)
+            lane.statistics.hostTimings.evict(host.index, named: host.name)
+        }
+        pager.refill(&lane.frontier)
+    }
+
+    func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {
+        pager.setAside(pending, &frontier)
+    }
+
+    func requestsPostponed(_ frontier: inout LaneFrontier) { pager.requestsPostponed(&frontier) }
+
+    func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {
+        hosts.update(name, &frontier, change)
+    }
+
+    func hasStoredURLs(host: String) -> Bool { pager.hasStoredURLs(host: host) }
+
+    func expedite(host: String, _ frontier: inout LaneFrontier) { pager.expedite(host: host, &frontier) }
+
+    // MARK: Other state
+
+    func save(_ cookies: CookieChanges) { durable.note(cookies) }
+
+    func mark(_ mark: LeaseMark) -> Int? { leases?.take(mark) }
+
+    func clearMark(_ slot: Int) { leases?.give(back: slot) }
+
+    func stop() { durable.outbox.letPass() }
+
+    /// The engine adds the store's counters once, for all lanes.
+    func report(to progress: inout RunProgress) {}
+}
+
+/// The URLs that a lane has recently submitted to the store, which need not be submitted again.
+private struct SubmittedURLs: SeenFilter {
+    private var cache: SeenCache
+    private let hasDepthLimit: Bool
+
+    init(_ limits: RunLimits) {
+        cache = SeenCache(bytesMax: limits.seenCacheBytes)
+        hasDepthLimit = limits.frontier.maxDepth != nil
+    }
+
+    mutating func prefetch(_ identities: [URLFingerprint?]) { cache.prefetch(identities) }
+
+    /// Records the URL at once: the store applies a lane's commits in order, so later pages may drop it.
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+        guard let knownDepth = cache.record(identity, depth: depth) else { return false }
+        return !hasDepthLimit || knownDepth <= depth
+    }
+}

@@ -1,0 +1,38 @@
+/// Where a run's state lives: the part of the commit path that all lanes share.
+enum RunStorage: Sendable {
+    case inMemory(WorkflowKeeper)
+    /// The board is nil for a store that is not a directory.
+    case persistent(DurableRun, LeaseBoard?)
+
+    func makeCommitPath(lane: Int, _ context: RunContext) -> any CommitPath {
+        switch self {
+        case .inMemory(let workflow): InMemoryCommitPath(workflow, lane: lane, context)
+        case .persistent(let durable, let board): PersistentCommitPath(durable, board, lane: lane, context)
+        }
+    }
+
+    /// The step inputs that wait for approval.
+    var suspensions: SuspensionMeter {
+        switch self {
+        case .inMemory(let workflow): workflow.suspensions
+        case .persistent(let durable, _): durable.suspensions
+        }
+    }
+
+    /// Whether lanes must start no new work, because the disk is nearly full.
+    var isPaused: Bool {
+        guard case .persistent(let durable, _) = self else { return false }
+        return durable.intake?.isPaused ?? false
+    }
+
+    /// Records that the process is alive, so that the next one knows how long hosts have been idle.
+    func heartbeat() {
+        if case .persistent(_, let board) = self { board?.beat(at: .now()) }
+    }
+
+    /// Writes a row of the `meta` table, ahead of the later commits of `host`. An in-memory run needs none.
+    func putMeta(_ key: [UInt8], _ value: [UInt8], host: Substring) {
+        guard case .persistent(let durable, _) = self else { return }
+        durable.submit(host: host) { _, batch in batch.put(.meta, key, value) }
+    }
+}

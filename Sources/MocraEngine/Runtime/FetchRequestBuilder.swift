@@ -1,0 +1,53 @@
+import MocraFastPath
+
+/// Turns a queued request into what the downloader sends, with its module's headers, cookies and limits.
+struct FetchRequestBuilder {
+    private let modules: [CompiledModule]
+    private let coordinator: RunCoordinator
+    private let sessions: RunSessions
+    private let review: PageReview
+    private let hasArchive: Bool
+
+    init(_ context: RunContext) {
+        modules = context.modules
+        coordinator = context.coordinator
+        sessions = context.sessions
+        review = context.urlRules.review
+        hasArchive = context.archive != nil
+    }
+
+    /// - Parameter isPaced: Whether the host has a delay between requests.
+    func request(for pending: PendingRequest, isPaced: Bool, isLogin: Bool = false) -> FetchRequest {
+        let request = pending.request
+        let module = modules[pending.moduleIndex]
+        var headers = request.headers
+        if !isLogin, module.login != nil,
+            coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
+        {
+            let fields = sessions.logins.headers(pending.moduleIndex)
+            let names = Set(fields.map { $0.name.lowercased() })
+            headers.removeAll { names.contains($0.name.lowercased()) }
+            headers += fields
+        }
+        for field in module.headers {
+            let name = field.name.lowercased()
+            if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
+            if Redirects.isBoundToOrigin(name),
+                !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
+            {
+                continue
+            }
+            headers.append(field)
+        }
+        if let field = request.idempotencyField { headers.append(field) }
+        sessions.addCookies(to: &headers, of: pending)
+        var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
+        fetch.timeoutMs = request.timeoutMs ?? module.timeoutMs
+        fetch.bodyBytesMax = module.nodes[pending.nodeIndex].bodyBytesMax
+        if fetch.bodyBytesMax == nil, !hasArchive { fetch.mediaBytesMax = review.mediaBytesMax(for: module) }
+        fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)
+        // An immediate resend would ignore the host's delay, so the frontier retries instead.
+        fetch.resendsOverFreshConnection = !isPaced
+        return fetch
+    }
+}

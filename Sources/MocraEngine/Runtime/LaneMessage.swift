@@ -1,0 +1,16 @@
+import MocraFastPath
+
+/// What the engine, the store or another lane sends to a lane.
+enum LaneMessage: Sendable {
+    case frontier(FrontierUpdate)
+    case input(StepInput)
+    case ticket(RobotsTicket, notBefore: LoopInstant)
+    case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?, ageMs: Int)
+    /// This host may now fetch from its IP address.
+    case served(Int)
+    case orders([String: HostOrder])
+    /// The run's page budget is used, and the remaining URLs are to be filtered.
+    case pageBudgetUsed
+    /// A module has reached its error limit.
+    case moduleSuspended
+}

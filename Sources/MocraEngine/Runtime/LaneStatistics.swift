@@ -1,0 +1,116 @@
+import MocraFastPath
+
+/// A lane's part of the run's progress: counters, metrics, warnings and notices.
+struct LaneStatistics {
+    /// A progress line asks five times a second, and a lane may have millions of hosts.
+    private static let hostSurveyIntervalMs = 5_000
+
+    let startedAt = LoopInstant.now()
+    /// Since the run began, or since `takeCounters`.
+    var counters = RunCounters()
+    var meter: LaneMeter
+    var hostTimings = HostTimings()
+    var inFlight = 0
+    /// As `RunProgress.trouble`.
+    var trouble: String?
+
+    private var notices: [RunNotice] = []
+    private var noticesOmitted = 0
+    private var hostSurvey = (longestMs: 0, blocked: 0, validUntil: LoopInstant(nanoseconds: 0))
+
+    init(_ context: RunContext) { meter = LaneMeter(context) }
+
+    // MARK: Counters
+
+    /// Counts a URL or a step input that ended with a failure.
+    mutating func count(_ kind: ErrorKind) { counters.errors[kind, default: 0] += 1 }
+
+    mutating func count(_ output: NodeOutput) {
+        counters.skips.merge(output.skips) { $0 + $1 }
+        counters.warnings.add(contentsOf: output.warnings)
+    }
+
+    mutating func count(_ errors: [StepError]) {
+        for error in errors {
+            count(.generate)
+            note(url: error.url.href, kind: ErrorKind.generate.rawValue, error.message)
+        }
+    }
+
+    mutating func count(_ routed: RoutedInputs) {
+        count(routed.errors)
+        if routed.overLoopLimit > 0 { counters.skips[.laps, default: 0] += routed.overLoopLimit }
+    }
+
+    /// Counts a failure of a step's own code, whether or not it is retried.
+    mutating func countModuleError(_ kind: ErrorKind, _ module: CompiledModule, node: Int) {
+        meter.count(.moduleError(NodePlace(module: module.name, node: module.nodes[node].key.name), kind))
+    }
+
+    mutating func warn(_ warning: CrawlWarning) { counters.warnings.add(warning) }
+
+    /// Resets the counters, and returns them for a commit.
+    mutating func takeCounters() -> RunCounters {
+        defer { counters = RunCounters() }
+        return counters
+    }
+
+    // MARK: Notices
+
+    mutating func note(url: String, kind: String, _ message: String) {
+        guard notices.count < RunNotice.countMax else {
+            noticesOmitted += 1
+            return
+        }
+        notices.append(RunNotice(url: url, kind: kind, message: message))
+    }
+
+    /// A seed URL was filtered before its fetch.
+    mutating func note(seed url: WebURL, skipped reason: SkipReason) {
+        note(url: url.href, kind: reason.rawValue, reason.explanation)
+    }
+
+    /// A seed URL, or the target of its redirect, was not admitted to the frontier.
+    mutating func note(seed candidate: FrontierCandidate<PendingRequest>, filtered reason: SkipReason) {
+        guard reason == .scope, let from = candidate.payload.redirectChain.last else {
+            return note(seed: candidate.url, skipped: reason)
+        }
+        note(
+            url: from.href, kind: reason.rawValue,
+            "it redirects to \(candidate.url.href), whose host is out of scope: use that URL as the seed,"
+                + " or allow the host \(candidate.url.host)")
+    }
+
+    // MARK: Reports
+
+    /// Complexity: O(hosts).
+    mutating func progress(_ frontier: LaneFrontier, _ context: RunContext) -> RunProgress {
+        var progress = RunProgress()
+        progress.counters = counters
+        progress.ledger = frontier.ledger
+        progress.skips = frontier.skips.merging(counters.skips) { $0 + $1 }
+        progress.inFlight = inFlight
+        meter.report(to: &progress, context)
+        progress.trouble = trouble
+        progress.hosts = frontier.hostsSeen
+        surveyHosts(frontier)
+        progress.longestHostMs = hostSurvey.longestMs
+        progress.blocked = min(hostSurvey.blocked, progress.ledger.queued)
+        progress.notices = notices
+        progress.noticesLeftOut = noticesOmitted
+        progress.slowestHosts = hostTimings.slowest { frontier.hosts[$0].name }
+        return progress
+    }
+
+    private mutating func surveyHosts(_ frontier: LaneFrontier) {
+        let now = LoopInstant.now()
+        guard now >= hostSurvey.validUntil else { return }
+        hostSurvey = (0, 0, now.advanced(byMs: Self.hostSurveyIntervalMs))
+        for index in frontier.hosts.indices {
+            hostSurvey.longestMs = max(hostSurvey.longestMs, frontier.hosts[index].waitMs)
+            if frontier.hosts[index].politeness.isBlocked(at: now) {
+                hostSurvey.blocked += frontier.hosts[index].waitingCount
+            }
+        }
+    }
+}

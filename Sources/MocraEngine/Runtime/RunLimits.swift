@@ -1,0 +1,28 @@
+import MocraFastPath
+
+/// The limits that each lane of a run works within.
+struct RunLimits: Sendable {
+    let laneCount: Int
+    let frontier: FrontierLimits
+    /// Each worker has at most one fetch.
+    let workersMax: Int
+    /// How long a module may have a page or an input before it counts as hung.
+    let moduleTimeoutMs: Int
+    /// Roughly how many queued URLs a lane of a persistent run has in memory.
+    let bufferedURLsMax: Int
+    /// The size of each lane's `SeenCache`.
+    let seenCacheBytes: Int
+
+    init(_ configuration: EngineConfiguration, laneCount: Int, workersMax: Int, frontier: FrontierLimits) {
+        let memoryBytes = configuration.frontier.memoryBudgetMb << 20
+        self.laneCount = laneCount
+        self.frontier = frontier
+        self.workersMax = workersMax
+        moduleTimeoutMs = configuration.crawler.moduleTurnMs
+        bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
+        seenCacheBytes = memoryBytes / 8 / laneCount
+    }
+
+    /// The memory for hosts without queued URLs.
+    var idleHostBytes: Int { bufferedURLsMax * RunContext.heldBytes / 8 }
+}

@@ -1,0 +1,49 @@
+import MocraFastPath
+
+/// The robots.txt settings of a run, and the politeness state that spans its lanes.
+struct RunPoliteness: Sendable {
+    /// The name by which robots.txt addresses this crawler.
+    let productToken: String
+    /// How each module treats a page's own robots directives.
+    let pageRobots: [PageRobotsPolicy]
+    /// Limits the fetches per IP address.
+    let addressPlaces: AddressPlaces
+    /// Limits them across the runs of the process. Nil without a shared runtime.
+    let addressLimiter: AddressLimiter?
+    /// Nil without a shared runtime, and in a run with an archive, which must record robots.txt itself.
+    let robotsCache: RobotsCache.Client?
+    /// Limits the pages per domain. Nil if there is no limit.
+    let domains: DomainBudgets?
+    /// Nil if no other run of the process may crawl the same hosts.
+    let sharedHosts: SharedHostsSeat?
+    /// Since when no host has had a request, if an earlier process had the run.
+    let restartedAt: LoopInstant?
+    /// Whether any module has its own rate limit.
+    let hasModuleRates: Bool
+
+    init(
+        _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
+        robotsCache: RobotsCache.Client?, restartedAt: LoopInstant?
+    ) {
+        let politeness = configuration.politeness
+        let productToken = RunContext.productToken(of: configuration.download.effectiveUserAgent)
+        self.productToken = productToken
+        pageRobots = modules.map { module in
+            PageRobotsPolicy(
+                obeysDirectives: (module.robots ?? politeness.robots) == .obey, productToken: productToken)
+        }
+        // The limit per address must not lower the concurrency that is configured for one host.
+        addressPlaces = AddressPlaces(
+            fetchesMax: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),
+            delayMs: politeness.perAddressDelayMs, restartedAt: restartedAt)
+        addressLimiter = options.runtime?.addresses
+        self.robotsCache = robotsCache
+        domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
+        sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
+        self.restartedAt = restartedAt
+        hasModuleRates = modules.contains { $0.pace != nil }
+    }
+
+    /// Whether robots.txt applies to a module's requests.
+    func obeysRobots(_ module: Int) -> Bool { pageRobots[module].obeysDirectives }
+}

@@ -1,0 +1,84 @@
+import MocraFastPath
+
+/// The cookie jars, session pools and logins that a run's lanes share.
+struct RunSessions: Sendable {
+    /// Nil if no module has sessions.
+    let cookies: SessionCookies?
+    let logins: LoginKeeper
+
+    private let modules: [CompiledModule]
+    /// By module. Nil for a module with one session or none.
+    private let pools: [SessionPoolKeeper?]
+
+    init(_ modules: [CompiledModule], cookies: SessionCookies?) {
+        self.modules = modules
+        self.cookies = cookies
+        logins = LoginKeeper(moduleCount: modules.count)
+        pools = SessionPoolKeeper.all(of: modules, cookies)
+    }
+
+    // MARK: Cookies
+
+    /// Adds the session's cookies to a request's headers. A cookie that the headers already name wins.
+    func addCookies(to headers: inout [HeaderField], of pending: PendingRequest) {
+        guard let cookies, cookies.applies(to: pending.request.url, module: pending.moduleIndex),
+            let field = cookies.field(
+                for: pending.request.url, of: Self.session(of: pending.request, pending.moduleIndex),
+                at: .now())
+        else { return }
+        guard let index = headers.firstIndex(where: { $0.name.lowercased() == "cookie" }) else {
+            return headers.append(HeaderField("Cookie", field))
+        }
+        func name(_ pair: Substring) -> Substring { pair.drop { $0 == " " }.prefix { $0 != "=" } }
+        let given = Set(headers[index].value.split(separator: ";").map(name))
+        for pair in field.split(separator: ";") where !given.contains(name(pair)) {
+            headers[index].value += ";" + (pair.hasPrefix(" ") ? pair : " " + pair)
+        }
+    }
+
+    /// Stores the cookies that a response sets. Returns nil if none changed.
+    func takeCookies(_ response: borrowing Response, module: Int) -> CookieChanges? {
+        guard let cookies else { return nil }
+        if let target = response.redirectTarget, let gates = cookies.gates[module] {
+            gates.redirected(
+                response.url, after: response.redirectChain, to: target,
+                setsCookie: response.header("set-cookie") != nil)
+        }
+        guard cookies.applies(to: response.url, module: module), response.header("set-cookie") != nil
+        else { return nil }
+        var fields: [String] = []
+        response.forEachHeader { name, value in
+            if name.lowercased() == "set-cookie" { fields.append(value) }
+        }
+        return cookies.take(
+            fields, from: response.url, of: Self.session(of: response.request, module),
+            at: response.fetchedAt)
+    }
+
+    // MARK: Session pools
+
+    /// The request with a session from its module's pool, if the module has one.
+    func acquire(for pending: PendingRequest) -> PendingRequest {
+        let module = pending.moduleIndex
+        guard let name = pools[module]?.take(for: pending.request.session) else { return pending }
+        var pending = pending
+        pending.request.session = name
+        cookies?.begin(Self.session(of: pending.request, module), with: modules[module].cookies, at: .now())
+        return pending
+    }
+
+    /// Returns a request's session to its pool after the fetch. `status` is nil if there was no response.
+    ///
+    /// - Returns: Whether the site rejected the session, and the cookies to delete if the session is retired.
+    func release(_ request: Request, module: Int, status: Int?) -> (isRejected: Bool, deleted: CookieChanges?)
+    {
+        guard let pool = pools[module], let name = request.session,
+            let (isRejected, isRetired) = pool.ended(name, status: status)
+        else { return (false, nil) }
+        return (isRejected, isRetired ? cookies?.forget(Self.session(of: request, module)) : nil)
+    }
+
+    private static func session(of request: Request, _ module: Int) -> SessionCookies.Session {
+        SessionCookies.Session(module: module, name: request.session ?? "")
+    }
+}

@@ -1,0 +1,83 @@
+/// The long-lived tasks of one lane. Workers are made on demand, and park when there is no work.
+///
+/// Isolation: the lane that owns it.
+struct WorkerPool {
+    /// A suspended task. A checked continuation would allocate.
+    @safe struct Waiter {
+        let continuation: UnsafeContinuation<Void, Never>
+
+        fileprivate func resume() { unsafe continuation.resume() }
+    }
+
+    /// Workers that wait in a streaming step or a seed feed. They do not count towards the limit.
+    var streamingCount = 0
+
+    private let limit: Int
+    private var tasks: [Int: Task<Void, Never>] = [:]
+    private var nextNumber = 0
+    private var parked: [Waiter] = []
+    /// Workers that are neither parked nor about to resume.
+    private var runningCount = 0
+    /// Workers whose module missed its deadline, with that module if it occupies a parser thread.
+    private var abandoned: [Int: Int?] = [:]
+    private var closer: Waiter?
+
+    init(limit: Int) { self.limit = limit }
+
+    /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
+    mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
+        if let worker = parked.popLast() { return worker.resume() }
+        guard runningCount == tasks.count, tasks.count - streamingCount < limit else { return }
+        // It counts as running from now on, so that one event makes one worker.
+        runningCount += 1
+        tasks[nextNumber] = start(nextNumber)
+        nextNumber += 1
+    }
+
+    /// The worker calls `resumed` when it runs again.
+    mutating func park(_ worker: Waiter) {
+        runningCount -= 1
+        parked.append(worker)
+    }
+
+    mutating func resumed() { runningCount += 1 }
+
+    /// A running worker has ended.
+    mutating func remove(_ number: Int) {
+        runningCount -= 1
+        tasks[number] = nil
+        if tasks.isEmpty { closer.take()?.resume() }
+    }
+
+    // MARK: Hung modules
+
+    /// Cancels a worker that may never return, and frees its place.
+    mutating func abandon(_ number: Int, parserThreadOf module: Int?) {
+        tasks[number]?.cancel()
+        abandoned.updateValue(module, forKey: number)
+        remove(number)
+    }
+
+    /// A worker has finished a job. If it was abandoned meanwhile, it must end: the result is then the
+    /// module that was given to `abandon`.
+    mutating func takeAbandoned(_ number: Int) -> Int?? { abandoned.removeValue(forKey: number) }
+
+    func isAbandoned(_ number: Int) -> Bool { abandoned[number] != nil }
+
+    /// Whether an abandoned worker has not returned yet.
+    var hasAbandoned: Bool { !abandoned.isEmpty }
+
+    // MARK: Closing
+
+    var isEmpty: Bool { tasks.isEmpty }
+
+    /// Cancels all workers, and resumes the parked ones so that they can end.
+    mutating func cancelAll() {
+        for task in tasks.values { task.cancel() }
+        for worker in parked { worker.resume() }
+        parked = []
+    }
+
+    /// Resumes `waiter` when the last worker has ended or was abandoned. The pool must not be empty.
+    mutating func notifyWhenEmpty(_ waiter: Waiter) { closer = waiter }
+}

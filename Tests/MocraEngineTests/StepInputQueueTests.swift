@@ -1,0 +1,38 @@
+import Testing
+
+@testable import MocraEngine
+
+struct StepInputQueueTests {
+    private func input(node: Int, _ value: Int) -> StepInput {
+        StepInput(moduleIndex: 0, nodeIndex: node, value: value, depth: 0)
+    }
+
+    private func drain(_ queue: inout StepInputQueue) -> [Int?] {
+        var values: [Int?] = []
+        while let input = queue.next() { values.append(input.value as? Int) }
+        return values
+    }
+
+    @Test func plainInputsGoBeforeStreams() {
+        var queue = StepInputQueue()
+        queue.add(input(node: 0, 1), isStreaming: false)
+        queue.add(input(node: 1, 2), isStreaming: true)
+        queue.add(input(node: 0, 3), isStreaming: false)
+        #expect(drain(&queue) == [3, 1, 2])
+    }
+
+    @Test func aStreamingStepGetsOneInputAtATime() {
+        var queue = StepInputQueue()
+        queue.add(input(node: 1, 1), isStreaming: true)
+        queue.add(input(node: 1, 2), isStreaming: true)
+        #expect(drain(&queue) == [2])
+        #expect(!queue.hasNext)
+
+        queue.add(input(node: 2, 3), isStreaming: true)
+        #expect(drain(&queue) == [3])
+
+        queue.streamEnded(input(node: 1, 2))
+        #expect(queue.hasNext)
+        #expect(drain(&queue) == [1])
+    }
+}
