@@ -77,7 +77,7 @@ extension Engine {
             let hasPagesLeft = progress.skips[.budget, default: 0] > 0 || progress.seedsUnread > 0
             if context.coordinator.isPageBudgetUsed, hasPagesLeft { return .limited(.maxPages) }
             if context.errorWatch.holdsAny { return .limited(.moduleMaxErrors) }
-            if context.durable?.frontier.absent.isEmpty == false { return .stopped }
+            if context.durable?.frontier.absent.isEmpty == false { return .suspended }
             return progress.suspended > 0 ? .suspended : .completed
         }
     }

@@ -239,7 +239,10 @@ struct CrawlCommand: AsyncParsableCommand {
 
     /// What can be done next with a crawl that is kept in `path`.
     private static func showWaysOn(_ summary: RunSummary, _ plan: CrawlPlan, _ path: String) {
-        if summary.outcome == .suspended {
+        if summary.warnings.contains(where: { $0.code == RunShards.absentWarningCode }) {
+            Terminal.printError("import with: mocra shard import FILE --state \(path)")
+        }
+        if summary.outcome == .suspended, summary.progress.suspended > 0 {
             Terminal.printError("decide with: mocra suspensions --state \(path)")
         }
         if summary.outcome != .completed {
@@ -391,7 +394,6 @@ extension RunSummary {
         // Something is left to do, and a run that goes on does it.
         case .suspended: Ending.limited
         case .limited: Ending.limited
-        case .stopped where warnings.contains { $0.code == RunShards.absentWarningCode }: Ending.limited
         case .stopped: Ending.interrupted
         case .cancelled: Ending.forced
         }

@@ -97,7 +97,7 @@ struct EngineShardTests {
 
         for lanes in [3, 1] {
             let partial = try await crawl(lanes: lanes)
-            #expect(partial.outcome == .stopped && partial.ledger.queued == exported.queued)
+            #expect(partial.outcome == .suspended && partial.ledger.queued == exported.queued)
             #expect(partial.warnings.first { $0.code == "shard_absent" }?.subject == "\(shard)")
         }
         #expect(visits() == before && site.visits.count > allBefore)
@@ -112,6 +112,10 @@ struct EngineShardTests {
     @Test func `a stale, damaged or foreign export changes nothing`() async throws {
         let stale = directory.file("stale.shard")
         _ = try await crawl(lanes: 2, maxPages: 1)
+        let unused = RunShards.shard(ofHost: "typo.test")
+        #expect(
+            refusal { shards throws(StoreError) in try shards.export(unused, to: file) }.contains("no URLs"))
+        #expect(refusal { shards throws(StoreError) in try shards.import(from: state) }.contains("regular"))
         _ = try change { shards throws(StoreError) in try shards.export(shard, to: stale) }
         _ = try await crawl(lanes: 2, maxPages: 80)
         #expect(

@@ -64,6 +64,10 @@ package struct RunShards {
     /// Copies a shard to a new file, which is on disk on return.
     package func export(_ shard: UInt8, to path: String) throws(StoreError) -> Summary {
         try requirePresent(shard)
+        let summary = try summary(of: shard)
+        guard summary != Summary(shard: shard) else {
+            throw .io(path: store.path, reason: "shard \(shard) has no URLs: see `mocra shard ls`")
+        }
         let file = try NewFile(path, mode: 0o600)
         do throws(StoreError) {
             _ = try encode(shard) { piece throws(StoreError) in try file.write(piece.span) }
@@ -77,7 +81,7 @@ package struct RunShards {
             unsafe unlink(path)
             throw error
         }
-        return try summary(of: shard)
+        return summary
     }
 
     /// Deletes the shard that the file is an export of, if the file has exactly its current rows.

@@ -70,6 +70,11 @@ final class ShardFile {
     ///
     /// Errors: `io` with the reason why it is no complete export.
     init(_ path: String) throws(StoreError) {
+        var status = stat()
+        // Opening a FIFO would wait for a writer.
+        guard unsafe stat(path, &status) != 0 || status.st_mode & S_IFMT == S_IFREG else {
+            throw .io(path: path, reason: "it is not a regular file")
+        }
         let name = String(path.split(separator: "/").last ?? "")
         guard let file = try SnapshotFile(FilePaths.folder(of: path), name) else {
             throw .io(path: path, reason: "no such file")

@@ -112,7 +112,11 @@ package final class DeadLetterStore: Sendable {
         _ id: UUIDv7, in batch: inout StoreBatch,
         adding: (DeadLetter, inout StoreBatch) throws(StoreError) -> Void
     ) throws(StoreError) -> Bool {
-        guard !taken.withLock({ $0.contains(id) }), let letter = try letter(id) else { return false }
+        // Claimed before it is read, because several store threads take letters.
+        guard taken.withLock({ $0.insert(id).inserted }) else { return false }
+        var isTaken = false
+        defer { if !isTaken { settled([id]) } }
+        guard let letter = try letter(id) else { return false }
         let mark = batch.mark
         do throws(StoreError) {
             try adding(letter, &batch)
@@ -121,17 +125,19 @@ package final class DeadLetterStore: Sendable {
             throw error
         }
         batch.delete(.dead, DeadLetterRow.key(id))
-        taken.withLock { _ = $0.insert(id) }
+        isTaken = true
         return true
     }
 
     /// Removes a letter, be it readable or not, unless it was taken. Says whether it was there.
     package func remove(_ id: UUIDv7, in batch: inout StoreBatch) throws(StoreError) -> Bool {
         let key = DeadLetterRow.key(id)
-        guard !taken.withLock({ $0.contains(id) }), try store.value(.dead, key) != nil else { return false }
-        batch.delete(.dead, key)
-        taken.withLock { _ = $0.insert(id) }
-        return true
+        guard taken.withLock({ $0.insert(id).inserted }) else { return false }
+        var isTaken = false
+        defer { if !isTaken { settled([id]) } }
+        isTaken = try store.value(.dead, key) != nil
+        if isTaken { batch.delete(.dead, key) }
+        return isTaken
     }
 
     /// The batch in which these were taken is on the disk, or was given up.

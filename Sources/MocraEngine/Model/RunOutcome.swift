@@ -15,7 +15,8 @@ public enum RunOutcome: Sendable, Hashable {
 
     /// Every discovered URL was dealt with.
     case completed
-    /// As above, but inputs of nodes wait for a person: a kept run goes on with them once that is decided.
+    /// Nothing more can be done until a person approves step inputs, or imports a dropped shard. A persistent
+    /// run can then resume.
     case suspended
     /// A limit was reached, so URLs were left or refused.
     case limited(Limit)

@@ -40,6 +40,9 @@ struct PartitionRows {
             found.append(key)
             return true
         }
+        guard found.isEmpty || found.contains(StoredCounts.key) else {
+            throw .corrupt(path: store.path, reason: "meta row \"counts\" is missing")
+        }
         (total, keys) = (found.isEmpty ? nil : sum, found.filter { $0 != StoredCounts.key })
     }
 

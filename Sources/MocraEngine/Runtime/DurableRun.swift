@@ -308,7 +308,8 @@ final class DurableRun: Sendable {
                 }
             }
         }
-        frontier.letters.settled(ids)
+        // Another thread may have claimed the rest.
+        frontier.letters.settled(zip(ids, taken.value ?? []).filter { (try? $1.get()) != nil }.map(\.0))
         return taken.value ?? []
     }
 
