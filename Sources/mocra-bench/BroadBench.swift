@@ -67,7 +67,7 @@ struct BroadBench {
         sample.figures[.peakMiB] = crawler.peakMiB
         sample.figures[.originBusy] = originSeconds / activeSeconds
         if !storeThreads.isEmpty {
-            sample.figures[.storeThreadShare] = storeThreads.values.reduce(0, +) / exit.cpuSeconds
+            sample.figures[.storeThreadShare] = (storeThreads.values.max() ?? 0) / exit.cpuSeconds
         }
         return sample
     }
