@@ -116,13 +116,14 @@ build_release() {
 test_width=8
 
 # run_tests NAME TARGETS [BUILD_DIRECTORY]: runs the built tests of the space-separated targets, or those that
-# match $test_filter. A filter that matches nothing is a failure.
+# match $test_filter, except those that match $test_skip. A filter that matches nothing is a failure.
 run_tests() {
     local targets=$2 log="$logs/$1.log" code=0 line
     mkdir -p "$logs"
     "${3:-.build}/debug/mocraPackageTests.xctest" --testing-library swift-testing \
         --experimental-maximum-parallelization-width "$test_width" \
-        --filter "${test_filter:-^(${targets// /|})\\.}" >"$log" 2>&1 || code=$?
+        --filter "${test_filter:-^(${targets// /|})\\.}" ${test_skip:+--skip "$test_skip"} \
+        >"$log" 2>&1 || code=$?
     while IFS= read -r line; do
         skip "${line#* }"
     done < <(grep -a -E '^[^ ]+ (Test|Suite) .* skipped(: ".*"|[.])$' "$log")

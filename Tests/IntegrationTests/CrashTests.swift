@@ -10,6 +10,7 @@ struct CrashTests {
     private static let pages = environment["MOCRA_CRASH_PAGES"].flatMap { Int($0) } ?? 2_000
     private static let kills = environment["MOCRA_CRASH_KILLS"].flatMap { Int($0) } ?? 3
     private static let seed = environment["MOCRA_CRASH_SEED"].flatMap { UInt64($0) } ?? 511_317
+    private static let isLong = environment["MOCRA_CRASH_KILLS"] != nil
 
     @Test("at random moments loses nothing, doubles nothing and keeps each host's delay")
     func killed() async throws {
@@ -26,7 +27,9 @@ struct CrashTests {
         try await CrashHarness(plan).run()
     }
 
-    @Test("leaves packed files, tables and archives whole as well")
+    @Test(
+        "leaves packed files, tables and archives whole as well",
+        .enabled(if: isLong, "runs in make test-full PART=crash"))
     func allOutputs() async throws {
         let plan = CrashPlan(
             pages: Self.pages / 8, kills: Self.kills, seed: Self.seed, delayMs: 5, hasAllOutputs: true,
@@ -47,7 +50,7 @@ struct CrashTests {
     }
 
     /// A delay that is longer than a start takes, so that what one process asked for counts for the next.
-    @Test("keeps a long delay across its starts")
+    @Test("keeps a long delay across its starts", .enabled(if: isLong, "runs in make test-full PART=crash"))
     func longDelay() async throws {
         let plan = CrashPlan(hosts: 5, pages: 30, kills: Self.kills, seed: Self.seed, delayMs: 400)
         try await CrashHarness(plan).run()

@@ -64,7 +64,12 @@ struct NodeProcess: Sendable {
             try Mocra.binary(), ["run", file], environment: Self.environment.merging(environment) { $1 },
             input: .null, output: .captured)
         let mark = "the API listens at "
-        _ = try await eventually { process.standardError.contains(" is ready") || !process.isRunning }
+        // A cluster member is ready once it holds its lease.
+        let isSettled = try await eventually {
+            [" is ready", "holds its lease"].contains(where: process.standardError.contains)
+                || !process.isRunning
+        }
+        try #require(isSettled, "\(process.standardError)")
         let line = process.standardError.split(separator: "\n").first { $0.contains(mark) }
         let api = try #require(line?.components(separatedBy: mark).last, "\(process.standardError)")
         self.init(process: process, api: api, key: key)

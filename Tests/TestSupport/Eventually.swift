@@ -37,10 +37,14 @@ public func waitUntil(withinMs deadlineMs: Int = 10_000, _ condition: () throws 
 public func eventually(
     withinMs deadlineMs: Int = 60_000, _ condition: @Sendable () async throws -> Bool
 ) async throws -> Bool {
-    let end = monotonicNanoseconds() + UInt64(deadlineMs) * 1_000_000
+    var (waitedNs, last) = (0 as UInt64, monotonicNanoseconds())
     while true {
         if try await condition() { return true }
-        if monotonicNanoseconds() >= end { return false }
+        let now = monotonicNanoseconds()
+        // Other tests can occupy every thread of the cooperative pool. The code under test cannot run then
+        // either, so such a gap counts only in part.
+        (waitedNs, last) = (waitedNs + min(now - last, 500_000_000), now)
+        if waitedNs >= UInt64(deadlineMs) * 1_000_000 { return false }
         // tidy: allow sleep because this is the interval between two looks at the condition.
         try await Task.sleep(nanoseconds: 2_000_000)
     }
