@@ -125,7 +125,7 @@ extension Engine {
     ) async throws(StoreError) -> AddedURLs? {
         let module =
             request.module.map { name in context.modules.firstIndex { $0.name == name } } ?? 0
-        guard let module else { return nil }
+        guard let module, context.durable != nil else { return nil }
         let node = request.node.map { key in
             context.modules[module].nodes.firstIndex { $0.key.name == key }
         }
