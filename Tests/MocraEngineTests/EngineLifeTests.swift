@@ -100,7 +100,8 @@ struct EngineLifeTests {
         #expect(summary.outcome == .stopped)
         #expect(summary.ledger.leased == 0 && summary.ledger.queued > 0 && summary.ledger.isBalanced)
         #expect(summary.pages == site.visits.count, "what was begun was not finished")
-        #expect(summary.items == summary.pages)
+        // While one lane's thread is delayed, another can reach the site's last level, whose links are 404s.
+        #expect(summary.items == summary.statusClasses[2] && summary.items > 20)
     }
 
     @Test func `max_time stops`() async throws {
