@@ -254,6 +254,50 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
+    @Test func aStopLeavesWaitingPagesQueued() async throws {
+        let test = try TestRuntime()
+        let origin = try ScriptedOrigin { _ in [.hold] }
+        let held = try test.start(
+            origin.url(host: 0, "/held"), origin.url(host: 1, "/held"), configure: limit)
+        try #require(try await eventually { origin.requests.count == 2 })
+        let waiting = try test.start(origin.url(host: 2, "/never"), configure: limit)
+        try await waiting.fetches()
+        waiting.engine.stop()
+        let summary = try await waiting.summary
+        #expect(summary.outcome == .stopped && summary.ledger.queued == 1 && origin.requests.count == 2)
+        held.engine.cancel()
+        _ = try await held.summary
+        await test.runtime.close()
+    }
+
+    @Test func retryAfterHoldsForPagesThatWaitForTheAddress() async throws {
+        let (test, mayRespond) = (try TestRuntime(), Locked(false))
+        let origin = try ScriptedOrigin { request in
+            if request.target == "/held" { return [.hold] }
+            return [.awaitCondition { mayRespond.value }]
+                + .html("", status: 429, headers: [("Retry-After", "600")])
+        }
+        let held = try test.start(origin.url(host: 0, "/held"), configure: limit)
+        try #require(try await eventually { origin.requests.count == 1 })
+        let run = try test.start(
+            origin.url(host: 1, "/a"), origin.url(host: 1, "/b"),
+            configure: {
+                limit(&$0)
+                $0.politeness.perHostConcurrency = 2
+                $0.crawler.requestMaxRetries = 1
+            })
+        try #require(
+            try await eventually { await run.engine.progress().inFlight == 2 && origin.requests.count == 2 })
+        mayRespond.set(true)
+        try #require(try await eventually { await run.engine.progress().inFlight == 0 })
+        #expect(origin.requests.count == 2)
+        for run in [held, run] {
+            run.engine.cancel()
+            _ = try await run.summary
+        }
+        await test.runtime.close()
+    }
+
     @Test func theDelayHoldsBetweenRuns() async throws {
         let test = try TestRuntime()
         let origin = try ScriptedOrigin { _ in .html("<h1>Page</h1>") }

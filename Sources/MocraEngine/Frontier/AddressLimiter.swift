@@ -18,7 +18,15 @@ final class AddressLimiter: Sendable {
     private struct Entry {
         var machine = AddressLimitMachine()
         var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+        /// Who may dismiss a waiter, by ticket.
+        var owners: [Int: ObjectIdentifier] = [:]
         var hasTimer = false
+
+        mutating func cancel(_ ticket: Int) -> CheckedContinuation<Bool, Never>? {
+            machine.cancel(ticket: ticket)
+            owners[ticket] = nil
+            return waiters.removeValue(forKey: ticket)
+        }
     }
 
     private struct State {
@@ -30,8 +38,10 @@ final class AddressLimiter: Sendable {
     private let state = Mutex(State())
     private let lastTicket = Atomic<Int>(0)
 
-    /// Waits for a slot at the address. Returns nil if the task is cancelled first.
-    func acquire(_ address: InternetAddress, _ limits: AddressLimitMachine.Limits) async -> Permit? {
+    /// Waits for a slot at the address. Returns nil if the task is cancelled first, or `owner` dismisses it.
+    func acquire(
+        _ address: InternetAddress, _ limits: AddressLimitMachine.Limits, owner: ObjectIdentifier?
+    ) async -> Permit? {
         let permit = Permit(limiter: self, address: address)
         let hasStarted = state.withLock { state in
             let now = LoopInstant.now()
@@ -49,18 +59,23 @@ final class AddressLimiter: Sendable {
                     // Checked under the lock, because the handler may already have found nothing to cancel.
                     guard !Task.isCancelled else { return false }
                     entry.machine.enqueue(ticket: ticket, limits)
-                    entry.waiters[ticket] = continuation
+                    (entry.waiters[ticket], entry.owners[ticket]) = (continuation, owner)
                     return true
                 }
                 if !isQueued { continuation.resume(returning: false) }
             }
         } onCancel: {
-            update(address) { entry in
-                entry.machine.cancel(ticket: ticket)
-                return entry.waiters.removeValue(forKey: ticket)
-            }?.resume(returning: false)
+            update(address) { $0.cancel(ticket) }?.resume(returning: false)
         }
         return isGranted ? permit : nil
+    }
+
+    /// Ends the waits of an owner at the address.
+    func dismissWaiters(of owner: ObjectIdentifier, at address: InternetAddress) {
+        let waiters = update(address) { entry in
+            entry.owners.filter { $0.value == owner }.keys.compactMap { entry.cancel($0) }
+        }
+        for waiter in waiters { waiter.resume(returning: false) }
     }
 
     /// Applies an event, then starts the requests that can start.
@@ -75,6 +90,7 @@ final class AddressLimiter: Sendable {
             let result = event(&entry)
             var action = entry.machine.next(at: now)
             while case .start(let ticket) = action {
+                entry.owners[ticket] = nil
                 if let waiter = entry.waiters.removeValue(forKey: ticket) { started.append(waiter) }
                 action = entry.machine.next(at: now)
             }

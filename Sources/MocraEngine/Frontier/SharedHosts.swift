@@ -139,6 +139,11 @@ public final class SharedHosts: Sendable {
         if isWaitedFor { watch(host) }
     }
 
+    /// When the host's block ends; nil if it is not blocked.
+    func blockedUntil(_ host: String) -> LoopInstant? {
+        state.withLock { $0.hosts[host]?.machine.blockedUntil }.flatMap { $0 > .now() ? $0 : nil }
+    }
+
     /// Nobody asks the host before then: it has said so.
     func block(_ host: String, until instant: LoopInstant) {
         let sentAway = state.withLock { state -> [Waiter] in

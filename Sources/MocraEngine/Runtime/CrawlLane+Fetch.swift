@@ -23,23 +23,21 @@ extension CrawlLane {
         let answer = await seat.hosts.begin(
             host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
             waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
-        let permit = answer == .begins ? await addressPermit(for: request.url) : nil
+        let permit = answer == .begins ? await addressPermit(for: request.url, isPage: page != nil) : nil
         defer { permit?.release() }
         if let call { deadlines.begin(call) }
         switch answer {
         case .begins: break
-        case .cancelled:
-            throw FetchError(
-                kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled", isRetryable: false)
-        case .blocked(let until):
-            frontier.block(hostOf: request.url, until: until)
-            // Of this machine, which costs the page no try.
-            throw FetchError(
-                kind: .internal, code: "HOST_BLOCKED",
-                message: "the host told another run to back off", isRetryable: true)
+        case .cancelled: throw Self.cancellation
+        case .blocked(let until): throw backOff(from: request.url, until: until)
         }
         defer {
             seat.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs)
+        }
+        // The run may have stopped, or the host have sent Retry-After, while this waited for its address.
+        if page != nil, dismissesWaitingPages { throw Self.cancellation }
+        if permit != nil, let until = seat.hosts.blockedUntil(host) {
+            throw backOff(from: request.url, until: until)
         }
         // An operator may have spoken while a page waited. Rules and logins go on: other hosts wait for them.
         let index = frontier.hostIndex(of: request.url)
@@ -54,12 +52,40 @@ extension CrawlLane {
         ) { () throws(FetchError) in try checkLease() }
     }
 
+    /// Ends the waits of pages for their IP address, which leaves them queued. Call it when the lane stops.
+    func dismissWaitingPages() {
+        guard dismissesWaitingPages else { return }
+        for address in awaitedAddresses.keys {
+            context.politeness.addressLimiter?.dismissWaiters(of: ObjectIdentifier(self), at: address)
+        }
+    }
+
+    /// The last pages of a page budget are still fetched.
+    private var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
+
+    private static var cancellation: FetchError {
+        FetchError(
+            kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled", isRetryable: false)
+    }
+
+    /// Blocks the host. The error is a local one, which costs the page no attempt.
+    private func backOff(from url: WebURL, until: LoopInstant) -> FetchError {
+        frontier.block(hostOf: url, until: until)
+        return FetchError(
+            kind: .internal, code: "HOST_BLOCKED", message: "the host told another fetch to back off",
+            isRetryable: true)
+    }
+
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
-    private func addressPermit(for url: WebURL) async -> AddressLimiter.Permit? {
+    private func addressPermit(for url: WebURL, isPage: Bool) async -> AddressLimiter.Permit? {
         let index = frontier.hostIndex(of: url)
-        guard let address = frontier.hosts[index].address.value else { return nil }
-        let limits = context.politeness.addressPlaces.limits
-        return await context.politeness.addressLimiter?.acquire(address, limits)
+        guard let address = frontier.hosts[index].address.value,
+            let limiter = context.politeness.addressLimiter, !(isPage && dismissesWaitingPages)
+        else { return nil }
+        awaitedAddresses[address, default: 0] += 1
+        defer { awaitedAddresses[address] = awaitedAddresses[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        return await limiter.acquire(
+            address, context.politeness.addressPlaces.limits, owner: isPage ? ObjectIdentifier(self) : nil)
     }
 
     /// Looks the host up each time, because that of a login can be evicted while the login waits.

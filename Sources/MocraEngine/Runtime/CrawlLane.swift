@@ -41,6 +41,8 @@ actor CrawlLane<Lane: DownloadLane> {
     /// The run is to stop, because the last page of its budget was chosen.
     private var isBudgetUsed = false
     private(set) var isStopping = false
+    /// The number of fetches that wait for other runs, by IP address.
+    var awaitedAddresses: [InternetAddress: Int] = [:]
     private(set) var isClosing = false
 
     var deadlines: ModuleDeadlines<Lane>
@@ -105,6 +107,7 @@ actor CrawlLane<Lane: DownloadLane> {
         context.coordinator.closeRoom()
         commitPath.stop()
         isStopping = true
+        dismissWaitingPages()
         context.coordinator.laneStopped()
     }
 
