@@ -52,7 +52,7 @@ final class Outbox: Sendable {
         var position: Position
         /// The first rows that this process has not deleted: of all, and of those that it added. Overlapping
         /// range tombstones would cost every reader of the table quadratic time.
-        var undeleted: (all: UInt64, own: UInt64) = (0, 0)
+        var undeleted: (all: UInt64, own: UInt64) = (1, 1)
         var isClosed = false
         /// Lanes begin nothing more, so they need not wait.
         var letsPass = false
@@ -370,7 +370,10 @@ final class Outbox: Sendable {
                     return (state.position, old, state.undeleted)
                 }
                 batch.put(.meta, Self.key, position.bytes)
-                batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))
+                // Even an empty range would make a new run scan the table, with all other runs' tombstones.
+                if old.all < new.all {
+                    batch.deleteRange(.outbox, from: LogRow.key(old.all), below: LogRow.key(new.all))
+                }
                 // What came since is for those that are there.
                 let first = max(openedAt + 1, old.own, new.all)
                 if first < new.own {

@@ -31,7 +31,8 @@ final class StorePartitions: Sendable {
                 switch (state.result, result) {
                 case (.success(let earlier), .success(var sum)):
                     state.pending += sum.transfers.count
-                    sum.queued += earlier.queued
+                    // Appending nothing would still copy the array.
+                    if !earlier.queued.isEmpty { sum.queued += earlier.queued }
                     sum.newCount += earlier.newCount
                     sum.refusedStarts += earlier.refusedStarts
                     sum.started += earlier.started

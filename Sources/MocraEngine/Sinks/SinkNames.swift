@@ -21,9 +21,13 @@ struct SinkNames: Sendable {
 
     /// A sink's own name, or one that an earlier process wrote down.
     func name(_ name: String) -> String {
+        let bytes = name.utf8
         for (path, sign) in folders {
-            if let place = name.firstRange(of: path) {
-                return name[..<place.lowerBound] + sign + name[place.upperBound...]
+            for start in bytes.indices where bytes[start] == UInt8(ascii: ":") {
+                guard bytes[start...].starts(with: path.utf8) else { continue }
+                let rest = bytes[start...].dropFirst(path.utf8.count)
+                return String(decoding: bytes[..<start], as: UTF8.self) + sign
+                    + String(decoding: rest, as: UTF8.self)
             }
         }
         return name

@@ -170,14 +170,14 @@ extension NodeRoutes {
     }
 
     private func status() async -> Status {
-        let table = await office.table
+        let counts = await office.counts
         let runs = pulse.last.runs.values
         let raft = cluster?.report.summary
         return Status(
             nodeId: office.setup.nodeID, name: name, role: raft?.role ?? "single", version: Engine.version,
             uptimeSeconds: Int(Date.now.timeIntervalSince1970 - startedAt),
-            paused: await pausedScopes(), running: table.runningCount,
-            waiting: table.waitingCount, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
+            paused: await pausedScopes(), running: counts.running,
+            waiting: counts.waiting, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
             raft: raft, queue: await tasks?.figures().status)
     }
 

@@ -113,6 +113,9 @@ actor RunOffice: RunDispatcher {
 
     nonisolated var isReplicated: Bool { false }
 
+    /// Cheaper than reading `table`: while a caller holds that, the next change copies every record.
+    var counts: (running: Int, waiting: Int) { (table.runningCount, table.waitingCount) }
+
     /// What runs are made of that begin now.
     nonisolated var setup: Setup { current.withLock { $0 } }
 
