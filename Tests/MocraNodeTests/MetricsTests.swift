@@ -30,12 +30,14 @@ struct MetricsTests {
             follow = ["css:a"]
 
             """, in: TemporaryDirectory())
-        let id = try await node.dispatch("{\"module\": \"titles\", \"account\": \"acme\"}")
-        _ = try await eventually { try await node.run(id).figures.pages == 4 }
+        _ = try await node.dispatch("{\"module\": \"titles\", \"account\": \"acme\"}")
         // The node looks at its runs once a second.
-        _ = try await eventually {
-            try await node.ask("/metrics", key: nil).text.contains("mocra_module_errors_total{")
+        let isCounted = try await eventually {
+            let text = try await node.ask("/metrics", key: nil).text
+            return text.contains("mocra_module_errors_total{")
+                && text.contains("mocra_fetch_requests_total{status_class=\"4xx\"")
         }
+        #expect(isCounted)
         let text = try await node.ask("/metrics", key: nil).text
         let families = Set(
             text.split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }.map { $0.split(separator: " ")[2] }
