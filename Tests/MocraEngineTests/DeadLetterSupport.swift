@@ -43,7 +43,7 @@ private func wholeURL(_ text: String) -> WebURL {
 }
 
 /// A store that fails every write from a certain moment on, as one does whose disk is gone.
-final class FailingStore: Store {
+final class FailingStore: StoreWrapper {
     let inner: any Store
     private let isDown = Locked(false)
     private let count = Locked(0)
@@ -55,32 +55,9 @@ final class FailingStore: Store {
     /// Batches that were written.
     var writes: Int { count.value }
 
-    var path: String { inner.path }
-    var bytesOnDisk: Int { inner.bytesOnDisk }
-    func close() {}
-
     func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
         if isDown.value { throw .full(path: path, reason: "no space left on device") }
         try inner.write(batch, durably: durably)
         count.update { $0 += 1 }
-    }
-
-    func read<Result>(
-        _ table: StoreTable, _ key: borrowing RawSpan, _ body: (RawSpan?) -> Result
-    ) throws(StoreError) -> Result {
-        try inner.read(table, key, body)
-    }
-
-    func read(
-        _ table: StoreTable, keys: borrowing RawSpan, keyBytes: Int, _ body: (Int, RawSpan?) -> Void
-    ) throws(StoreError) {
-        try inner.read(table, keys: keys, keyBytes: keyBytes, body)
-    }
-
-    func scan(
-        _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, reversed: Bool,
-        _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
-    ) throws(StoreError) {
-        try inner.scan(table, from: lower, below: upper, reversed: reversed, visit)
     }
 }

@@ -329,37 +329,3 @@ struct EngineDeadLetterTests {
         #expect(last.errors[.poison] == 1)
     }
 }
-
-/// A store that outlives its close, as a directory does.
-final class Reopened: Store {
-    private let store: MemoryStore
-
-    init(_ store: MemoryStore) { self.store = store }
-
-    var path: String { store.path }
-    var bytesOnDisk: Int { store.bytesOnDisk }
-    func close() {}
-
-    func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
-        try store.write(batch, durably: durably)
-    }
-
-    func read<Result>(
-        _ table: StoreTable, _ key: borrowing RawSpan, _ body: (RawSpan?) -> Result
-    ) throws(StoreError) -> Result {
-        try store.read(table, key, body)
-    }
-
-    func read(
-        _ table: StoreTable, keys: borrowing RawSpan, keyBytes: Int, _ body: (Int, RawSpan?) -> Void
-    ) throws(StoreError) {
-        try store.read(table, keys: keys, keyBytes: keyBytes, body)
-    }
-
-    func scan(
-        _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, reversed: Bool,
-        _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
-    ) throws(StoreError) {
-        try store.scan(table, from: lower, below: upper, reversed: reversed, visit)
-    }
-}

@@ -164,44 +164,21 @@ struct EngineShardTests {
 }
 
 /// Refuses the Nth batch that applies a transfer, and every batch after it.
-private final class CrashingStore: Store {
-    private let store: MemoryStore
+private final class CrashingStore: StoreWrapper {
+    let inner: any Store
     private let deliveriesLeft: PlainLock<Int>
 
     init(_ store: MemoryStore, atDelivery count: Int) {
-        (self.store, deliveriesLeft) = (store, PlainLock(count))
+        (inner, deliveriesLeft) = (store, PlainLock(count))
     }
-
-    var path: String { store.path }
-    var bytesOnDisk: Int { 0 }
-    func close() {}
 
     func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
         var delivers = false
         batch.forEach { kind, table, _, _ in delivers = delivers || kind == .delete && table == .queue }
         let isWritten = deliveriesLeft.withLock { left in
             if delivers { left -= 1 }
-            return left > 0 && (try? store.write(batch, durably: durably)) != nil
+            return left > 0 && (try? inner.write(batch, durably: durably)) != nil
         }
         guard isWritten else { throw .io(path: path, reason: "crashed") }
-    }
-
-    func read<Result>(
-        _ table: StoreTable, _ key: borrowing RawSpan, _ body: (RawSpan?) -> Result
-    ) throws(StoreError) -> Result {
-        try store.read(table, key, body)
-    }
-
-    func read(
-        _ table: StoreTable, keys: borrowing RawSpan, keyBytes: Int, _ body: (Int, RawSpan?) -> Void
-    ) throws(StoreError) {
-        try store.read(table, keys: keys, keyBytes: keyBytes, body)
-    }
-
-    func scan(
-        _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, reversed: Bool,
-        _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
-    ) throws(StoreError) {
-        try store.scan(table, from: lower, below: upper, reversed: reversed, visit)
     }
 }

@@ -138,6 +138,35 @@ struct SharedStoreTests {
         await shared.close()
     }
 
+    @Test func anOutboxWithoutItemsWritesNoRangeTombstone() async throws {
+        final class RangeCounter: StoreWrapper {
+            let inner: any Store = MemoryStore()
+            let ranges = Locked(0)
+
+            func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
+                batch.forEach { kind, _, _, _ in if kind == .deleteRange { ranges.update { $0 += 1 } } }
+                try inner.write(batch, durably: durably)
+            }
+        }
+        let store = RangeCounter()
+        let writer = StoreWriter(store, syncMode: .fsync)
+        let outbox = Outbox(
+            [], of: RunIdentifier(high: 1, low: 2), writer: writer,
+            names: SinkNames(beside: store, below: nil))
+        outbox.close()
+        await outbox.drain { Issue.record("\($0)") }
+        await writer.stop()
+        #expect(try store.value(.meta, Outbox.key) != nil)
+        #expect(store.ranges.value == 0)
+    }
+
+    @Test func sinksAreNamedRelativeToTheStoreAndTheNode() {
+        let names = SinkNames(beside: MemoryStore(), below: "/srv/dätä")
+        #expect(names.name("jsonl:/srv/dätä/é:/a.jsonl") == "jsonl:~/é:/a.jsonl")
+        #expect(names.name("jsonl:gz:/srv/dätä/a") == "jsonl:gz:~/a")
+        #expect(names.name("jsonl:/srv/dätä2/a") == "jsonl:/srv/dätä2/a")
+    }
+
     @Test func aCrawlCannotWriteIntoANodesStore() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }

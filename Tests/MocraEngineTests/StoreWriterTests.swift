@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// A store in memory that can wait and fail, and that counts.
-private final class GatedStore: Store {
+private final class GatedStore: StoreWrapper {
     struct State {
         var batches: [(changes: Int, durably: Bool)] = []
         var failsFrom = Int.max
@@ -16,8 +16,7 @@ private final class GatedStore: Store {
     let isHeld = Atomic<Bool>(false)
 
     var path: String { "(gated)" }
-    var bytesOnDisk: Int { 0 }
-    func close() {}
+    var inner: any Store { memory }
 
     func write(_ batch: StoreBatch, durably: Bool) throws(StoreError) {
         let fails = state.withLock { state in
@@ -27,21 +26,6 @@ private final class GatedStore: Store {
         _ = waitUntil(withinMs: 60_000) { !isHeld.load(ordering: .acquiring) }
         if fails { throw .full(path: path, reason: "test") }
         try memory.write(batch, durably: durably)
-    }
-
-    func read<Result>(
-        _ table: StoreTable, _ key: borrowing RawSpan, _ body: (RawSpan?) -> Result
-    ) throws(StoreError) -> Result { try memory.read(table, key, body) }
-
-    func read(
-        _ table: StoreTable, keys: borrowing RawSpan, keyBytes: Int, _ body: (Int, RawSpan?) -> Void
-    ) throws(StoreError) { try memory.read(table, keys: keys, keyBytes: keyBytes, body) }
-
-    func scan(
-        _ table: StoreTable, from lower: [UInt8], below upper: [UInt8]?, reversed: Bool,
-        _ visit: (RawSpan, RawSpan) throws(StoreError) -> Bool
-    ) throws(StoreError) {
-        try memory.scan(table, from: lower, below: upper, reversed: reversed, visit)
     }
 
     var batches: [Int] { state.withLock { $0.batches.map(\.changes) } }
