@@ -103,22 +103,22 @@ enum PlainHTTPClient {
         return descriptor
     }
 
-    /// Listens on a free port of `host` and answers nothing.
-    static func occupy(_ host: String) throws -> (descriptor: CInt, port: Int) {
+    /// Listens on a port of `host` and answers nothing.
+    static func occupy(_ host: String, port: Int) throws -> CInt {
         let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
         var address = sockaddr_in()
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
+        let length = socklen_t(MemoryLayout<sockaddr_in>.size)
         address.sin_family = sa_family_t(AF_INET)
+        address.sin_port = in_port_t(port).bigEndian
         let isListening =
             unsafe inet_pton(AF_INET, host, &address.sin_addr) == 1
             && withUnsafeMutablePointer(to: &address) { pointer in
                 unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                     unsafe bind(descriptor, $0, length) == 0 && listen(descriptor, 1) == 0
-                        && getsockname(descriptor, $0, &length) == 0
                 }
             }
         guard isListening else { throw ClientError(description: "listen on \(host): errno \(errno)") }
-        return (descriptor, Int(in_port_t(bigEndian: address.sin_port)))
+        return descriptor
     }
 
     static func release(_ descriptor: CInt) {

@@ -2,6 +2,7 @@
 // end.
 import Foundation
 import MocraDemoSite
+import TestSupport
 import Testing
 
 @Suite(.serialized) struct ServerTests {
@@ -236,7 +237,7 @@ import Testing
     // MARK: - Start and end
 
     @Test func aTakenPortIsAnErrorAndIsFreeAfterTheEnd() async throws {
-        let site = try await start()
+        let site = try await start(port: Int(try FreePort.next()))
         let taken = DemoSiteError.portTaken(host: "127.0.0.1", port: site.port)
         await #expect(throws: taken) { try await start(port: site.port) }
         #expect(
@@ -251,7 +252,9 @@ import Testing
     }
 
     @Test func aPortTakenOnALaterHostLeavesNothingOpen() async throws {
-        let (descriptor, port) = try PlainHTTPClient.occupy("127.0.0.3")
+        // A port that the kernel picks for one address may be another test's on 127.0.0.1.
+        let port = Int(try FreePort.next())
+        let descriptor = try PlainHTTPClient.occupy("127.0.0.3", port: port)
         let wide = DemoSiteConfiguration(port: port, hosts: 4, pages: 10, extraPorts: 0)
         await #expect(throws: DemoSiteError.portTaken(host: "127.0.0.3", port: port)) {
             try await DemoSite.start(wide)
