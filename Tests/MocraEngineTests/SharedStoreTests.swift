@@ -161,10 +161,10 @@ struct SharedStoreTests {
     }
 
     @Test func sinksAreNamedRelativeToTheStoreAndTheNode() {
-        let names = SinkNames(beside: MemoryStore(), below: "/srv/dätä")
-        #expect(names.name("jsonl:/srv/dätä/é:/a.jsonl") == "jsonl:~/é:/a.jsonl")
-        #expect(names.name("jsonl:gz:/srv/dätä/a") == "jsonl:gz:~/a")
-        #expect(names.name("jsonl:/srv/dätä2/a") == "jsonl:/srv/dätä2/a")
+        let names = SinkNames(beside: MemoryStore(), below: "/dätä")
+        #expect(names.name("jsonl:/dätä/é:/a.jsonl") == "jsonl:~/é:/a.jsonl")
+        #expect(names.name("jsonl:gz:/dätä/a") == "jsonl:gz:~/a")
+        #expect(names.name("jsonl:/dätä2/a") == "jsonl:/dätä2/a")
     }
 
     @Test func aCrawlCannotWriteIntoANodesStore() async throws {
