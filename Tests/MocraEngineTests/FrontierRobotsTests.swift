@@ -113,6 +113,17 @@ struct FrontierRobotsTests {
         #expect(frontier.machine.ledger.filtered == 1)
     }
 
+    @Test func `a Crawl-delay counts from when its own request was sent`() throws {
+        var frontier = frontier { $0.delayMs = 0 }
+        try frontier.discover("http://a.test/1")
+        let ticket = try frontier.robots()
+        frontier.advance(ms: 400)
+        frontier.machine.robotsFetchEnded(ticket, sentAt: frontier.now)
+        frontier.machine.robotsKnown(
+            rules("User-agent: *\nCrawl-delay: 1\n"), of: ticket.home, at: frontier.now)
+        #expect(frontier.isWaiting(frontier.next(), ms: 1_000))
+    }
+
     @Test func `a Crawl-delay shorter than the configured delay changes nothing`() throws {
         var frontier = frontier()
         try frontier.discover("http://a.test/1")

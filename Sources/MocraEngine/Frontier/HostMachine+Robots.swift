@@ -47,7 +47,11 @@ extension HostMachine {
 
     /// The fetch is over; `sentAt` as for a page. `isSpared`: nobody was asked.
     mutating func robotsEnded(_ home: WebURL, sentAt: LoopInstant?, isSpared: Bool) {
-        guard let index = errandsHolding.firstIndex(of: home) else { return }
+        guard let index = errandsHolding.firstIndex(of: home) else {
+            // A host without a delay is not told when the request leaves, but the file may set a Crawl-delay.
+            if let sentAt, !isSpared { politeness.left(at: sentAt, isFirst: false) }
+            return
+        }
         errandsHolding.remove(at: index)
         if isSpared { politeness.spared() } else { politeness.ended(sentAt: sentAt, hadLeft: false) }
     }
