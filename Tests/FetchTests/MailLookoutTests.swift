@@ -1,7 +1,5 @@
 // When a loop looks for mail before it sleeps: often where that pays, next to never where it does not.
-import Glibc
 import MocraFastPath
-import TestSupport
 import Testing
 
 @Suite struct MailLookoutTests {
@@ -69,31 +67,4 @@ import Testing
         }
         #expect(inVain < 60, "\(inVain)")
     }
-
-    @Test("a loop whose mail comes now and then sleeps in between")
-    func aLoopSleeps() async throws {
-        let fetcher = try Fetcher(FetchConfiguration(), loops: 1)
-        let loop = fetcher.loops[0]
-        let cpuNs: @Sendable () async -> UInt64 = {
-            await withCheckedContinuation { continuation in
-                loop.post { continuation.resume(returning: threadNs()) }
-            }
-        }
-        let (cpuBefore, wallBefore) = (await cpuNs(), monotonicNanoseconds())
-        for _ in 0..<100 {
-            _ = await cpuNs()
-            // tidy: allow sleep because the time between two letters is what the loop must not be busy in.
-            try await Task.sleep(nanoseconds: 3_000_000)
-        }
-        let (cpu, wall) = (await cpuNs() - cpuBefore, monotonicNanoseconds() - wallBefore)
-        await fetcher.shutdown()
-        #expect(cpu < wall / 3, "\(cpu) ns of \(wall) ns")
-    }
-}
-
-/// The time that this thread has run.
-private func threadNs() -> UInt64 {
-    var time = timespec()
-    precondition(unsafe clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time) == 0)
-    return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
 }

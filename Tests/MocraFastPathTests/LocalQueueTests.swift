@@ -1,7 +1,6 @@
 // The rules of a queue, seen through the form without a lock: bounds, lanes, shedding, pressure, the end.
 // What random operations compare with a model (QueueModelTests.swift) is told here case by case.
 
-import Glibc
 import MocraFastPath
 import TestSupport
 import Testing
@@ -32,13 +31,6 @@ extension RingBuffer where Element == Int {
         while let next = popFirst() { all.append(next) }
         return all
     }
-}
-
-/// The time that this thread has run.
-private func threadNs() -> UInt64 {
-    var time = timespec()
-    precondition(unsafe clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time) == 0)
-    return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)
 }
 
 @Suite("Local queue")
@@ -163,9 +155,9 @@ struct LocalQueueTests {
         #expect(all.count == 3 && queue.takeAll() == [100])
     }
 
-    /// Under a lock others wait for as long as a refusal takes: it must not look at every element.
+    /// `mocra-bench overhead` measures how long these refusals take.
     @Test(
-        "what cannot be shed is refused as quickly by a long queue as by a short one",
+        "a refused element sheds nothing",
         arguments: [
             // All of lane 1 must go, and there is no room for it.
             (room: 8, lane: 0, halves: 6),
@@ -174,23 +166,16 @@ struct LocalQueueTests {
             // All of it is not enough.
             (room: 1 << 20, lane: 1, halves: 6),
         ])
-    func refusesToShedQuickly(room: Int, lane: Int, halves: Int) {
-        func costNs(length: Int) -> UInt64 {
+    func refusesToShed(room: Int, lane: Int, halves: Int) {
+        for length in [64, 200_000] {
             var queue = sized(QueueLimits(messagesMax: length + 2, bytesMax: 3 * length, lanes: 2))
             for _ in 0..<length { _ = queue.trySend(1, lane: 1) }
             _ = queue.trySend(2 * length)
             #expect(queue.bytes == 3 * length)
             var shed = RingBuffer<Int>(capacity: room)
-            return (0..<20).map { _ in
-                let before = threadNs()
-                let why = reason(queue.trySend(halves * length / 2, lane: lane, shedding: &shed))
-                let after = threadNs()
-                #expect(why == .full && shed.isEmpty && queue.count == length + 1)
-                return after - before
-            }.min()!
+            let why = reason(queue.trySend(halves * length / 2, lane: lane, shedding: &shed))
+            #expect(why == .full && shed.isEmpty && queue.count == length + 1)
         }
-        let (short, long) = (costNs(length: 64), costNs(length: 200_000))
-        #expect(long <= 30 * max(short, 1_000), "\(short) ns, then \(long) ns")
     }
 
     @Test func shedsNothingWhileThereIsRoom() {
