@@ -15,6 +15,12 @@ struct PackageDependencyOptions: ParsableArguments {
     var isURL: Bool { mocra.prefix { $0 != "/" }.contains(":") }
 
     func validate() throws {
+        guard !mocra.isEmpty else { throw ValidationError("--mocra is empty: expected a git URL or a path") }
+        guard branch != "" else { throw ValidationError("--branch is empty: expected a branch name") }
+        guard !identity.isEmpty, mocra.wholeMatch(of: /[^\/]*:\/*/) == nil else {
+            throw ValidationError(
+                "--mocra \(mocra.debugDescription): the URL must end with the repository's name")
+        }
         guard isURL || (branch == nil && from == nil) else {
             throw ValidationError("--branch and --from need a git URL in --mocra")
         }

@@ -27,6 +27,18 @@ struct NewCommandTests {
     }
 
     @Test(arguments: [
+        ["--mocra", ""], ["--mocra", "https://"], ["--mocra", "file:///tmp/copy/.git"],
+        ["--branch", "", "--mocra", "https://git.test/mocra"],
+    ])
+    func rejectsAnIncompleteDependency(arguments: [String]) async throws {
+        let directory = try TemporaryDirectory()
+        let result = try await new(arguments, in: directory)
+        expectEnded(result, ExitCode.wrongUse)
+        expectOneClearLine(result, mentions: [arguments[0]])
+        #expect(!FileManager.default.fileExists(atPath: directory.file("titles")))
+    }
+
+    @Test(arguments: [
         ["--from", "0.1.0"], ["--mocra", "https://git.test/mocra", "--from", "v1"],
         ["--mocra", "https://git.test/mocra", "--from", "0.1.0", "--branch", "main"],
     ])
