@@ -10,6 +10,7 @@ a session cookie, a dead letter, and partly written JSON Lines, CSV and WARC fil
 
 import contextlib
 import csv
+import fcntl
 import gzip
 import http.server
 import json
@@ -166,6 +167,8 @@ def check(archive):
     check_migration()
 
 
+# Two checkouts take turns at the fixed address.
+fcntl.flock(os.open(tempfile.gettempdir() + "/mocra-stored-data.lock", os.O_CREAT, 0o644), fcntl.LOCK_EX)
 server = http.server.ThreadingHTTPServer((ADDRESS, 18000), Shop)
 threading.Thread(target=server.serve_forever, daemon=True).start()
 here = Path(__file__).resolve().parent
