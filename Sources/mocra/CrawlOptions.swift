@@ -199,7 +199,7 @@ extension CrawlCommand {
         var set: [String] = []
         @Option(
             parsing: .unconditional,
-            help: ArgumentHelp("Number of I/O threads (default: one per core).", valueName: "count"))
+            help: ArgumentHelp("Number of I/O threads (default: one per usable CPU).", valueName: "count"))
         var loops: String?
     }
 
