@@ -69,7 +69,13 @@ struct SharedStoreTests {
         let (first, second) = (try open("a", in: shared), try open("b", in: shared))
         try await shared.commit { _ in }
         let (gate, events) = (DispatchSemaphore(value: 0), Locked<[String]>([]))
-        first.writer.perform { gate.wait() }
+        let isAtGate = Locked(false)
+        first.writer.perform {
+            isAtGate.set(true)
+            gate.wait()
+        }
+        // Otherwise the thread could take some of the following jobs together with the gate.
+        try #require(try await eventually { isAtGate.value })
         first.writer.submit {
             $0.put(.seen, [1], [1])
         } then: {
