@@ -176,8 +176,6 @@ actor CrawlLane<Lane: DownloadLane> {
             if isClosing { return workers.remove(number) }
             // Without a preference the worker would resume by way of the global pool.
             await withTaskExecutorPreference(lane.taskExecutor) {
-                // Entering this closure can suspend, and nothing wakes a worker that parks after `close`.
-                guard !isClosing else { return }
                 unsafe await withUnsafeContinuation { unsafe workers.park(.init(continuation: $0)) }
                 workers.resumed()
             }

@@ -21,13 +21,20 @@ struct WorkerPool {
     /// Workers whose module missed its deadline, with that module if it occupies a parser thread.
     private var abandoned: [Int: Int?] = [:]
     private var closer: Waiter?
+    private var isClosed = false
+    /// Work arrived while all workers were running, and no more could be started.
+    private var hasMissedWake = false
 
     init(limit: Int) { self.limit = limit }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
     mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
         if let worker = parked.popLast() { return worker.resume() }
-        guard runningCount == tasks.count, tasks.count - streamingCount < limit else { return }
+        guard runningCount == tasks.count else { return }
+        guard tasks.count - streamingCount < limit else {
+            hasMissedWake = true
+            return
+        }
         // It counts as running from now on, so that one event makes one worker.
         runningCount += 1
         tasks[nextNumber] = start(nextNumber)
@@ -35,9 +42,12 @@ struct WorkerPool {
     }
 
     /// The worker calls `resumed` when it runs again.
+    ///
+    /// A worker suspends on its way here, so it is resumed at once if it may have missed work or the close.
     mutating func park(_ worker: Waiter) {
         runningCount -= 1
-        parked.append(worker)
+        if isClosed || hasMissedWake { worker.resume() } else { parked.append(worker) }
+        hasMissedWake = false
     }
 
     mutating func resumed() { runningCount += 1 }
@@ -73,6 +83,7 @@ struct WorkerPool {
 
     /// Cancels all workers, and resumes the parked ones so that they can end.
     mutating func cancelAll() {
+        isClosed = true
         for task in tasks.values { task.cancel() }
         for worker in parked { worker.resume() }
         parked = []
