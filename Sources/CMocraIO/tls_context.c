@@ -2,6 +2,7 @@
 // the secrets' log.
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
@@ -14,6 +15,13 @@
 #include "tls_private.h"
 
 #define CRLS_MAX 10000
+
+// By default OpenSSL frees its state in an exit handler, without locks. That corrupts the heap if another
+// thread is still using OpenSSL or is just ending. Only the first call into OpenSSL can turn the handler off,
+// and that call may come from libpq or a broker client, so this runs before main.
+__attribute__((constructor)) static void disable_exit_handler(void) {
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+}
 
 // Loaded once a process: it takes 30 ms.
 static X509_STORE *system_store;
