@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <zlib.h>
 
 #include "mocra_decode.h"
 #include "mocra_http1.h"
@@ -88,6 +89,25 @@ static void compare(uint32_t coding, const outcome *one, const outcome *other) {
     REQUIRE(!same_length || one->bytes.length == other->bytes.length);
 }
 
+// Whether zlib itself rejects the deflate data in a gzip or zlib body, as opposed to a header or checksum.
+// libdeflate accepts some such data, so a gathered body with a correct checksum may still be decoded.
+static bool zlib_rejects_codes(const uint8_t *data, size_t size) {
+    static uint8_t scratch[STEP_BYTES];
+    z_stream stream = {.next_in = (uint8_t *)data, .avail_in = (uInt)size};
+    REQUIRE(inflateInit2(&stream, MAX_WBITS + 32) == Z_OK);
+    int status = Z_OK;
+    while (status == Z_OK) {
+        stream.next_out = scratch;
+        stream.avail_out = sizeof(scratch);
+        status = inflate(&stream, Z_NO_FLUSH);
+        if (status == Z_STREAM_END) status = inflateReset(&stream);
+    }
+    bool rejects = status == Z_DATA_ERROR &&
+                   (strstr(stream.msg, "invalid") != NULL || strstr(stream.msg, "too many") != NULL);
+    inflateEnd(&stream);
+    return rejects;
+}
+
 // Ways to give the same body: whole, in pieces, and gathered with and without its length.
 static void check(mocra_decoder_options with, const uint8_t *data, size_t size, size_t step) {
     outcome outcomes[4] = {0};
@@ -100,9 +120,15 @@ static void check(mocra_decoder_options with, const uint8_t *data, size_t size, 
     outcomes[2].status = decode(&with, data, size, step, &outcomes[2].bytes);
     with.expected = size;
     outcomes[3].status = decode(&with, data, size, all, &outcomes[3].bytes);
-    for (int i = 1; i < 4; i++) compare(with.coding, &outcomes[0], &outcomes[i]);
-    // Gathered or whole it is the same call, so that bombs agree, too.
-    REQUIRE(outcomes[0].status == outcomes[3].status);
+    compare(with.coding, &outcomes[0], &outcomes[1]);
+    if (is_exact(with.coding) && outcomes[0].status == MOCRA_ERR_DECODE && outcomes[3].status == MOCRA_OK) {
+        REQUIRE(zlib_rejects_codes(data, size));
+        compare(with.coding, &outcomes[2], &outcomes[3]);
+    } else {
+        for (int i = 2; i < 4; i++) compare(with.coding, &outcomes[0], &outcomes[i]);
+        // Gathered or whole it is the same call, so that bombs agree, too.
+        REQUIRE(outcomes[0].status == outcomes[3].status);
+    }
     REQUIRE(outcomes[2].status == outcomes[3].status || !is_exact(with.coding));
     for (int i = 0; i < 4; i++) mocra_bytes_free(&outcomes[i].bytes);
 }

@@ -112,7 +112,7 @@ enum ArrowChecks {
         ),
         ("ares", ["Sources/CMocraIO/dns_query.c", "Sources/CCares/shim.h"]),
         ("nghttp2", ["Sources/CMocraIO/http2.h", "Sources/CNghttp2/shim.h", "perf/peers/raft_client.c"]),
-        ("zlib", ["Sources/CMocraIO/decode_zlib.c", "Sources/CZlib/shim.h"]),
+        ("zlib", ["Sources/CMocraIO/decode_zlib.c", "Sources/CZlib/shim.h", "Tests/Fuzz/decode_fuzzer.c"]),
         ("brotli/", ["Sources/CMocraIO/decode_brotli.c", "Sources/CBrotli/shim.h"]),
         ("zstd", ["Sources/CMocraIO/decode_zstd.c", "Sources/CZstd/shim.h"]),
         (
