@@ -7,7 +7,7 @@ struct AllCommand: AsyncParsableCommand {
         discussion: """
             Runs the workloads of site, broad and runs, and lists the project's targets beside the figures. \
             A target with × is a ratio against wget2 for the site, and otherwise against version 0.1.0. \
-            The workloads seeds-10m and broad-long run only when --only names them.
+            Broad crawls whose targets are not ratios run for one round.
 
             Examples:
               mocra-bench all --against old/mocra
@@ -19,6 +19,7 @@ struct AllCommand: AsyncParsableCommand {
         case sitePersistent = "site-persistent"
         case broadTLS = "broad-tls"
         case broad
+        case broadMixed = "broad-mixed"
         case politeness
         case seeds = "seeds-1m"
         case runs
@@ -27,20 +28,26 @@ struct AllCommand: AsyncParsableCommand {
         case broadLong = "broad-long"
     }
 
+    /// The web for which the targets of the broad crawl are stated.
+    private static let uniformWeb = BroadWeb(domains: 64, slowPercent: 0, deadPercent: 0, isUniform: true)
+
     @Option(help: ArgumentHelp("Run only this workload. Repeatable.", valueName: "workload"))
     var only: [Name] = []
-    @Option(help: "Duration of each broad crawl; broad-long takes 20 times as long.")
+    @Flag(help: "Also run seeds-10m and broad-long.")
+    var long = false
+    @Option(help: "Duration of each broad crawl; politeness takes 5 times as long, and broad-long 20 times.")
     var seconds = 60
     @OptionGroup var site: SiteOptions
     @OptionGroup var options: CrawlBenchOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("seconds", seconds, in: 2...3_600)
+        guard only.isEmpty || !long else { throw ValidationError("--long and --only cannot be combined.") }
     }
 
     func run() async throws {
-        let names = only.isEmpty ? Name.allCases.filter { $0 != .manySeeds && $0 != .broadLong } : only
-        try await options.run(names.map(workload))
+        let all = Name.allCases.filter { long || ($0 != .manySeeds && $0 != .broadLong) }
+        try await options.run((only.isEmpty ? all : only).map(workload))
     }
 
     private func workload(_ name: Name) throws -> CrawlWorkload {
@@ -63,21 +70,31 @@ struct AllCommand: AsyncParsableCommand {
         case .concurrentRuns:
             return RunsBench(options: options, holdsRuns: true).workload(targets: [.peakMiB: memory])
         case .broadTLS:
+            broad.web = Self.uniformWeb
             broad.web.usesTLS = true
+        case .broadMixed:
+            broad.web.usesTLS = true
+            targets = [:]
         case .broad:
+            broad.web = Self.uniformWeb
             targets[.peakMiB] = memory
             targets[.storeThreadShare] = "≤ 0.1"
         case .politeness:
-            (broad.web.hosts, broad.seeds) = (10_000, 10_000)
-            targets = [.earlyRequests: "0", .longestWaitSeconds: "no host starves"]
-        case .seeds, .manySeeds:
-            broad.seeds = name == .seeds ? 1_000_000 : 10_000_000
-            broad.web.hosts = broad.seeds
+            // Long enough for every host to have a turn.
+            (broad.web.hosts, broad.seeds, broad.seconds) = (10_000, 10_000, seconds * 5)
+            targets = [.earlyRequests: "0", .unvisitedSeeds: "0"]
+        case .seeds:
+            (broad.web.hosts, broad.seeds) = (1_000_000, 1_000_000)
             targets = [.firstFetchSeconds: "≤ 2", .peakMiB: memory]
+        case .manySeeds:
+            (broad.web.hosts, broad.seeds) = (10_000_000, 10_000_000)
+            targets = [.peakMiB: memory]
         case .broadLong:
             (broad.web.hosts, broad.seconds) = (5_000_000, seconds * 20)
             targets = [.peakMiB: memory, .lastMinuteRatio: "≥ 0.8"]
         }
-        return try broad.workload(name.rawValue, targets: targets)
+        var workload = try broad.workload(name.rawValue, targets: targets)
+        workload.isSingleRound = name != .broad && name != .broadTLS
+        return workload
     }
 }

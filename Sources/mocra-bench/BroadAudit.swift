@@ -114,6 +114,11 @@ struct RequestAudit {
 
     var hostCount: Int { hosts.count }
 
+    /// The healthy seed hosts from which no page was requested.
+    var unvisitedSeeds: Int {
+        (0..<seeds).count { web.health(of: $0) == .normal && (hosts[$0]?.pages ?? 0) == 0 }
+    }
+
     /// The longest time for which a healthy seed host had pages left and got no request.
     var longestWaitMs: Int {
         (0..<seeds).reduce(longestGapMs) { longest, number in

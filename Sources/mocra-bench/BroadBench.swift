@@ -94,6 +94,7 @@ struct BroadBench {
         sample.figures[.connectionsPerPage] = Double(requests.connections) / Double(links.pages)
         sample.figures[.firstFetchSeconds] = (Double(firstMs) - startedMs) / 1_000
         sample.figures[.longestWaitSeconds] = Double(requests.longestWaitMs) / 1_000
+        sample.figures[.unvisitedSeeds] = Double(requests.unvisitedSeeds)
         sample.figures[.earlyRequests] = Double(requests.early)
         sample.figures[.gzipShare] = Double(requests.compressed) / Double(requests.pageRequests)
         sample.figures[.http2Share] = Double(requests.overHTTP2) / Double(requests.pageRequests)

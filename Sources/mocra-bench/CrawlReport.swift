@@ -19,6 +19,7 @@ struct CrawlReport {
 
     private struct Workload: Encodable {
         var name: String
+        var rounds: Int
         var clients: [String: Client]
         var notes: [String]
         var failures: [String]
@@ -51,7 +52,11 @@ struct CrawlReport {
         let legend =
             "Rounds: \(rounds). Figures are medians. Parentheses give mocra's figure divided by the column's:"
             + " median, lowest and highest round. Load before: \(FetchResult.round(load, 1))."
-        let notes = Self.distinct(results.flatMap(\.workload.notes))
+        var notes = Self.distinct(results.flatMap(\.workload.notes))
+        let single = results.map(\.workload).filter(\.isSingleRound).map(\.name)
+        if rounds > 1, !single.isEmpty {
+            notes.insert("One round: \(single.joined(separator: ", ")).", at: 0)
+        }
         let failures = results.flatMap(\.failures).map { "FAILED \($0)" }
         return (Self.table(rows) + ["", legend] + notes + failures).joined(separator: "\n")
     }
@@ -68,8 +73,8 @@ struct CrawlReport {
                 clients[client.name] = entry
             }
             return Workload(
-                name: result.workload.name, clients: clients, notes: result.workload.notes,
-                failures: result.failures)
+                name: result.workload.name, rounds: result.samples[0].count, clients: clients,
+                notes: result.workload.notes, failures: result.failures)
         }
         let encoder = JSONEncoder()
         encoder.keyEncodingStrategy = .convertToSnakeCase

@@ -15,6 +15,7 @@ enum CrawlMetric: String, CaseIterable {
     case storeThreadShare = "store_thread_share"
     case firstFetchSeconds = "first_fetch_seconds"
     case longestWaitSeconds = "longest_wait_seconds"
+    case unvisitedSeeds = "unvisited_seeds"
     case lastMinuteRatio = "last_minute_ratio"
     case earlyRequests = "early_requests"
     case gzipShare = "gzip_share"
@@ -23,7 +24,8 @@ enum CrawlMetric: String, CaseIterable {
 
     /// Whether a ratio between two clients means anything.
     var isCompared: Bool {
-        ![.pages, .failedPages, .hosts, .earlyRequests, .gzipShare, .http2Share, .originBusy].contains(self)
+        let counts: [CrawlMetric] = [.pages, .failedPages, .hosts, .unvisitedSeeds, .earlyRequests]
+        return !(counts + [.gzipShare, .http2Share, .originBusy]).contains(self)
     }
 }
 
@@ -45,11 +47,13 @@ struct CrawlWorkload {
     var clients: [Client]
     var targets: [CrawlMetric: String] = [:]
     var notes: [String] = []
+    /// For a long workload whose targets are not ratios.
+    var isSingleRound = false
 
     /// A turn that throws becomes a failure, so that a long session still prints its other figures.
     func measure(rounds: Int) async -> CrawlResult {
         var result = CrawlResult(workload: self, samples: clients.map { _ in [] })
-        for round in 1...rounds {
+        for round in 1...(isSingleRound ? 1 : rounds) {
             // The order alternates, so that drift in the machine's speed favours no client.
             let order = round % 2 == 1 ? Array(clients.indices) : clients.indices.reversed()
             for index in order {
