@@ -58,6 +58,11 @@ extension Engine {
     /// Connections per loop.
     func poolSize(loops: Int) -> Int { configuration.download.poolSize ?? PoolSize.automatic(loops: loops) }
 
+    var loopCount: Int {
+        guard configuration.node.ioThreads <= 0 else { return configuration.node.ioThreads }
+        return LoopCount.automatic(cpus: ProcessorCount.available, memoryBytes: UsableMemory.bytes)
+    }
+
     /// What the frontiers of a run's lanes go by.
     func frontierLimits(obeysRobots: Bool, workersMax: Int, poolSize: Int) -> FrontierLimits {
         let (frontier, politeness) = (configuration.frontier, configuration.politeness)

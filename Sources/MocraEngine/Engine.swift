@@ -37,6 +37,7 @@ public final class Engine: Sendable {
         var sharedParsers: ParserPool?
         /// Of the loops that the run has borrowed.
         var loopSettings: LoopPool.Settings?
+        var fetchSlots: [FetchSlots] = []
         var isBegun = false
         var running: Running?
         /// Sinks that take what a run left, once its lanes have ended.
@@ -168,7 +169,7 @@ public final class Engine: Sendable {
         await Self.openClock()
         var fetch = configuration.download.fetch
         fetch.userAgent = configuration.download.effectiveUserAgent
-        let loops = Self.threads(configuration.node.ioThreads)
+        let loops = loopCount
         fetch.poolSize = poolSize(loops: loops)
         guard let pool = options.runtime?.loops else {
             return try await run(options) { () throws(FetchError) in try RingDownloader(fetch, loops: loops) }
@@ -177,7 +178,10 @@ public final class Engine: Sendable {
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
             let downloader = try pool.downloader(for: settings, isExclusive: options.needsOwnLoops)
-            state.withLock { ($0.sharedParsers, $0.loopSettings) = (downloader.parsers, settings) }
+            state.withLock { state in
+                (state.sharedParsers, state.loopSettings) = (downloader.parsers, settings)
+                state.fetchSlots = downloader.slots
+            }
             return downloader
         }
     }
@@ -426,7 +430,7 @@ public final class Engine: Sendable {
                 review: PageReview(
                     configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)),
             sessions: RunSessions(modules, cookies: cookies),
-            fetchRouter: fetchRouter,
+            fetchRouter: fetchRouter, fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
                 events: bus, fieldWatch: FieldWatch(bus), isMetered: configuration.telemetry.metricsEnabled),
             answers: AnswerMachine(

@@ -21,7 +21,7 @@ private struct TestRuntime {
 
     let folder: TemporaryDirectory
     let runtime: CrawlRuntime
-    private let hosts = SharedHosts()
+    let hosts = SharedHosts()
     private let hostsFile: String
 
     init() throws {
@@ -296,6 +296,65 @@ struct SharedAddressTests {
             _ = try await run.summary
         }
         await test.runtime.close()
+    }
+
+    @Test func retryAfterHoldsForPagesThatWaitForThePool() async throws {
+        let (test, mayRespond) = (try TestRuntime(), Locked(false))
+        let origin = try ScriptedOrigin { request in
+            if request.target.hasPrefix("/held") { return [.hold] }
+            return [.awaitCondition { mayRespond.value }]
+                + .html("", status: 429, headers: [("Retry-After", "600")])
+        }
+        func configure(_ configuration: inout EngineConfiguration) {
+            configuration.politeness.robots = .ignore
+            configuration.politeness.perAddressConcurrency = 16
+            configuration.node.ioThreads = 1
+            configuration.download.poolSize = 4
+            configuration.crawler.requestMaxRetries = 1
+        }
+        let held = try test.start(
+            origin.url(host: 0, "/held1"), origin.url(host: 0, "/held2"), origin.url(host: 0, "/held3"),
+            origin.url(host: 0, "/held4"), configure: configure)
+        try #require(try await eventually { origin.requests.count == 4 })
+        // The pool's reserve lets two of these start.
+        let run = try test.start(
+            origin.url(host: 1, "/a"), origin.url(host: 1, "/b"), origin.url(host: 1, "/c"),
+            configure: configure)
+        try #require(
+            try await eventually { await run.engine.progress().inFlight == 3 && origin.requests.count == 6 })
+        mayRespond.set(true)
+        try #require(try await eventually { await run.engine.progress().inFlight == 0 })
+        #expect(origin.requests.count == 6)
+        for run in [held, run] {
+            run.engine.cancel()
+            _ = try await run.summary
+        }
+        await test.runtime.close()
+    }
+
+    @Test func aResumedRunSharesItsStoredRetryAfter() async throws {
+        let origin = try ScriptedOrigin { _ in .html("", status: 429, headers: [("Retry-After", "600")]) }
+        let state = try TemporaryDirectory()
+        // With a store of its own, the run can move to the second runtime.
+        try RocksDBStore(path: state.file("store")).close()
+        for _ in 0..<2 {
+            // A new runtime knows as little as a restarted node.
+            let test = try TestRuntime()
+            let run = try test.start(
+                origin.url(host: 0, "/"),
+                configure: {
+                    limit(&$0)
+                    $0.crawler.requestMaxRetries = 1
+                    $0.channel.backend = .rocksdb
+                    $0.store.diskReserveBytes = 0
+                    $0.node.dataDirectory = state.path
+                })
+            #expect(try await eventually { test.hosts.blockedUntil("h0.test") != nil })
+            run.engine.stop()
+            _ = try await run.summary
+            await test.runtime.close()
+        }
+        #expect(origin.requests.count == 1)
     }
 
     @Test func theDelayHoldsBetweenRuns() async throws {

@@ -14,7 +14,8 @@ extension EngineConfiguration {
     private static let nodeKeys: [ConfigurationKey] = [
         ConfigurationKey(
             "node.io_threads", .number(\.node.ioThreads, 0...256, .count),
-            "Number of I/O loops, each a thread with its own connections. 0 means one per usable CPU."),
+            "Number of I/O loops, each a thread with its own connections. 0 means one per usable CPU, and at"
+                + " most one per 512 MiB of memory."),
         ConfigurationKey(
             "node.parser_threads", .number(\.node.parserThreads, 0...256, .count),
             "Number of threads that parse pages too large for an I/O loop. 0 means one per usable CPU."),

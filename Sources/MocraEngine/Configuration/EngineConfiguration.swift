@@ -33,7 +33,7 @@ public struct EngineConfiguration: Sendable, Equatable {
 
 /// Section `node`.
 public struct NodeConfiguration: Sendable, Equatable {
-    /// Ring loops; 0 for one a core.
+    /// The number of I/O loops. 0 means one per usable CPU, and at most one per 512 MiB of memory.
     public var ioThreads = 0
     /// Threads for large pages; 0 for one a core.
     public var parserThreads = 0

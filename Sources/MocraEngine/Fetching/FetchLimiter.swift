@@ -45,3 +45,19 @@ final class FetchLimiter: Sendable {
         }?.resume(returning: true)
     }
 }
+
+/// One run's use of a `FetchLimiter`.
+struct FetchSlots: Sendable {
+    private let limiter: FetchLimiter
+    private let run: Int
+
+    init(_ limiter: FetchLimiter) {
+        self.limiter = limiter
+        run = limiter.newRun()
+    }
+
+    /// Returns true with a slot, and false if the task is cancelled first.
+    func acquire() async -> Bool { await limiter.acquire(for: run) }
+
+    func release() { limiter.release(for: run) }
+}

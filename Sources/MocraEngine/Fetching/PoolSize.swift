@@ -1,4 +1,3 @@
-import FoundationEssentials
 import Glibc
 
 /// The default of `download_config.pool_size`, from the process's descriptor limit and memory.
@@ -15,7 +14,8 @@ enum PoolSize {
         guard unsafe getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
             return range.lowerBound
         }
-        return automatic(loops: loops, descriptors: Int(clamping: limit.rlim_cur), memoryBytes: memoryBytes)
+        return automatic(
+            loops: loops, descriptors: Int(clamping: limit.rlim_cur), memoryBytes: UsableMemory.bytes)
     }
 
     /// Connections get three quarters of the descriptors and a quarter of the memory.
@@ -23,14 +23,4 @@ enum PoolSize {
         let connections = min(descriptors / 4 * 3, memoryBytes / 4 / connectionBytes)
         return min(max(connections / loops, range.lowerBound), range.upperBound)
     }
-
-    /// Physical memory, or the container's limit if that is lower.
-    private static let memoryBytes: Int = {
-        let physical = sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))
-        return ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"]
-            // A file that is missing, or says "max", imposes no limit.
-            .compactMap { try? String(contentsOfFile: $0, encoding: .utf8) }
-            .compactMap { Int($0.prefix(while: \.isNumber)) }
-            .reduce(physical, min)
-    }()
 }

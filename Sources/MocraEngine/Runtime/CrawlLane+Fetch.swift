@@ -1,4 +1,4 @@
-// What every fetch of a lane waits for: other runs at the same host, and the node's cluster lease.
+// What every fetch of a lane waits for: other runs, and the node's cluster lease.
 
 import MocraFastPath
 
@@ -12,7 +12,8 @@ extension CrawlLane {
         _ request: FetchRequest, for page: Request? = nil, of module: Int?,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
-        guard let seat = context.politeness.sharedHosts else {
+        let seat = context.politeness.sharedHosts
+        guard seat != nil || !context.fetchSlots.isEmpty else {
             return try await context.fetchRouter.fetch(
                 request, for: page, of: module, on: lane, requested: requested
             ) { () throws(FetchError) in try checkLease() }
@@ -20,36 +21,58 @@ extension CrawlLane {
         let host = String(request.url.host)
         // A login waits in its module's time otherwise.
         let call = deadlines.end()
-        let answer = await seat.hosts.begin(
-            host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
-            waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
-        let permit = answer == .begins ? await addressPermit(for: request.url, isPage: page != nil) : nil
-        defer { permit?.release() }
+        var answer = SharedHosts.Answer.begins
+        if let seat {
+            answer = await seat.hosts.begin(
+                host, for: seat.run, delayMs: politeness(of: request.url).distanceMs,
+                waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
+        }
+        var slots: FetchSlots?
+        var permit: AddressLimiter.Permit?
+        if answer == .begins {
+            // The address comes last, because its delay counts from the permit.
+            if page?.downloader == nil { slots = await poolSlot() }
+            permit = await addressPermit(for: request.url, isPage: page != nil)
+        }
+        defer {
+            permit?.release()
+            slots?.release()
+        }
         if let call { deadlines.begin(call) }
         switch answer {
         case .begins: break
         case .cancelled: throw Self.cancellation
         case .blocked(let until): throw backOff(from: request.url, until: until)
         }
-        defer {
-            seat.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs)
+        defer { seat?.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs) }
+        return try await context.fetchRouter.fetch(
+            request, for: page, of: module, on: lane, requested: requested
+        ) { () throws(FetchError) in try checkAfterWaiting(request.url, host: host, isPage: page != nil) }
+    }
+
+    /// The run may have stopped, or the host have been blocked, while a fetch waited.
+    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool) throws(FetchError) {
+        if isPage, dismissesWaitingPages { throw Self.cancellation }
+        if let until = context.politeness.sharedHosts?.hosts.blockedUntil(host) {
+            throw backOff(from: url, until: until)
         }
-        // The run may have stopped, or the host have sent Retry-After, while this waited for its address.
-        if page != nil, dismissesWaitingPages { throw Self.cancellation }
-        if permit != nil, let until = seat.hosts.blockedUntil(host) {
-            throw backOff(from: request.url, until: until)
-        }
-        // An operator may have spoken while a page waited. Rules and logins go on: other hosts wait for them.
-        let index = frontier.hostIndex(of: request.url)
+        // An operator's block does not apply to robots.txt and logins: other hosts wait for them.
+        let index = frontier.hostIndex(of: url)
         let isHeld = frontier.hosts[index].isDropped || frontier.hosts[index].politeness.isHeld(at: .now())
-        guard page == nil || !isHeld else {
+        guard !isPage || !isHeld else {
             throw FetchError(
                 kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
             )
         }
-        return try await context.fetchRouter.fetch(
-            request, for: page, of: module, on: lane, requested: requested
-        ) { () throws(FetchError) in try checkLease() }
+        try checkLease()
+    }
+
+    /// Waits for the run's share of a borrowed loop's connections, before the fetch's timeouts start. A
+    /// cancelled task gets no slot, and its fetch fails.
+    private func poolSlot() async -> FetchSlots? {
+        guard !context.fetchSlots.isEmpty else { return nil }
+        let slots = context.fetchSlots[index]
+        return await slots.acquire() ? slots : nil
     }
 
     /// Ends the waits of pages for their IP address, which leaves them queued. Call it when the lane stops.

@@ -33,12 +33,12 @@ struct FetchRouter: Sendable {
     ///
     /// - Parameters:
     ///   - page: May name a downloader, or a session, which keeps its proxy.
-    ///   - checkLease: Called right before the request is sent.
+    ///   - check: Called right before the request is sent, and may throw to prevent that.
     func fetch(
         _ request: FetchRequest, for page: Request?, of module: Int?, on lane: some DownloadLane,
-        requested: (@Sendable () -> Void)?, checkLease: () throws(FetchError) -> Void
+        requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
-        try checkLease()
+        try check()
         if let name = page?.downloader {
             guard let downloader = downloaders[name] else {
                 throw FetchError(
@@ -63,7 +63,7 @@ struct FetchRouter: Sendable {
         request.proxy = .through(turn.proxy)
         do throws(FetchError) {
             // Taking a proxy may have waited for its rate limit.
-            try checkLease()
+            try check()
             let download = try await lane.fetch(request, cache: cache, requested: requested)
             pool.answered(turn, status: download.status, isKept: download.origin == .cache)
             return download

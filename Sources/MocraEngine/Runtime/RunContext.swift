@@ -12,6 +12,8 @@ struct RunContext: Sendable {
     let urlRules: URLRules
     let sessions: RunSessions
     let fetchRouter: FetchRouter
+    /// By lane. Empty if the run has not borrowed its loops.
+    let fetchSlots: [FetchSlots]
     let telemetry: RunTelemetry
 
     /// The retry policy, of which each lane takes a copy.

@@ -4,11 +4,13 @@ import MocraFastPath
 struct HostRecords {
     private let durable: DurableRun
     private let restartedAt: LoopInstant?
+    private let sharedHosts: SharedHosts?
     private var rows: [String: StoredHost] = [:]
 
-    init(_ durable: DurableRun, restartedAt: LoopInstant?) {
+    init(_ durable: DurableRun, _ politeness: RunPoliteness) {
         self.durable = durable
-        self.restartedAt = restartedAt
+        restartedAt = politeness.restartedAt
+        sharedHosts = politeness.sharedHosts?.hosts
     }
 
     /// Changes a host's row, and writes it if it differs.
@@ -50,6 +52,8 @@ struct HostRecords {
             row.blockedUntil = WallClockInstant(milliseconds: moment.milliseconds + Int64(blockMs))
         }
         var blockedUntil = instant.advanced(byMs: blockMs)
+        // After a restart, only this row knows of the host's Retry-After.
+        if blockMs > 0 { sharedHosts?.block(name, until: blockedUntil) }
         if let restartedAt {
             blockedUntil = max(blockedUntil, restartedAt.advanced(byMs: max(row.crawlDelayMs, row.penaltyMs)))
         }

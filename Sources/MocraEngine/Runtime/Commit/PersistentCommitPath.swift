@@ -24,7 +24,7 @@ final class PersistentCommitPath: CommitPath {
         builder = CandidateBuilder(context, filtersOnlyLane: nil)
         router = StepRouter(context, encodesInputs: true)
         pager = FrontierPager(durable, lane: lane, context)
-        hosts = HostRecords(durable, restartedAt: context.politeness.restartedAt)
+        hosts = HostRecords(durable, context.politeness)
         submitted = SubmittedURLs(context.limits)
         leases = board.map(ModuleLeases.init)
     }
@@ -164,7 +164,8 @@ final class PersistentCommitPath: CommitPath {
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
         isLast: Bool, on lane: isolated CrawlLane<Lane>
     ) async -> Bool {
-        let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &submitted)
+        var listed = ListedURLs()
+        let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &listed)
         lane.statistics.count(candidates.errors)
         do throws(StoreError) {
             let refused = try await durable.complete(
@@ -182,13 +183,14 @@ final class PersistentCommitPath: CommitPath {
     func add<Lane>(
         _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
     ) async throws(StoreError) -> AddedURLs? {
-        // A refetch bypasses the lane's cache as an unfiltered request, and then gets its identity back.
+        // A refetch bypasses the duplicate filter as an unfiltered request, and then gets its identity back.
         let requests = urls.map { url in
             var request = Request(url)
             request.dontFilter = refetches
             return request
         }
-        let candidates = builder.candidates(requests, from: source, nil, seen: &submitted)
+        var listed = ListedURLs()
+        let candidates = builder.candidates(requests, from: source, nil, seen: &listed)
         let found = candidates.found.map { candidate in
             var pending = candidate.payload
             pending.request.dontFilter = false
@@ -302,7 +304,7 @@ final class PersistentCommitPath: CommitPath {
     func report(to progress: inout RunProgress) {}
 }
 
-/// The URLs that a lane has recently submitted to the store, which need not be submitted again.
+/// The URLs that a lane's pages have recently submitted to the store, which need not be submitted again.
 private struct SubmittedURLs: SeenFilter {
     private var cache: SeenCache
     private let hasDepthLimit: Bool
@@ -314,9 +316,23 @@ private struct SubmittedURLs: SeenFilter {
 
     mutating func prefetch(_ identities: [URLFingerprint?]) { cache.prefetch(identities) }
 
-    /// Records the URL at once: the store applies a lane's commits in order, so later pages may drop it.
+    /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
         guard let knownDepth = cache.record(identity, depth: depth) else { return false }
         return !hasDepthLimit || knownDepth <= depth
+    }
+}
+
+/// Drops the duplicates within one list of requests. Such a list may commit on another partition, so it must
+/// not use `SubmittedURLs`: a page could drop a URL and commit before the list does.
+private struct ListedURLs: SeenFilter {
+    private var depths: [URLFingerprint: Int] = [:]
+
+    mutating func prefetch(_ identities: [URLFingerprint?]) {}
+
+    mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
+        if let known = depths[identity], known <= depth { return true }
+        depths[identity] = depth
+        return false
     }
 }
