@@ -143,6 +143,10 @@ struct CrawlCommand: AsyncParsableCommand {
                     ? "no URL to crawl: pass a URL, or a list with --from FILE"
                     : "--fresh starts a new crawl: pass the URLs again, or omit it to resume")
         }
+        guard !RunDirectory(path).isShared, !RunDirectory(path).holdsSharedStore else {
+            throw Ending(
+                Ending.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
+        }
         let state = try CrawlState(path)
         if storage.fresh { state.isReplaced = true }
         guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }

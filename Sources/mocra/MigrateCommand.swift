@@ -22,6 +22,10 @@ struct MigrateCommand: AsyncParsableCommand {
 
     func run() async throws {
         let files = FileManager.default
+        if files.fileExists(atPath: directory + "/run.json") {
+            throw Ending(
+                Ending.wrongUse, "\(directory) is one run of a node: pass the node's data directory instead")
+        }
         if CrawlState.exists(directory), !files.fileExists(atPath: directory + "/runs") {
             return print("\(directory) holds a single crawl, which is upgraded in place when it resumes")
         }
@@ -43,6 +47,9 @@ struct MigrateCommand: AsyncParsableCommand {
         let runs = try StoreMigration(dataDirectory: directory).pendingRuns()
         for run in runs { print("run \(run.id): \(HumanText.bytes(run.bytes))") }
         print("runs to move: \(runs.count)")
+        if let bytes = runs.map(\.requiredBytes).max() {
+            print("free space needed: \(HumanText.bytes(bytes))")
+        }
     }
 
     private func migrate() async throws {
@@ -68,7 +75,7 @@ struct MigrateCommand: AsyncParsableCommand {
         var damaged = 0
         for run in runs {
             do throws(StoreError) {
-                print("run \(run.id): \(try await migration.move(run.id, into: store)) rows")
+                print("run \(run.id): \(try await migration.move(run, into: store)) rows")
             } catch {
                 // One damaged run need not keep the others from moving.
                 guard case .corrupt = error else { throw error }

@@ -68,9 +68,17 @@ struct VerifyCommand: AsyncParsableCommand {
         guard FileManager.default.fileExists(atPath: path) else { return nil }
         do throws(StoreError) {
             return try SharedStoreVerification(path: path)
+        } catch .foreign(_, reason: "it is empty") where !Self.hasSharedRuns(directory) {
+            // A process was killed while it created the store.
+            return nil
         } catch {
             throw Ending(error.exitCode, error.description)
         }
+    }
+
+    private static func hasSharedRuns(_ directory: String) -> Bool {
+        let runs = (try? FileManager.default.contentsOfDirectory(atPath: directory + "/runs")) ?? []
+        return runs.contains { RunDirectory("\(directory)/runs/\($0)").isShared }
     }
 
     /// `raft` in the directory, or the directory itself if it is a live or restored Raft directory.

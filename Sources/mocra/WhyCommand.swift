@@ -94,6 +94,12 @@ enum StatePath {
     static func find(_ named: String?, near urls: [WebURL] = []) throws -> String {
         if let named {
             if let path = CrawlState.newest(in: named) { return path }
+            guard !RunDirectory(named).isShared else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "\(named) links to a node's store that is not there: to copy a run out of its data"
+                        + " directory, use `mocra backup snapshot`")
+            }
             throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(known)")
         }
         if let path = CrawlState.defaultPath(urls).flatMap(CrawlState.newest) { return path }

@@ -154,6 +154,10 @@ def check_migration():
     shutil.copytree("own-store", store.with_suffix(".dropped"))
     assert "runs moved: 0" in mocra("migrate migrated")
     assert store.is_symlink() and not store.with_suffix(".dropped").exists()
+    for state in ["migrated/shared", store.parent]:
+        command = [binary, "crawl", SITE, "--allow-private", "--fresh", "--state", state]
+        refused = subprocess.run(command, env=ENVIRONMENT, capture_output=True, timeout=120)
+        assert refused.returncode == 2 and b"belongs to a node" in refused.stderr, refused
     assert "200" in mocra(f"why {SITE}{FINISHED} --state {store.parent}")
     check_node("migrated")
 

@@ -144,6 +144,44 @@ struct SharedStoreTests {
         await shared.close()
     }
 
+    @Test func removingRunsFreesTheirFiles() async throws {
+        var random = SeededRandom(seed: 5)
+        var shared = try SharedStore(dataDirectory: folder.path)
+        // Each is too small for a compaction of its own.
+        for id in ["a", "b", "c", "d"] {
+            let values = (0..<1_500).map { _ in (0..<128).flatMap { _ in Self.bytes(random.next()) } }
+            let run = try open(id, in: shared)
+            try await run.writer.commit { batch in
+                for (number, value) in values.enumerated() { batch.put(.log, [UInt8](number: number), value) }
+            }
+            run.store.close()
+        }
+        await shared.close()
+        let path = SharedStore.path(in: folder.path)
+        @Sendable func tableBytes() -> Int {
+            let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+            return names.filter { $0.hasSuffix(".sst") }.reduce(0) { sum, name in
+                sum
+                    + ((try? FileManager.default.attributesOfItem(atPath: path + "/" + name))?[.size] as? Int
+                        ?? 0)
+            }
+        }
+        #expect(tableBytes() > 6_000_000)
+
+        shared = try SharedStore(dataDirectory: folder.path)
+        let records = RunRecordWriter(dataDirectory: folder.path, store: shared) { Issue.record($0) }
+        _ = try records.load { _, _ in }
+        for id in ["a", "b", "c"] { records.remove(id) { #expect($0 == nil) } }
+        await records.flush()
+        #expect(try await eventually { tableBytes() < 2_000_000 })
+        #expect(try shared.database.rows(.log).count == 1_500)
+        await shared.close()
+    }
+
+    private static func bytes(_ number: UInt64) -> [UInt8] {
+        (0..<8).map { UInt8(truncatingIfNeeded: number >> (8 * $0)) }
+    }
+
     @Test func anOutboxWithoutItemsWritesNoRangeTombstone() async throws {
         final class RangeCounter: StoreWrapper {
             let inner: any Store = MemoryStore()
@@ -232,12 +270,47 @@ struct SharedStoreTests {
         }
     }
 
+    @Test(arguments: [true, false]) func aCopyOfARunsDirectoryIsIgnored(hasOwnStore: Bool) async throws {
+        try await makeNode()
+        let files = FileManager.default
+        try files.createDirectory(atPath: folder.file("runs/a.bak"), withIntermediateDirectories: true)
+        try folder.write("runs/a.bak/run.json", #"{"id": "a"}"#)
+        let store = folder.file("runs/a.bak/store")
+        if hasOwnStore {
+            try RocksDBStore(path: store).close()
+        } else {
+            try files.createSymbolicLink(atPath: store, withDestinationPath: "../../shared/store")
+        }
+        let (shared, errors) = (try SharedStore(dataDirectory: folder.path), Locked<[String]>([]))
+        let writer = RunRecordWriter(dataDirectory: folder.path, store: shared) { error in
+            errors.update { $0.append(error.description) }
+        }
+        #expect(try writer.load { _, _ in } == ["a": [1]])
+        #expect(errors.value == [folder.file("runs/a.bak") + ": ignored, because it is a copy of run a"])
+        #expect(try StoreMigration(dataDirectory: folder.path).pendingRuns().isEmpty)
+        await shared.close()
+    }
+
     @Test func verificationReportsARunThatTheStoreLacks() async throws {
         try await makeNode()
         try FileManager.default.moveItem(atPath: folder.file("runs/a"), toPath: folder.file("runs/b"))
         let verification = try SharedStoreVerification(path: folder.file("shared/store"))
         #expect(verification.hasStarted(RunDirectory(folder.file("runs/b"))))
         #expect(try !KeptRun.verify(folder.file("runs/b"), in: verification).isWhole)
+    }
+
+    @Test func aMigrationWithoutFreeSpaceCopiesNothing() async throws {
+        let own = try RocksDBStore(path: folder.file("runs/old/store"))
+        try own.put(.seen, [1], [1])
+        own.close()
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let error = await #expect(throws: StoreError.self) {
+            try await StoreMigration(dataDirectory: folder.path)
+                .move(StoreMigration.Run(id: "old", bytes: 1 << 58), into: shared)
+        }
+        #expect(error?.description.contains("free disk space") == true)
+        #expect(try shared.database.rows(.seen).isEmpty && RunDirectory(folder.file("runs/old")).hasOwnStore)
+        await shared.close()
     }
 
     @Test func formatTwoIsRaisedOnlyByAWriter() throws {

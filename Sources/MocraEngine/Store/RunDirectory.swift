@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 
 /// The directory of one run. Its entry `store` is either the run's own database or, on a node, a symbolic
@@ -19,6 +20,16 @@ package struct RunDirectory: Sendable {
         return String(FilePaths.resolved(path)?.split(separator: "/").last ?? name)
     }
 
+    /// If the directory is a copy of a run's under another name, that run's id.
+    var originalID: String? {
+        struct Record: Decodable { let id: String }
+        // A missing or invalid record is reported by whoever needs it.
+        guard let bytes = try? SmallFile.read(recordPath),
+            let record = try? JSONDecoder().decode(Record.self, from: Data(bytes))
+        else { return nil }
+        return record.id == id ? nil : record.id
+    }
+
     private var isLink: Bool {
         Self.target(ofLink: path.hasSuffix("/") ? String(path.dropLast()) : path) != nil
     }
@@ -32,6 +43,15 @@ package struct RunDirectory: Sendable {
     var nodeDirectory: String? {
         guard isShared else { return nil }
         return FilePaths.resolved(storePath + "/../..")
+    }
+
+    /// Whether this is a node's `shared` directory. It goes by the layout, since the store may be damaged.
+    package var holdsSharedStore: Bool {
+        guard let resolved = FilePaths.resolved(path), resolved.hasSuffix("/" + SharedStore.directoryName)
+        else { return false }
+        let files = FileManager.default
+        return files.fileExists(atPath: storePath) && files.fileExists(atPath: resolved + "/../runs")
+            && !files.fileExists(atPath: resolved + "/crawl.json")
     }
 
     /// Whether the run has a database to itself: a standalone crawl, or a node's run from format 2.

@@ -24,6 +24,8 @@ package final class RunRecordWriter: Sendable {
     private struct Prepared: Sendable {
         let request: Request
         var record: [UInt8] = []
+        /// Of a run that is removed.
+        var prefix: KeyPrefix?
         var needsSync = false
         var error: StoreError?
     }
@@ -39,7 +41,7 @@ package final class RunRecordWriter: Sendable {
     private var trash: String { dataDirectory + "/runs/" + Self.trashName }
     static let trashName = ".removed"
 
-    /// - Parameter onFileError: Receives errors that leave a `run.json` out of date until the next start.
+    /// - Parameter onFileError: Receives errors that leave a `run.json` out of date or unused.
     package init(
         dataDirectory: String, store: SharedStore, onFileError: @escaping @Sendable (StoreError) -> Void
     ) {
@@ -75,6 +77,10 @@ package final class RunRecordWriter: Sendable {
                 continue
             }
             guard let record = try OwnedFile.read(run.recordPath) else { continue }
+            if let original = run.originalID {
+                onFileError(.io(path: run.path, reason: "ignored, because it is a copy of run \(original)"))
+                continue
+            }
             guard !run.isShared else {
                 throw StoreError.corrupt(
                     path: store.database.path, reason: "it lacks the run in \(run.path), which links to it")
@@ -148,6 +154,7 @@ package final class RunRecordWriter: Sendable {
                 prepared.record = try encode()
                 prepared.needsSync = try RunDirectory(of: id, in: dataDirectory).make()
             case .remove(let id):
+                prepared.prefix = try store.prefix(of: id)
                 try moveToTrash(RunDirectory(of: id, in: dataDirectory))
                 prepared.needsSync = true
             case .none: break
@@ -168,6 +175,7 @@ package final class RunRecordWriter: Sendable {
                 if unsafe access(run.path, F_OK) == 0 { onFileError(error) }
             }
         }
+        if error == nil, let prefix = prepared.prefix { store.reclaimer?.reclaim(prefix) }
         prepared.request.then(error)
     }
 

@@ -19,13 +19,15 @@ package final class SharedStore: Sendable {
         var committers: [GroupCommitter] = []
     }
 
-    /// The store is in this subdirectory of the node's, where no command takes it for a crawl's.
+    /// The subdirectory of the node's data directory that holds the store.
     package static let directoryName = "shared"
     static let markKey = Array("shared".utf8)
     /// A table with more rows of a dropped run gets a range tombstone, which slows down its readers.
     private static let pointDeletesMax = 256
 
     let database: RocksDBStore
+    /// Nil in a read-only store.
+    let reclaimer: SpaceReclaimer?
     /// Uses thread 0. Nil in a read-only store.
     private let writer: StoreWriter?
     private let onFailure: @Sendable (StoreError) -> Void
@@ -67,6 +69,7 @@ package final class SharedStore: Sendable {
         let committer = GroupCommitter(database, onFailure: reportOnce)
         state = Mutex(State(lastNumber: lastNumber, committers: [committer]))
         writer = StoreWriter(owning: committer)
+        reclaimer = SpaceReclaimer(database)
     }
 
     /// Opens the store at `path` as it is now, also beside a running node.
@@ -75,7 +78,7 @@ package final class SharedStore: Sendable {
     }
 
     init(reader: RocksDBStore) {
-        (database, writer) = (reader, nil)
+        (database, writer, reclaimer) = (reader, nil, nil)
         onFailure = { _ in }
         state = Mutex(State(lastNumber: 0))
     }
@@ -86,6 +89,7 @@ package final class SharedStore: Sendable {
             await StoreWriter(owning: committer).stop()
         }
         await writer?.stop()
+        await reclaimer?.stop()
         release()
     }
 

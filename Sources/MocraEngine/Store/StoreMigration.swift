@@ -10,6 +10,10 @@ package struct StoreMigration {
     package struct Run: Sendable {
         package let id: String
         package let bytes: Int
+
+        /// An estimate of the free space that moving it takes: the copy, a compaction of it, and the log,
+        /// which is not compressed.
+        package var requiredBytes: Int { 2 * bytes + min(8 * bytes, StoreOptions().walBytesMax) + (16 << 20) }
     }
 
     private let dataDirectory: String
@@ -21,15 +25,26 @@ package struct StoreMigration {
         var runs: [Run] = []
         for id in try StoreDirectory(dataDirectory + "/runs").names().sorted() {
             let run = RunDirectory(of: id, in: dataDirectory)
-            guard run.hasOwnStore, unsafe access(run.recordPath, F_OK) == 0 else { continue }
+            guard run.hasOwnStore, unsafe access(run.recordPath, F_OK) == 0, run.originalID == nil else {
+                continue
+            }
             runs.append(Run(id: id, bytes: try StoreDirectory(run.storePath).bytesOnDisk()))
         }
         return runs
     }
 
     /// Moves one run, and returns its number of rows. `shared` must already have the run's record.
-    package func move(_ id: String, into shared: SharedStore) async throws(StoreError) -> Int {
+    package func move(_ pending: Run, into shared: SharedStore) async throws(StoreError) -> Int {
+        let id = pending.id
         let run = RunDirectory(of: id, in: dataDirectory)
+        // A partial copy that fills the disk would keep the node from starting.
+        if let free = DiskGuard.freeBytes(of: shared.database.path), free < pending.requiredBytes {
+            throw .io(
+                path: shared.database.path,
+                reason: "moving run \(id) needs \(HumanText.bytes(pending.requiredBytes)) of free disk space,"
+                    + " and there is \(HumanText.bytes(Int(free))). The node can still open the run where it is"
+            )
+        }
         // An interrupted attempt may have left rows, and the run may have continued since.
         try await shared.commit { batch throws(StoreError) in try shared.deleteRows(of: id, &batch) }
         let rows = try copy(run, into: shared)

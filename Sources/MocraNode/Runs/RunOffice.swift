@@ -127,6 +127,7 @@ actor RunOffice: RunDispatcher {
         table.limits = RunTableMachine.Limits(setup)
         // Passwords in files may be others.
         proxies = nil
+        if isOpen { dropOldRuns() }
         resumeForRoom()
         beginNext()
     }
