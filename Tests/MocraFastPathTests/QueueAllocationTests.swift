@@ -2,6 +2,7 @@
 // The counter is linked into the test program (CAllocationCount); a planted allocation shows that it counts.
 
 import CAllocationCount
+import Glibc
 import MocraFastPath
 import TestSupport
 import Testing
@@ -159,8 +160,13 @@ struct QueueAllocationTests {
     private static func receive(from queue: BoundedQueue<Message>, batch: Int) async -> UInt64 {
         var ring = RingBuffer<Message>(capacity: batch)
         var before: UInt64 = 0
-        var count = 0
+        var (count, stalls) = (0, 0)
         while true {
+            // The loops can keep in step and never wait, so the receiver stalls until the sender has.
+            if stalls < min(200, count / 256) {
+                stalls += 1
+                while queue.statistics.sendWaitCount < stalls { sched_yield() }
+            }
             if count == warmUp { before = mocra_allocation_count_thread() }
             if batch == 1 {
                 guard await queue.receive() != nil else { break }
