@@ -42,7 +42,7 @@ package struct StoreMigration {
             throw .io(
                 path: shared.database.path,
                 reason: "moving run \(id) needs \(HumanText.bytes(pending.requiredBytes)) of free disk space,"
-                    + " and there is \(HumanText.bytes(Int(free))). The node can still open the run where it is"
+                    + " and there is \(HumanText.bytes(Int(free))). The run stays usable where it is"
             )
         }
         // An interrupted attempt may have left rows, and the run may have continued since.
