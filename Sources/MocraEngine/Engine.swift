@@ -177,7 +177,8 @@ public final class Engine: Sendable {
         let settings = LoopPool.Settings(
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
-            let downloader = try pool.downloader(for: settings, isExclusive: options.needsOwnLoops)
+            let downloader = try pool.downloader(
+                for: settings, isExclusive: options.needsOwnLoops, shard: options.part?.shards.own)
             state.withLock { state in
                 (state.sharedParsers, state.loopSettings) = (downloader.parsers, settings)
                 state.fetchSlots = downloader.slots
@@ -260,7 +261,7 @@ public final class Engine: Sendable {
         let (sinkError, isLate) = await Self.end(
             draining, end, within: options.maxTimeMs.map { $0 - startedAt.milliseconds(to: .now()) })
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
-        let unwritten = await Self.close(sinks)
+        let unwritten = options.part == nil ? await Self.close(sinks) : nil
         if !isLate { failure = failure ?? unwritten }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
@@ -300,7 +301,8 @@ public final class Engine: Sendable {
         do throws(EngineError) {
             (modules, sinks) = try begin(options, cache)
             state = try await openState(
-                store, modules, sinks, options, laneCount: downloader.lanes.count, freeBytes)
+                store ?? options.part?.store, modules, sinks, options, laneCount: downloader.lanes.count,
+                freeBytes)
         } catch {
             if error != .alreadyRun { bus.close() }
             await downloader.shutdown()
@@ -408,7 +410,9 @@ public final class Engine: Sendable {
             configuration, modules, options,
             robotsCache: archive == nil ? robotsCache(options, fetchRouter) : nil,
             restartedAt: state?.hostsLeftAt)
-        let poolSize = poolSize(loops: laneCount)
+        let poolSize =
+            options.part?.share(ofPool: poolSize(loops: loopCount), loops: loopCount)
+            ?? poolSize(loops: laneCount)
         let workersMax = min(poolSize, RunContext.workersLimit)
         let frontierLimits = frontierLimits(
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots), workersMax: workersMax,
@@ -422,7 +426,8 @@ public final class Engine: Sendable {
             storage: state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
                 ?? .inMemory(WorkflowKeeper()),
             limits: RunLimits(
-                configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits),
+                configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits,
+                sharers: options.part?.sharers ?? 1),
             politeness: politeness,
             urlRules: URLRules(
                 canonicalization: frontier.canonicalization,
@@ -440,7 +445,7 @@ public final class Engine: Sendable {
             sinks: itemSinks, archive: archive,
             parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
-            waitsForDecisions: options.waitsForDecisions)
+            waitsForDecisions: options.waitsForDecisions, part: options.part)
     }
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
@@ -575,19 +580,5 @@ public final class Engine: Sendable {
     /// A number of threads, 0 standing for one a core.
     private static func threads(_ configured: Int) -> Int {
         configured > 0 ? configured : max(1, ProcessorCount.available)
-    }
-}
-
-extension RunCoordinator.End {
-    fileprivate var isCancelled: Bool {
-        if case .cancelled = self { return true }
-        return false
-    }
-
-    fileprivate var failure: EngineError? {
-        switch self {
-        case .failed(let error): error
-        case .completed, .drained, .cancelled: nil
-        }
     }
 }

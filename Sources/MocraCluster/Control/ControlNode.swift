@@ -22,6 +22,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package var graceMs: Int64 = 30_000
         /// How long finished runs are retained.
         package var retentionMs: Int64 = 2_592_000_000
+        /// `raft.shards`. Nil for a node that takes no shards.
+        package var shards: Int?
         /// The newest command version that the node can apply. A release that adds commands must check this
         /// on every member before it proposes them.
         package var commandVersion = ControlCodec.version

@@ -124,6 +124,7 @@ package struct DirectorySnapshot {
     private static func rank(_ name: String) -> Int {
         switch name {
         case "node.json", "run.json", "crawl.json", "schedules.json", "schedules": 0
+        case _ where name.hasSuffix(SharedSinks.positionSuffix): 0
         case SharedStore.directoryName: 1
         case "store", "runs": 2
         default: 3
@@ -135,7 +136,7 @@ package struct DirectorySnapshot {
     private static func isPassing(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == Raft.liveMarkerName || name == RunRecordWriter.trashName
-            || name.hasSuffix(".new")
+            || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")
     }
 
     // MARK: Stores

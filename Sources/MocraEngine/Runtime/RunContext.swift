@@ -33,6 +33,8 @@ struct RunContext: Sendable {
     let laneWatch = LaneWatch()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool
+    /// Nil unless the engine crawls one shard of the run.
+    let part: RunPart?
 
     /// The store of a persistent run, for the engine. Lanes use their `CommitPath`.
     var durable: DurableRun? {

@@ -138,7 +138,7 @@ extension NodeRoutes {
     private func shown(_ query: HostQuery) async -> [ShownHost] {
         let orders = office.orders.all
         var all: [String: ShownHost] = [:]
-        for (run, engine) in await office.engines {
+        for (run, engine) in await office.engines.map({ ($0, $1) }) + (shards?.engines ?? []) {
             for look in await engine.hosts(query) {
                 all[look.host, default: ShownHost(look.host, orders[look.host])].add(look, run: run)
             }
@@ -209,6 +209,9 @@ extension NodeRoutes {
 
     private func take(_ order: HostOrder, for name: String) async throws -> APIAnswer {
         try await office.order(order, for: name)
+        for (_, engine) in await shards?.engines ?? [] {
+            await engine.order(changed: name, in: office.orders)
+        }
         var query = HostQuery()
         query.name = name
         return try .json(await shown(query).first ?? ShownHost(name, nil))
@@ -241,6 +244,10 @@ extension NodeRoutes {
         request.module = try body.text("module")
         request.node = try body.text("node")
         request.isAgain = try body.flag("again") ?? false
+        guard shards?.has(run: run) != true else {
+            throw APIFault(
+                409, "state", "URLs cannot be added to a sharded run", hint: "dispatch a run with seeds")
+        }
         guard await office.table.runs[run] != nil else { throw NodeError.noRun(run) }
         guard let added = try await office.engine(of: run)?.add(request) else {
             throw APIFault(

@@ -16,6 +16,7 @@ struct ClusterReport: Sendable {
             /// Whether it holds a lease.
             var live: Bool
             var runs: Int
+            var shards: Int?
             var modules: [String: Int]
         }
 
@@ -30,6 +31,9 @@ struct ClusterReport: Sendable {
         var votersWanted: Int
         var warnings: [String]
         var nodes: [Node]
+        /// Both are nil in a cluster without shards.
+        var shards: Int?
+        var handovers: Int?
     }
 
     /// A clock that is further from the others' median is reported, and its node fires no schedule.
@@ -41,6 +45,7 @@ struct ClusterReport: Sendable {
     private let nodes: [MemberID: ControlNode]
     private let activeRuns: [MemberID: Int]
     private let unplacedRuns: Int
+    private let shards: ShardTable?
     private let skewsMs: [MemberID: Int64]
 
     init(_ client: ControlClient, _ setup: RunOffice.Setup, hasLease: Bool) {
@@ -49,6 +54,7 @@ struct ClusterReport: Sendable {
         self.hasLease = hasLease
         let (nodes, open) = client.replica.read { ($0.nodes, $0.runs.open) }
         self.nodes = nodes
+        shards = client.replica.read(\.shards)
         let owners = open.filter { $0.phase == .active }.compactMap(\.owner)
         activeRuns = Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
         unplacedRuns = open.count { $0.phase == .queued }
@@ -79,7 +85,8 @@ struct ClusterReport: Sendable {
             votersWanted: setup.configuration.raft.voters,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
                 + clocks,
-            nodes: status.members.sorted { $0.name < $1.name }.map(node))
+            nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
+            handovers: shards?.handovers)
     }
 
     /// Public, so it names no node or address.
@@ -135,6 +142,7 @@ struct ClusterReport: Sendable {
             role: member.id == status.leader ? "leader" : member.isVoter ? "voter" : "learner",
             healthy: member.isHealthy, lastContactMs: member.lastContactMs, matchIndex: member.matchIndex,
             live: nodes[member.id]?.isLive ?? false, runs: activeRuns[member.id] ?? 0,
+            shards: shards?.shards.count { $0.owner == member.id },
             modules: nodes[member.id]?.profile.modules.mapValues(\.version) ?? [:])
     }
 }

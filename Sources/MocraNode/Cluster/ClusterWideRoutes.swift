@@ -29,6 +29,9 @@ struct ClusterWideRoutes: Sendable {
             }
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
+        case (.patch, "/frontier/{host}"), (.delete, "/frontier/{host}"):
+            guard cluster.shards != nil else { return local }
+            route.handle = { try await tellAll(local, $0) }
         case (.get, "/modules"), (_, "/schedules"), (_, "/schedules/{id}/fire"):
             route.handle = refreshing(local.handle)
         case (_, let pattern) where pattern.hasPrefix("/config/"): route.handle = refreshing(local.handle)
@@ -71,7 +74,8 @@ struct ClusterWideRoutes: Sendable {
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
         }
-        guard let owner = run.owner else {
+        if run.isSharded == true, route.method == .get { return try await askAll(route, call) }
+        guard let owner = run.isSharded == true ? homeOwner(of: id) : run.owner else {
             guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
             return try .json(["fetches": [String]()])
         }
@@ -79,6 +83,31 @@ struct ClusterWideRoutes: Sendable {
         let reply = try await cluster.peers.ask(route.method, route.pattern, call, of: [owner]).first
         guard let answer = reply?.answer else { throw Self.unreachable([reply?.node ?? "that ran it"]) }
         return answer
+    }
+
+    private func homeOwner(of run: String) -> MemberID? {
+        guard let shards = cluster.control.client.replica.read(\.shards)?.shards else { return nil }
+        return shards[ShardMap.home(ofRun: run, count: shards.count)].owner
+    }
+
+    /// The shards whose data is missing from a response now.
+    private func unavailableShards() async -> [String] {
+        await ShardPeers(client: cluster.control.client).poll(ShardPoll()).filter { !$0.isOpen }
+            .map { "shard \($0.shard)" }
+    }
+
+    /// For a host's override: any node may come to own the host.
+    private func tellAll(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
+        let own = try await route.handle(call)
+        let replies = try await cluster.peers.ask(route.method, route.pattern, call)
+        let missing = replies.filter { $0.answer?.status != 200 }.map(\.node)
+        guard missing.isEmpty else {
+            throw APIFault(
+                503, "node_unavailable",
+                "these nodes did not get the override: \(missing.joined(separator: ", "))",
+                hint: "repeat the request once they are back", retryAfterS: 10)
+        }
+        return own
     }
 
     /// For a dead letter, which exists on one node at most.
@@ -91,7 +120,7 @@ struct ClusterWideRoutes: Sendable {
         {
             return found
         }
-        let missing = replies.filter { $0.answer == nil }.map(\.node)
+        let missing = replies.filter { $0.answer == nil }.map(\.node) + (await unavailableShards())
         guard missing.isEmpty else { throw Self.unreachable(missing) }
         return own
     }
@@ -106,7 +135,8 @@ struct ClusterWideRoutes: Sendable {
         } else {
             replies += try await cluster.peers.ask(route.method, route.pattern, call)
         }
-        let missing = replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node)
+        let missing =
+            replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node) + (await unavailableShards())
         let parts = replies.compactMap { $0.answer?.json }
         guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) })
         else {
@@ -118,6 +148,10 @@ struct ClusterWideRoutes: Sendable {
             let page = messages.sorted { $0["id"]?.string ?? "" > $1["id"]?.string ?? "" }.prefix(limit)
             merged["next"] = merged["next"] != nil || messages.count > limit ? page.last?["id"] : nil
             merged["messages"] = .array(Array(page))
+        }
+        if case .array(let fetches)? = merged["fetches"] {
+            let sorted = fetches.sorted { $0["at"]?.string ?? "" < $1["at"]?.string ?? "" }
+            merged["fetches"] = .array(sorted.suffix(try node.limit(call)))
         }
         if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
         return try .json(merged)
@@ -161,7 +195,7 @@ struct ClusterWideRoutes: Sendable {
     private static func unreachable(_ nodes: [String]) -> APIFault {
         APIFault(
             503, "node_unavailable",
-            "the data may be on an unreachable node: \(nodes.joined(separator: ", "))",
+            "the data may be on an unreachable node or shard: \(nodes.joined(separator: ", "))",
             hint: "see GET /cluster/nodes", retryAfterS: 10)
     }
 }
