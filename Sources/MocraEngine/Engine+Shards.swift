@@ -4,6 +4,7 @@
 struct PartDesk: Sendable {
     let receive: @Sendable (LinkBatch) async throws(StoreError) -> Bool
     let startRemainingSteps: @Sendable () async -> Void
+    let setPageCeiling: @Sendable (Int) -> Void
 }
 
 extension Engine {
@@ -24,11 +25,17 @@ extension Engine {
     /// Starts the joins and steps that wait for the end of the run. For the home shard, once all are idle.
     package func startRemainingSteps() async { await withDesk { await $0.part?.startRemainingSteps() } }
 
+    /// Lets the shard begin pages until its total reaches `ceiling`.
+    package func setPageCeiling(_ ceiling: Int) { currentDesk?.part?.setPageCeiling(ceiling) }
+
     static func partDesk<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> PartDesk? {
         guard context.part != nil, let durable = context.durable else { return nil }
         return PartDesk(
             receive: { batch throws(StoreError) in try await receive(batch, durable, lanes, context) },
-            startRemainingSteps: { await startRemainingSteps(durable, lanes, context) })
+            startRemainingSteps: { await startRemainingSteps(durable, lanes, context) },
+            setPageCeiling: { ceiling in
+                if context.allowance?.setCeiling(ceiling) == true { for lane in lanes { lane.resume() } }
+            })
     }
 
     private static func receive<Lane>(

@@ -287,7 +287,7 @@ extension Engine {
             if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
             if let part = context.part, let outbox = state.frontier.remote?.outbox {
-                part.resumed(context.coordinator, outbox)
+                part.resumed(context, outbox, bytesMax: configuration.frontier.maxBytes)
             } else {
                 context.coordinator.removeOutstanding(1)
             }

@@ -363,6 +363,9 @@ public final class Engine: Sendable {
         return await running.gate.pass { await body(running.desk) }
     }
 
+    /// For calls that may outlast the run.
+    var currentDesk: RunDesk? { state.withLock { $0.running }?.desk }
+
     /// Why the run begins nothing right now; nil while it goes on. Costs next to nothing.
     public var pause: IntakePause? { state.withLock { $0.running }?.intake?.pause }
 
@@ -377,8 +380,8 @@ public final class Engine: Sendable {
             state.isBegun = true
             let modules = try state.modules.map { module throws(EngineError) in
                 let middleware = state.middleware.filter { $0.modules?.contains(module.name) ?? true }
-                return try module.starting(with: options.task)
-                    .paced(by: configuration.download, options.paces).behind(middleware.map(\.0), cache)
+                return options.paced(try module.starting(with: options.task), by: configuration.download)
+                    .behind(middleware.map(\.0), cache)
             }
             return (modules, state.sinks)
         }
@@ -397,7 +400,7 @@ public final class Engine: Sendable {
         // A page counts once it is dealt with: what the last process had begun is begun again.
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
         let coordinator = RunCoordinator(
-            laneCount: laneCount, moduleCount: modules.count, pagesMax: pagesMax,
+            laneCount: laneCount, moduleCount: modules.count, pagesMax: options.part == nil ? pagesMax : nil,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
             seedIndexes: modules.map(\.scope.seedIndex))
         let (downloaders, proxies, parsers) = self.state.withLock {
@@ -445,7 +448,9 @@ public final class Engine: Sendable {
             sinks: itemSinks, archive: archive,
             parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
-            waitsForDecisions: options.waitsForDecisions, part: options.part)
+            waitsForDecisions: options.waitsForDecisions, part: options.part,
+            allowance: options.part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
+        )
     }
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
@@ -492,16 +497,6 @@ public final class Engine: Sendable {
         }
     }
 
-    /// Ends what the lanes do, all at once, since each may have to wait for a module. Returns whether one has
-    /// not returned all the same.
-    private static func close<Lane>(_ lanes: [CrawlLane<Lane>]) async -> Bool {
-        for lane in lanes { lane.requestStop() }
-        return await withTaskGroup(of: Bool.self) { group in
-            for lane in lanes { group.addTask { await lane.close() } }
-            return await group.reduce(false) { $0 || $1 }
-        }
-    }
-
     /// Ends a run whose lane a module has taken: whatever else there is would wait for that lane too. What a
     /// run keeps is safe; of another one the sinks get what they can take.
     private func leave(_ context: RunContext, _ sinks: [any Sink]) async -> EngineError {
@@ -524,19 +519,6 @@ public final class Engine: Sendable {
             if ownsParsers { context.parserPool.stop() }
         }
         if !isHeld { await ending.value }
-    }
-
-    /// Closes every sink, whatever becomes of the others; the first error.
-    private static func close(_ sinks: [any Sink]) async -> EngineError? {
-        var failure: EngineError?
-        for sink in sinks {
-            do throws(SinkError) {
-                try await sink.close()
-            } catch {
-                failure = failure ?? .sink(error)
-            }
-        }
-        return failure
     }
 
     private func finish(_ progress: RunProgress) {

@@ -90,9 +90,8 @@ struct ClusterCommand: ParsableCommand {
                 "\(shards.count { $0["state"].text == state }) \(state)"
             }
             let inTransit = shards.reduce(0) { $0 + $1["in_transit"].count }
-            print(
-                "shards   \(states.joined(separator: ", ")); \(handovers) handovers, \(inTransit) links in transit"
-            )
+            let summary = states.joined(separator: ", ")
+            print("shards   \(summary); \(handovers) handovers, \(inTransit) links in transit")
             for shard in shards {
                 if let error = shard["error"].text {
                     print("warning  shard \(shard["shard"].count): \(error)")

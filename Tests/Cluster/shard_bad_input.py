@@ -67,7 +67,9 @@ def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
 def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
     web, broker = Web(lab, 1, 1), NATS(lab)
     with NATSClient(broker.port) as client:
-        client.request("$JS.API.STREAM.CREATE.j", {"name": "j", "subjects": ["test.journal.0"], "max_msgs": 99})
+        client.request(
+            "$JS.API.STREAM.CREATE.j", {"name": "j", "subjects": ["test.journal.0"], "max_msgs": 99}
+        )
     [node] = lab.cluster(1, sharded(broker, 1, {"modules": [web.module()]})).nodes
     wait_for_error(node, 0, "could lose parts of a journal")
 
@@ -92,7 +94,9 @@ def test_a_node_with_another_module_version_waits(lab: Lab) -> None:
     restart(2)
     wait_balanced(cluster)
     run = first.dispatch("pages")
-    wait_until("the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", ""))
+    wait_until(
+        "the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", "")
+    )
     restart(1)
     check_exact(first.wait_for_run(run), web, postgres)
 

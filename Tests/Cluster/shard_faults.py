@@ -85,7 +85,8 @@ class Faults:
 
     def is_after_thaw(self, hit: Hit) -> bool:
         return any(
-            0 <= hit.time - at < THAW_SECONDS and hit.client in (node.host, "127.0.0.1") for at, node in self.thaws
+            0 <= hit.time - at < THAW_SECONDS and hit.client in (node.host, "127.0.0.1")
+            for at, node in self.thaws
         )
 
 
@@ -97,7 +98,9 @@ def test_crawl_through_faults(lab: Lab) -> None:
     wait_until("the first fetches", lambda: web.log)
     for _ in range(2):
         test.add_node()
-    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart"] + ["partition"] * bool(test.network)
+    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart"] + ["partition"] * bool(
+        test.network
+    )
     for number in range(options.faults):
         if number in (options.faults // 4, options.faults // 4 + 1):
             test.add_node()

@@ -1,7 +1,7 @@
 """A web of many hosts that link to each other, with the kernel's arrival time of each request.
 
-Host H is the address NETWORK.(H // 250).(H % 250 + 1). Its page P links to its pages 2P+1 and 2P+2, and to page P
-of another host. The first pages of the hosts form a tree as well, so one seed URL reaches everything.
+Host H is the address NETWORK.(H // 250).(H % 250 + 1). Its page P links to its pages 2P+1 and 2P+2, and to
+page P of another host. The first pages of the hosts form a tree as well, so one seed URL reaches everything.
 """
 
 import collections
@@ -57,7 +57,9 @@ class Web:
         for hit in sorted(self.log):
             by_host[hit.host].append(hit)
         pairs = (pair for hits in by_host.values() for pair in itertools.pairwise(hits))
-        return [(first, second) for first, second in pairs if second.time - first.time < (delay_ms - 1) / 1000]
+        return [
+            (first, second) for first, second in pairs if second.time - first.time < (delay_ms - 1) / 1000
+        ]
 
     def _response(self, host: int, page: int) -> bytes:
         links = [(host, number) for number in (2 * page + 1, 2 * page + 2) if number < self.pages]
@@ -66,7 +68,8 @@ class Web:
             links += [(number, 0) for number in (2 * host + 1, 2 * host + 2) if number < self.hosts]
         body = "" if (host, page) in self.broken else f"<h1>{host} {page}</h1>"
         body += "".join(f'<a href="{self.url(*link)}">link</a>' for link in links)
-        return f"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+        head = f"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: {len(body)}\r\n\r\n"
+        return (head + body).encode()
 
     def _serve(self) -> None:
         while not self.stopping.is_set():

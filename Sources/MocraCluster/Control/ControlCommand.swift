@@ -25,6 +25,7 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     /// Consumes a cron time. Without `run` the time was missed; without `timeMs` an operator asked.
     case fire(module: String, timeMs: Int64?, run: ControlRun?)
     case shards(ShardCommand)
+    case setBusyRuns(member: MemberID, runs: [String])
     /// Queues a sharded run again, because an operator is giving it more work. It gets a new coordinator.
     case reopen(run: String)
 }

@@ -92,6 +92,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             return fire(module, timeMs: timeMs, run)
         case .shards(let change):
             return perform(change)
+        case .setBusyRuns(let member, let ids):
+            nodes[member]?.busyRuns = ids
         case .reopen(let id):
             guard var run = runs[id] else { return .unknownRun }
             guard run.isSharded == true, run.cancellation == nil else { return .stale }

@@ -38,6 +38,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
     package var expiredAtMs: Int64?
     /// False while the node is warming up, paused or stopping.
     package var acceptsRuns = false
+    /// The sharded runs with rate limits for which it has work. Such nodes divide those limits.
+    package var busyRuns: [String]?
     /// The node's wall clock minus cluster time, at its last renewal.
     package var clockOffsetMs: Int64 = 0
     /// When `profile` last changed, in cluster time.

@@ -150,7 +150,7 @@ struct NATSStreams {
                     + " \(topic.name), file storage, limits retention and no limit that drops messages")
         }
         let risk =
-            "NATS stream \(stream.name): it has fewer than 3 replicas, so the loss of a server can lose crawls"
+            "NATS stream \(stream.name): it has fewer than 3 replicas, so losing a server can lose crawls"
         return found.isEmpty && stream.replicas < 3 ? [risk] : found
     }
 

@@ -8,8 +8,8 @@ import Synchronization
 /// ```
 /// version (1 byte, 1) | cluster (8) | salt (16) | nonce (12) | zstd frame in AES-256-GCM | tag (16)
 /// ```
-/// Each instance draws a salt, and the record key is SHA-256 of the cluster's key, the salt and the shard. The
-/// nonce can therefore be a counter.
+/// Each instance draws a salt, and the record key is SHA-256 of the cluster's key, the salt and the shard.
+/// The nonce can therefore be a counter.
 final class SealedJournalLog: JournalLog {
     private struct Sealer: ~Copyable {
         var packer: FramePacker? = FramePacker(.zstd, level: 1)

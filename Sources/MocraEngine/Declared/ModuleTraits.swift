@@ -7,8 +7,6 @@ package struct ModuleTraits: Sendable, Equatable {
     /// `ModuleOptions.lock`.
     package var isLocked: Bool
     package var hasRateLimit: Bool
-    /// A feature whose state cannot be divided among shards. Nil if the module uses none.
-    package var unshardedFeature: String?
     /// The registrable domains or IP literals of the module's own seeds, at most 64. A `Module` generates its
     /// seeds at run time, so its scope and trusted origins stand in for them.
     package var seedDomains: [String]
@@ -22,11 +20,6 @@ package struct ModuleTraits: Sendable, Equatable {
     private init(_ parts: ModuleParts) {
         isLocked = parts.options.lock
         hasRateLimit = parts.options.rateLimit != nil
-        let features: [(name: String, isUsed: Bool)] = [
-            ("a login", parts.login != nil), ("a session pool", parts.options.sessionPool != nil),
-            ("rate_limit", hasRateLimit), ("max_inflight", parts.options.maxInflight != nil),
-        ]
-        unshardedFeature = features.first(where: \.isUsed)?.name
         let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }
         seedDomains = Self.domains(
             ofURLs: (parts.taskRules.seeds?() ?? listed()) + parts.options.trustedOrigins)

@@ -194,6 +194,9 @@ final class RunCoordinator: Sendable {
         if left == 0 { endIfDrained() }
     }
 
+    /// Whether a worker has work, or a message is on its way.
+    var isActive: Bool { active.load(ordering: .acquiring) > 0 }
+
     /// A lane will begin nothing more. Once a lane.
     func laneStopped() {
         lanesStopped.wrappingAdd(1, ordering: .acquiringAndReleasing)
@@ -234,6 +237,9 @@ final class RunCoordinator: Sendable {
     func takeBytes(_ count: Int) -> Bool {
         bytesLeft.wrappingSubtract(count, ordering: .relaxed).newValue > 0
     }
+
+    /// What is left of the byte budget.
+    var remainingBytes: Int { bytesLeft.load(ordering: .relaxed) }
 
     var isByteBudgetUsed: Bool { bytesLeft.load(ordering: .relaxed) <= 0 }
 

@@ -45,6 +45,12 @@ public struct RunOptions: Sendable, Equatable {
         self.startsAgain = startsAgain
     }
 
+    /// A module with the limits that it shares with other engines.
+    func paced(_ module: CompiledModule, by download: DownloadConfiguration) -> CompiledModule {
+        guard let part else { return module.paced(by: download, paces) }
+        return module.paced(by: download, part.limits, run: part.run)
+    }
+
     public static func == (left: RunOptions, right: RunOptions) -> Bool {
         (left.maxTimeMs, left.seed, left.startsAgain, left.waitsForDecisions)
             == (right.maxTimeMs, right.seed, right.startsAgain, right.waitsForDecisions)

@@ -19,6 +19,7 @@ struct ClusterWideRoutes: Sendable {
     func widen(_ local: APIRoute) -> APIRoute {
         var route = local
         let runs = ClusterRunList(cluster, node)
+        let frontier = ShardedFrontierRoutes(cluster: cluster, node: node, route: local)
         switch (local.method, local.pattern) {
         case (.get, "/runs"): route.handle = refreshing(runs.list)
         case (.get, "/runs/{id}"): route.handle = refreshing(runs.one)
@@ -29,9 +30,11 @@ struct ClusterWideRoutes: Sendable {
             }
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
-        case (.patch, "/frontier/{host}"), (.delete, "/frontier/{host}"):
-            guard cluster.shards != nil else { return local }
-            route.handle = { try await tellAll(local, $0) }
+        case (_, "/frontier/{host}") where cluster.shards != nil:
+            route.handle = local.method == .get ? frontier.host : frontier.tellAll
+        case (_, "/frontier") where cluster.shards != nil:
+            route.handle = frontier.list
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (.get, "/modules"), (_, "/schedules"), (_, "/schedules/{id}/fire"):
             route.handle = refreshing(local.handle)
         case (_, let pattern) where pattern.hasPrefix("/config/"): route.handle = refreshing(local.handle)
@@ -40,16 +43,18 @@ struct ClusterWideRoutes: Sendable {
         case (_, "/dlq/messages"), (_, "/dlq/stats"), (_, "/dlq/requeue"), (_, "/why"), (_, "/suspensions"),
             (_, "/control/fallback-gates/{module}"):
             route.handle = { try await askAll(local, $0) }
-            if case .object(let members)? = local.answers.1 {
-                route.answers.1 = .object(
-                    members + [.init("unavailable", .array(.string), isRequired: false)])
-            }
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         default: return local
         }
         if !route.others.contains(where: { $0.0 == 503 }) {
             route.others.append((503, "The cluster has no quorum, or a node that is needed is unreachable."))
         }
         return route
+    }
+
+    private static func listingUnavailable(_ schema: APISchema?) -> APISchema? {
+        guard case .object(let members)? = schema else { return schema }
+        return .object(members + [.init("unavailable", .array(.string), isRequired: false)])
     }
 
     /// Reads are linearizable with a quorum. Without one they use the local replica, and say so.
@@ -75,6 +80,9 @@ struct ClusterWideRoutes: Sendable {
             return try await route.handle(call)
         }
         if run.isSharded == true, route.method == .get { return try await askAll(route, call) }
+        if run.isSharded == true, route.pattern == "/frontier/urls" {
+            return try await ShardedFrontierRoutes(cluster: cluster, node: node, route: route).add(call)
+        }
         guard let owner = run.isSharded == true ? homeOwner(of: id) : run.owner else {
             guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
             return try .json(["fetches": [String]()])
@@ -91,23 +99,9 @@ struct ClusterWideRoutes: Sendable {
     }
 
     /// The shards whose data is missing from a response now.
-    private func unavailableShards() async -> [String] {
+    func unavailableShards() async -> [String] {
         await ShardPeers(client: cluster.control.client).poll(ShardPoll()).filter { !$0.isOpen }
             .map { "shard \($0.shard)" }
-    }
-
-    /// For a host's override: any node may come to own the host.
-    private func tellAll(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
-        let own = try await route.handle(call)
-        let replies = try await cluster.peers.ask(route.method, route.pattern, call)
-        let missing = replies.filter { $0.answer?.status != 200 }.map(\.node)
-        guard missing.isEmpty else {
-            throw APIFault(
-                503, "node_unavailable",
-                "these nodes did not get the override: \(missing.joined(separator: ", "))",
-                hint: "repeat the request once they are back", retryAfterS: 10)
-        }
-        return own
     }
 
     /// For a dead letter, which exists on one node at most.
@@ -180,7 +174,7 @@ struct ClusterWideRoutes: Sendable {
         return replies
     }
 
-    private func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
+    func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
         do {
             return try await route.handle(call)
         } catch {
@@ -192,7 +186,7 @@ struct ClusterWideRoutes: Sendable {
         APIFault(error, node.office.log, request: "API request")
     }
 
-    private static func unreachable(_ nodes: [String]) -> APIFault {
+    static func unreachable(_ nodes: [String]) -> APIFault {
         APIFault(
             503, "node_unavailable",
             "the data may be on an unreachable node or shard: \(nodes.joined(separator: ", "))",

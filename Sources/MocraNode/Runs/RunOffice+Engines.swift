@@ -67,9 +67,13 @@ extension RunOffice {
         }
         if let pool = try proxyPool() { try engine.use(pool) }
         if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
-        let isBegun = { KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: self.runtime.store) }
-        for sink in try sinks ?? openSinks(of: record, configuration, appending: isBegun()).map(\.sink) {
-            try engine.add(sink)
+        if let sinks {
+            for sink in sinks { try engine.add(sink) }
+        } else {
+            let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
+            for (_, sink) in try openSinks(of: record, configuration, appending: isBegun) {
+                try engine.add(sink)
+            }
         }
         return engine
     }

@@ -25,6 +25,11 @@ final class LinkCourier: Sendable {
 
     func remove(_ part: RunPart) { state.withLock { $0.parts[ObjectIdentifier(part)] = nil } }
 
+    /// The runs that have work in this node's shards.
+    var busyRuns: Set<String> {
+        Set(state.withLock { Array($0.parts.values) }.filter { $0.activity?.isIdle != true }.map(\.run))
+    }
+
     /// Sends until the task is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in

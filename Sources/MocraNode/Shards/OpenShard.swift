@@ -17,6 +17,8 @@ actor OpenShard {
         /// Both are of the latest engine.
         var activity: RunPart.Activity?
         var totals: PartTotals?
+        /// The latest request that set its page ceiling.
+        var budget: ShardPoll.Budget?
         var end: PartEnd?
         var problem: String?
         /// Why links are refused, by their sender.
@@ -121,7 +123,7 @@ actor OpenShard {
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view,
             sharers: max(1, context.count / max(1, owners.count)),
-            leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index))
+            limits: context.shares.limits, leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index))
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
@@ -154,7 +156,7 @@ actor OpenShard {
     }
 
     /// Makes a run a part of this shard, if it is active. Returns whether it is one.
-    private func include(_ id: String) -> Bool {
+    func include(_ id: String) -> Bool {
         if store.contains(run: id) { return true }
         let run = context.client.replica.read { $0.runs[id] }
         guard !isClosing, run?.isSharded == true, run?.phase == .active else { return false }
@@ -186,13 +188,15 @@ actor OpenShard {
         }
     }
 
-    func report(on id: String, after step: RunTerminationMachine.Step) async -> ShardReport.Part {
+    func report(on id: String, _ poll: ShardPoll) async -> ShardReport.Part {
+        let step = poll.step
         let isHome = ShardMap.home(ofRun: id, count: context.count) == index
         guard isHome ? include(id) : store.contains(run: id) else {
             let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
             // A home shard that has no rows has not started the run yet.
             let observation = PartObservation(version: version, isIdle: !isHome, isClosed: true)
-            return ShardReport.Part(observation: observation, totals: PartTotals())
+            return ShardReport.Part(
+                observation: observation, totals: PartTotals(), spending: RunPart.Spending.none)
         }
         parts[id, default: Part()].shouldClose = step == .close
         align(id)
@@ -202,11 +206,22 @@ actor OpenShard {
             await part.engine?.startRemainingSteps()
         }
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
+        if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
-            totals: part.session?.value.totals ?? part.totals, end: part.end,
+            totals: part.session?.value.totals ?? part.totals, spending: part.session?.value.part.spending,
+            end: part.end,
             problem: part.problem ?? part.refusals.values.min())
+    }
+
+    private func setCeiling(_ budget: ShardPoll.Budget, of id: String) {
+        let last = parts[id]?.budget ?? budget
+        guard (last.epoch, last.round) <= (budget.epoch, budget.round),
+            budget.ceilings.indices.contains(index)
+        else { return }
+        parts[id]?.budget = budget
+        parts[id]?.engine?.setPageCeiling(budget.ceilings[index])
     }
 
     /// Only an engine that runs, or that was closed on request, vouches for being idle.

@@ -12,18 +12,8 @@ extension RunOffice {
                 return "the node that accepted it lacks module \(name)"
             }
             guard module.isDeclared else { return "module \(name) is written in Swift" }
-            if let feature = module.traits.unshardedFeature { return "module \(name) uses \(feature)" }
         }
-        let configuration = configuration(of: record)
-        let limits: [(key: String, isSet: Bool)] = [
-            ("frontier.max_pages", configuration.frontier.maxPages != nil),
-            ("frontier.max_bytes", configuration.frontier.maxBytes != nil),
-            (
-                "download_config.rate_limit",
-                configuration.download.enableRateLimit && configuration.download.rateLimit != nil
-            ),
-        ]
-        return limits.first(where: \.isSet).map { "\($0.key) applies to it" }
+        return nil
     }
 
     /// Why this node cannot crawl a shard of a run. As for placement, another version of a module counts

@@ -15,6 +15,7 @@ final class ShardContext: Sendable {
     let broker: JournalBroker
     let outputs: ShardOutputs
     let courier: LinkCourier
+    let shares: LimitShares
     /// Ends the node.
     let fail: @Sendable (NodeError) -> Void
     /// Whether an operator has paused this node.
@@ -43,6 +44,7 @@ final class ShardContext: Sendable {
         (count, self.client, self.office, self.lease) = (configuration.raft.shards, client, office, lease)
         outputs = ShardOutputs(office)
         courier = LinkCourier(client)
+        shares = LimitShares(client)
         fail = onFailure
     }
 

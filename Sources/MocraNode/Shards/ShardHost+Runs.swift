@@ -44,6 +44,28 @@ extension ShardHost {
         }
     }
 
+    /// Adds those of the URLs that belong to this node's shards. Nil as for `Engine.add`.
+    nonisolated func add(_ request: AddedRequest, to id: String) async throws -> AddedURLs? {
+        guard context.client.replica.read({ $0.runs[id]?.phase }) == .active else { return nil }
+        var total = AddedURLs()
+        let groups = Dictionary(grouping: request.urls) {
+            ShardMap.shard(ofHost: $0.host, count: context.count)
+        }
+        for (index, urls) in groups {
+            guard let shard = await shard(index), await shard.include(id) else { continue }
+            var part = request
+            part.urls = urls
+            let result = try await shard.addWork(to: id) { [part] engine -> AddedURLs?? in
+                .some(try await engine.add(part))
+            }
+            guard let added = result else { return nil }
+            total.queued += added.queued
+            total.known += added.known
+            total.refused += added.refused
+        }
+        return total
+    }
+
     nonisolated func home(of id: String) async -> OpenShard? {
         await shard(ShardMap.home(ofRun: id, count: context.count))
     }

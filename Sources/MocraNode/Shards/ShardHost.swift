@@ -74,6 +74,7 @@ actor ShardHost {
         coordinate(active.filter { $0.owner == member })
         let ids = active.map(\.id)
         for runner in runners { await runner.tick(as: member, activeRuns: ids) }
+        await context.shares.update(as: member, active: active, busy: context.courier.busyRuns)
         guard cleanupAt <= .now() else { return }
         cleanupAt = LoopInstant.now().advanced(byMs: Self.cleanupMs)
         Task { [context] in
@@ -92,8 +93,8 @@ actor ShardHost {
         guard count != context.count else { return true }
         context.fail(
             .configuration(
-                "raft.shards is \(context.count), but the cluster has \(count) shards, and their number cannot be"
-                    + " changed: set raft.shards = \(count)"))
+                "raft.shards is \(context.count), but the cluster has \(count) shards, and their number"
+                    + " cannot be changed: set raft.shards = \(count)"))
         return false
     }
 

@@ -12,7 +12,7 @@ actor ShardOutputs {
         var warnings: [CrawlWarning] = []
     }
 
-    /// Marks a run's directory as that of a sharded run, which has no `run.json`. Its time is of the last use.
+    /// Marks a run's directory as that of a sharded run, which has no `run.json`. Its time is the last use.
     private static let markerName: String = "sharded"
 
     private let office: RunOffice

@@ -6,6 +6,16 @@ struct ShardPoll: Codable, Sendable {
     /// Nil asks only for the state of the shards.
     var run: String?
     var step: RunTerminationMachine.Step = .crawl
+    /// Set if the run has a page budget.
+    var budget: Budget?
+
+    struct Budget: Codable, Sendable {
+        /// The coordinator's epoch and its round, by which a shard ignores a request that was overtaken.
+        var epoch: FencingToken
+        var round: Int
+        /// By shard.
+        var ceilings: [Int]
+    }
 }
 
 /// An owner's response to a `ShardPoll`, for one shard.
@@ -16,6 +26,8 @@ struct ShardReport: Codable, Sendable {
         var isRunning: Bool = false
         /// Nil until its engine has reported.
         var totals: PartTotals?
+        /// Nil unless its engine runs, or it has no rows.
+        var spending: RunPart.Spending?
         var end: PartEnd?
         var problem: String?
     }

@@ -44,7 +44,7 @@ actor ShardRunner {
         guard let open else { return ShardReport(shard: index, problem: problem) }
         var report = ShardReport(
             shard: index, sequence: open.journal.sequence, inTransit: await open.inTransit)
-        if let run = poll.run { report.part = await open.report(on: run, after: poll.step) }
+        if let run = poll.run { report.part = await open.report(on: run, poll) }
         report.isOpen = self.open === open
         return report
     }

@@ -19,6 +19,9 @@ struct ShardedRun {
     private var termination: RunTerminationMachine
     /// The latest of each shard.
     private var totals: [PartTotals?]
+    private var pages: PageBudgetMachine?
+    private let bytesMax: Int?
+    private var rounds: Int = 0
     private var end: PartEnd?
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
@@ -35,6 +38,9 @@ struct ShardedRun {
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         totals = Array(repeating: nil, count: context.count)
         earlierMs = record.figures.durationMs
+        let frontier = context.office.configuration(of: record).frontier
+        pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
+        bytesMax = frontier.maxBytes
     }
 
     /// Returns when the run has ended or the task is cancelled.
@@ -50,7 +56,8 @@ struct ShardedRun {
                 reportedAt = .now()
             }
             // A short run should end promptly, and a long one needs few rounds.
-            endingSince = termination.isEnding || end != nil ? endingSince ?? .now() : nil
+            endingSince =
+                termination.isEnding || end != nil || pages?.isAwaited == true ? endingSince ?? .now() : nil
             let waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
             guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
         }
@@ -61,9 +68,8 @@ struct ShardedRun {
             guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return }
         }
         let figures = record.figures
-        log.info(
-            "run \(id) \(end.state)\(end.reason.map { " (\($0))" } ?? ""): \(figures.pages) pages, \(figures.items) items"
-        )
+        let reason = end.reason.map { " (\($0))" } ?? ""
+        log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
     }
 
     /// Idle shards have queued URLs only for a module that reached its error limit.
@@ -82,7 +88,10 @@ struct ShardedRun {
         }
         record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
         let step = end == nil ? termination.step : .close
-        let reports = await ShardPeers(client: context.client).poll(ShardPoll(run: record.id, step: step))
+        rounds += 1
+        let budget = pages.map { ShardPoll.Budget(epoch: epoch, round: rounds, ceilings: $0.ceilings) }
+        let reports = await ShardPeers(client: context.client).poll(
+            ShardPoll(run: record.id, step: step, budget: budget))
         guard reports.count == context.count else { return false }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
@@ -91,8 +100,17 @@ struct ShardedRun {
                 || cancelledAt.milliseconds(to: .now()) > Self.cancelMs
         }
         guard end == nil else { return parts.allSatisfy { $0?.observation.isClosed == true } }
-        end = parts.lazy.compactMap { $0?.end }.first
+        end = parts.lazy.compactMap { $0?.end }.first ?? usedBudget(parts.map { $0?.spending })
         return end == nil && termination.observe(parts.map { $0?.observation })
+    }
+
+    private mutating func usedBudget(_ round: [RunPart.Spending?]) -> PartEnd? {
+        pages?.observe(round.map { $0?.pages })
+        if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
+            return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
+        }
+        guard let bytesMax, round.reduce(0, { $0 + ($1?.bytes ?? 0) }) >= bytesMax else { return nil }
+        return PartEnd(state: .limited, reason: RunOutcome.Limit.maxBytes.rawValue)
     }
 
     private mutating func update(from reports: [ShardReport]) {
@@ -105,8 +123,8 @@ struct ShardedRun {
         record.figures.durationMs = earlierMs + startedAt.milliseconds(to: .now())
         let problems = reports.compactMap { report -> String? in
             if report.isOpen { return report.part?.problem.map { "shard \(report.shard) is waiting: \($0)" } }
-            return
-                "shard \(report.shard) is unavailable: \(report.problem ?? "it is being opened or handed over")"
+            let cause = report.problem ?? "it is being opened or handed over"
+            return "shard \(report.shard) is unavailable: \(cause)"
         }
         record.reason = problems.first.map {
             problems.count > 1 ? "\($0) (and \(problems.count - 1) more)" : $0
