@@ -45,8 +45,9 @@ extension Engine {
         guard batch.steps == frontier.modules.digest else {
             throw .io(
                 path: frontier.store.path,
-                reason: "shard \(batch.sender) has other steps for this run: the nodes have different modules"
-                    + " under one version. Cancel the run, and give all nodes the same modules")
+                reason: "shard \(batch.sender) has other steps for this run: the module's steps changed"
+                    + " during the run, or differ between nodes. Give all nodes the same modules, then cancel"
+                    + " the run and dispatch it again")
         }
         var messages: [(sequence: UInt64, message: ShardMessage)] = []
         do throws(RowError) {

@@ -22,7 +22,9 @@ def start(lab: Lab, size: int = 1, config: Config | None = None) -> tuple[Cluste
 
 def wait_for_error(node: Node, shard: int, text: str) -> None:
     def has_error() -> bool:
-        state = node.get("/cluster/shards")["shards"][shard]
+        shards = node.get("/cluster/shards")["shards"]
+        assert shards, "the cluster has not created its shards yet"
+        state = shards[shard]
         assert state["state"] == "unavailable" and text in state.get("error", ""), state
         return True
 

@@ -15,7 +15,7 @@ import time
 
 from harness import Cluster, Lab, Node, main, wait_until
 from namespaces import Network
-from sharding import Kafka, NATSCluster, check_exact, sharded, wait_balanced
+from sharding import STOPPED, Kafka, NATSCluster, check_exact, sharded, wait_balanced
 from web import Hit, Web
 
 LEASE_SECONDS = 3
@@ -48,7 +48,7 @@ class Faults:
 
     def remove_node(self) -> None:
         node = self.chance.choice(self.cluster.nodes)
-        assert node.stop() == 0
+        assert node.stop() == STOPPED
         self.cluster.nodes.remove(node)
         wait_until("the removal", lambda: self.cluster.leader().cli("cluster", "remove", node.name))
         self.cluster.wait_healthy()
@@ -62,7 +62,7 @@ class Faults:
         elif fault == "kill and wipe":
             node.wipe()
         elif fault == "stop":
-            assert node.stop() == 0
+            assert node.stop() == STOPPED
         elif fault == "freeze":
             node.signal(signal.SIGSTOP)
             time.sleep(outage)

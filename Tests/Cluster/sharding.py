@@ -10,6 +10,9 @@ from web import Web
 sys.path.append(str(Path(__file__).resolve().parents[1] / "Queues"))
 from brokers import NATS, Kafka, NATSClient, NATSCluster  # noqa: E402
 
+# The exit code of a node after SIGTERM.
+STOPPED = 11
+
 __all__ = ["NATS", "Kafka", "NATSClient", "NATSCluster", "check_exact", "sharded", "wait_balanced"]
 
 

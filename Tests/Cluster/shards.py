@@ -7,7 +7,7 @@ usage: shards.py MOCRA
 import json
 
 from harness import Lab, Node, main, merged, wait_until
-from sharding import NATS, Kafka, check_exact, sharded, wait_balanced
+from sharding import NATS, STOPPED, Kafka, check_exact, sharded, wait_balanced
 from web import Web
 
 DELAY_MS = 200
@@ -33,7 +33,7 @@ def test_a_crawl_survives_a_lost_disk_and_a_handover(lab: Lab) -> None:
     cluster.wait_healthy()
     wait_balanced(cluster)
 
-    assert other.stop() == 0
+    assert other.stop() == STOPPED
     assert {shard["node"] for shard in survivor.get("/cluster/shards")["shards"]} == {
         survivor.name,
         lost.name,
@@ -127,7 +127,7 @@ def workflow(web: Web) -> dict:
         node["fields"]["name"] = {"value": "{{input.name}}"}
     edges = [{"from": "root", "to": key} for key in "ab"]
     edges += [{"from": key, "to": "both", "key": "{{input.name}}"} for key in "ab"]
-    edges += [{"from": "both", "to": "end"}, {"from": "end", "to": "report"}]
+    edges += [{"from": "both", "to": "end", "key": "all"}, {"from": "end", "to": "report"}]
     return {
         "name": "flow",
         "start": [web.url(host) for host in range(web.hosts)],

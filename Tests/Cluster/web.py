@@ -33,6 +33,8 @@ class Web:
         self.log: list[Hit] = []
         # Pages without a heading, which become dead letters.
         self.broken: set[tuple[int, int]] = set()
+        # Hosts that respond with 429, and ask for a pause of an hour.
+        self.busy: set[int] = set()
         self.selector, self.stopping = selectors.DefaultSelector(), threading.Event()
         for host, address in enumerate(self.addresses):
             listener = socket.create_server((address, self.port))
@@ -62,6 +64,8 @@ class Web:
         ]
 
     def _response(self, host: int, page: int) -> bytes:
+        if host in self.busy:
+            return b"HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\nContent-Length: 0\r\n\r\n"
         links = [(host, number) for number in (2 * page + 1, 2 * page + 2) if number < self.pages]
         links.append(((host * 31 + page * 7 + 1) % self.hosts, page))
         if page == 0:

@@ -9,7 +9,7 @@ import MocraRaft
 ///
 /// A zombie is a node whose lease has expired. It keeps its old view of the control state, and keeps
 /// committing and sending links.
-final class ShardSimulation: @unchecked Sendable {
+final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a whole simulation.
     private final class Node {
         var member: MemberID
         var disk = MemoryStore()

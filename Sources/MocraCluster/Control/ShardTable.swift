@@ -24,17 +24,23 @@ package enum ShardCommand: Codable, Sendable, Equatable {
     case ready(shard: Int, member: MemberID)
     /// The owner has stopped all work in the shard. The epoch keeps a delayed command from applying.
     case release(shard: Int, member: MemberID, epoch: FencingToken?)
+    /// Sets an operator's override for a host. Nil removes it.
+    case override(host: String, order: HostOrder?)
 }
 
 /// Places the shards: evenly on the nodes that accept work, and with as few moves as possible.
 ///
 /// A shard leaves a node that holds its lease only when that node releases it.
 package struct ShardTable: Codable, Sendable, Equatable {
+    package static let overridesMax: Int = 10_000
+
     /// Encrypts the journals, which contain cookies and request headers.
     package let key: [UInt8]
     package private(set) var shards: [ControlShard]
     /// How often a shard has changed its owner.
     package private(set) var handovers: Int = 0
+    /// By host. They are here because any node may come to own a host.
+    package private(set) var overrides: [String: HostOrder] = [:]
 
     init(count: Int, key: [UInt8]) {
         self.key = key
@@ -60,6 +66,11 @@ package struct ShardTable: Codable, Sendable, Equatable {
                 known.isSuccessorReady
             else { return .stale }
             promoteSuccessor(of: index)
+        case .override(let host, let order):
+            guard order == nil || overrides[host] != nil || overrides.count < Self.overridesMax else {
+                return .queueFull
+            }
+            overrides[host] = order
         }
         return .done
     }

@@ -124,7 +124,6 @@ package struct DirectorySnapshot {
     private static func rank(_ name: String) -> Int {
         switch name {
         case "node.json", "run.json", "crawl.json", "schedules.json", "schedules": 0
-        case _ where name.hasSuffix(SharedSinks.positionSuffix): 0
         case SharedStore.directoryName: 1
         case "store", "runs": 2
         default: 3
@@ -137,6 +136,8 @@ package struct DirectorySnapshot {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == Raft.liveMarkerName || name == RunRecordWriter.trashName
             || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")
+            // The journals are ahead of a backup, so a restored position would cut off delivered items.
+            || name.hasSuffix(SharedSinks.positionSuffix)
     }
 
     // MARK: Stores

@@ -1,10 +1,13 @@
+import MocraFastPath
 import Synchronization
 
 /// The rows of all runs in a shard that this node owns. One thread commits them, so the shard has one record
 /// in flight, and that record serves every run that waits.
 ///
 /// ```
-/// the shard's own row in table meta, "run/ID": the run's key prefix
+/// the shard's own rows in table meta
+///   "run/ID": the run's key prefix
+///   "block/HOST": the end of the host's `Retry-After` or backoff, in decimal milliseconds since 1970
 /// ```
 /// Isolation: any thread. At most one view of a run may change its frontier at a time.
 package final class ShardStore: RunStoreHost {
@@ -63,6 +66,45 @@ package final class ShardStore: RunStoreHost {
                 }
             }
             if !isRunning { continuation.resume(returning: nil) }
+        }
+    }
+
+    // MARK: Hosts
+
+    /// The politeness state that the shard's runs share. Its blocks are journalled, so that they also hold
+    /// for other runs on the next owner. Every host first waits its delay, since the last owner may just
+    /// have sent a request.
+    package func makeSharedHosts() throws(StoreError) -> SharedHosts {
+        let start = journal.keys.lowerBound + Array("block/".utf8)
+        let (now, nowMs) = (LoopInstant.now(), WallClockInstant.now().milliseconds)
+        var blocks: [String: LoopInstant] = [:]
+        var expired: [[UInt8]] = []
+        try rows.scan(.meta, from: start, below: start + [0xff], reversed: false) { key, value in
+            let key = unsafe key.withUnsafeBytes { unsafe Array($0) }
+            let text = unsafe value.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
+            if let untilMs = Int64(text), untilMs > nowMs {
+                blocks[String(decoding: key[start.count...], as: UTF8.self)] = now.advanced(
+                    byMs: Int(untilMs - nowMs))
+            } else {
+                expired.append(key)
+            }
+            return true
+        }
+        // A failed commit closes the shard.
+        if !expired.isEmpty {
+            writer.submit { [expired] batch in
+                for key in expired { batch.delete(.meta, key) }
+            } then: { _ in
+            }
+        }
+        return SharedHosts(restartedAt: now, graceMs: SharedHostMachine.graceMs, blocks: blocks) {
+            [writer] host, instant in
+            let untilMs =
+                WallClockInstant.now().milliseconds + Int64(LoopInstant.now().milliseconds(to: instant)) + 1
+            writer.submit {
+                $0.put(.meta, start + Array(host.utf8), Array("\(untilMs)".utf8))
+            } then: { _ in
+            }
         }
     }
 

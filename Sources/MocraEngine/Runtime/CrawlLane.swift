@@ -260,7 +260,7 @@ actor CrawlLane<Lane: DownloadLane> {
     /// Charges a page's first fetch to the run's budget. If none is left, ends the lease and returns false.
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
         if context.allowance?.take() == false {
-            putBackUnfetched(id)
+            frontier.undoFirstStart(id)
             return false
         }
         answers.errors.began(at: now)

@@ -8,10 +8,12 @@ package final class SharedSinks: Sendable {
     private let sinks: [any Sink]
     private let queues: [SinkQueue]
 
-    /// - Parameter sinks: Opened for appending, with names that are the same on every node.
+    /// - Parameters:
+    ///   - sinks: Opened for appending, with names that are the same on every node.
+    ///   - warn: Reports a file that has lost items since this node wrote them.
     package init(
         _ sinks: [(name: String, sink: any Sink)], run: RunIdentifier, directory: String,
-        escapesFormulas: Bool
+        escapesFormulas: Bool, warn: (String) -> Void
     ) async throws(SinkError) {
         var queues: [SinkQueue] = []
         for (name, sink) in sinks where !(sink is WARCSink) {
@@ -19,7 +21,7 @@ package final class SharedSinks: Sendable {
             try (sink as? any ServerSink)?.sender.refused.restore(run)
             let queue = SinkQueue(
                 sink, name: name, positionPath: "\(directory)/\(name)\(Self.positionSuffix)")
-            try await queue.resume()
+            if let warning = try await queue.resume() { warn(warning) }
             queues.append(queue)
         }
         (self.sinks, self.queues) = (sinks.map(\.sink), queues)
@@ -67,19 +69,29 @@ private actor SinkQueue {
         (self.sink, self.name, self.positionPath) = (sink, name, positionPath)
     }
 
-    /// Drops what an earlier process wrote after its last commit.
-    func resume() async throws(SinkError) {
+    /// Drops what an earlier process wrote after its last commit. Returns a warning if the file is shorter.
+    func resume() async throws(SinkError) -> String? {
         let text: [UInt8]?
         do throws(StoreError) {
             text = try OwnedFile.read(positionPath)
         } catch {
             throw .cannotOpen(path: positionPath, reason: "\(error)")
         }
-        guard let text else { return try await commit() }
+        guard let text else {
+            try await commit()
+            return nil
+        }
         guard let position = UInt64(String(decoding: text, as: UTF8.self)) else {
             throw .cannotOpen(path: positionPath, reason: "it does not hold a number")
         }
-        try await sink.rewind(to: position)
+        do throws(SinkError) {
+            try await sink.rewind(to: position)
+            return nil
+        } catch .changed(let path, _) {
+            // One node's lost file must not stop the other sinks and shards.
+            try await commit()
+            return "\(path) was moved, deleted or shortened: its earlier items are not written again"
+        }
     }
 
     func deliver(_ batches: [ItemBatch]) async throws(SinkError) {

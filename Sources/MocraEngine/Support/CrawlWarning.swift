@@ -39,15 +39,6 @@ public struct CrawlWarning: Sendable, Equatable, Codable {
     }
 }
 
-extension CrawlWarning {
-    /// Adds up warnings as a run does.
-    package static func totals(of warnings: [CrawlWarning]) -> [CrawlWarning] {
-        var table = WarningTable()
-        table.add(contentsOf: warnings)
-        return table.sorted
-    }
-}
-
 extension CrawlWarning: CustomStringConvertible {
     /// One line, with control characters escaped.
     public var description: String {

@@ -217,9 +217,10 @@ extension NodeRoutes {
     }
 
     private func take(_ order: HostOrder, for name: String) async throws -> APIAnswer {
-        try await office.order(order, for: name)
-        for (_, engine) in await shards?.engines ?? [] {
-            await engine.order(changed: name, in: office.orders)
+        if let shards {
+            try await shards.setOverride(order, for: name)
+        } else {
+            try await office.order(order, for: name)
         }
         var query = HostQuery()
         query.name = name

@@ -95,7 +95,8 @@ struct ClusterControl: RunDispatcher {
     /// Spreads a new run over the shards, if there are any and it can be.
     private func sharded(_ new: RunRecord) -> RunRecord {
         var record = new
-        guard case let count = office.setup.configuration.raft.shards, count > 0 else { return record }
+        let count = client.replica.read { $0.shards?.shards.count } ?? office.setup.configuration.raft.shards
+        guard count > 0 else { return record }
         if let reason = office.reasonNotToShard(record) {
             office.log(of: record).info("run \(record.id) will execute on one node, because \(reason)")
         } else {

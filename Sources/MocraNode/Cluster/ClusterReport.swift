@@ -78,13 +78,16 @@ struct ClusterReport: Sendable {
             "the clock of node \(nodes[member]?.profile.name ?? "") is \(abs(skewMs) / 1_000) s"
                 + " \(skewMs > 0 ? "ahead of" : "behind") the other nodes: check its time synchronization"
         }
+        let unsharded = nodes.values.filter { shards != nil && $0.isLive && $0.profile.shards == nil }.map {
+            "node \($0.profile.name) takes no shards: set raft.shards = \(shards?.shards.count ?? 0) on it"
+        }
         return Summary(
             clusterId: status.clusterID, generation: status.generation, node: setup.nodeID,
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
-                + clocks,
+                + clocks + unsharded.sorted(),
             nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
             handovers: shards?.handovers)
     }

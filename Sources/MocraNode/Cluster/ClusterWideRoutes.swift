@@ -31,7 +31,7 @@ struct ClusterWideRoutes: Sendable {
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (_, "/frontier/{host}") where cluster.shards != nil:
-            route.handle = local.method == .get ? frontier.host : frontier.tellAll
+            route.handle = local.method == .get ? frontier.host : local.handle
         case (_, "/frontier") where cluster.shards != nil:
             route.handle = frontier.list
             route.answers.1 = Self.listingUnavailable(local.answers.1)

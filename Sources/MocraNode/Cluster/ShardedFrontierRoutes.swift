@@ -54,20 +54,6 @@ struct ShardedFrontierRoutes: Sendable {
         return try .json(total)
     }
 
-    /// For a host's override: any node may come to own the host.
-    @Sendable func tellAll(_ call: APICall) async throws -> APIAnswer {
-        let own = try await route.handle(call)
-        let replies = try await cluster.peers.ask(route.method, route.pattern, call)
-        let missing = replies.filter { $0.answer?.status != 200 }.map(\.node)
-        guard missing.isEmpty else {
-            throw APIFault(
-                503, "node_unavailable",
-                "these nodes did not get the override: \(missing.joined(separator: ", "))",
-                hint: "repeat the request once they are back", retryAfterS: 10)
-        }
-        return own
-    }
-
     /// Returns the successful responses, and the nodes and shards that are missing from them.
     private func askAll(_ call: APICall) async throws -> (answers: [APIAnswer], missing: [String]) {
         let wide = ClusterWideRoutes(cluster, node)

@@ -103,7 +103,7 @@ extension RunOffice {
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
-        let fields = modules.map(\.itemFields)
+        let fields = modules.map(\.itemFields) + (record.shards == nil ? [] : [["_mocra_id"]])
         var opened: [(name: String, sink: any Sink)] = []
         for (number, (name, sink)) in setup.usedSinks.enumerated() {
             let (log, pulse) = (log, pulse)

@@ -38,8 +38,7 @@ actor OpenShard {
     nonisolated let store: ShardStore
     nonisolated let lease: LeaseDeadline = LeaseDeadline()
     private let context: ShardContext
-    /// The previous owner may have sent a request just now, so every host first waits its delay.
-    private let hosts: SharedHosts = SharedHosts(isRestart: true)
+    private let hosts: SharedHosts
     private var parts: [String: Part] = [:]
     private var isClosing: Bool = false
 
@@ -48,6 +47,7 @@ actor OpenShard {
     {
         (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
         store = try ShardStore(journal)
+        hosts = try store.makeSharedHosts()
     }
 
     /// The engines that are running, by run.

@@ -61,6 +61,7 @@ final class PartSession: Sendable {
         do {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
+            context.copyOverrides()
             let engine = try await office.engine(for: record, sinks: sinks)
             var options = await office.options(for: record)
             (options.part, options.lease, options.sharedHosts) = (part, lease, hosts)
@@ -75,7 +76,11 @@ final class PartSession: Sendable {
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
         } catch {
-            (end, progress) = (RunOffice.end(error), nil)
+            end = RunOffice.end(error)
+            // A cancelled engine stops waiting for its shared sinks, which it sees as closed.
+            if case .sink(.closed)? = error as? EngineError, stop == .cancel { end = .outcome(.cancelled) }
+            // An engine that has not resumed its work knows no totals.
+            progress = part.activity == nil ? nil : await state.withLock { $0.engine }?.progress()
             if case .sink? = error as? EngineError { hasSinkFailed = true }
             if case .stuck? = error as? EngineError { context.fail(.stuck("run \(record.id): \(error)")) }
         }

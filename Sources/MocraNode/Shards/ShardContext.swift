@@ -20,6 +20,8 @@ final class ShardContext: Sendable {
     let fail: @Sendable (NodeError) -> Void
     /// Whether an operator has paused this node.
     let isPaused: Atomic<Bool> = Atomic(false)
+    /// The hosts whose override has changed since the running engines were last told.
+    private let changedHosts: Mutex<Set<String>> = Mutex([])
     private let hasWarned: Atomic<Bool> = Atomic(false)
 
     /// Nil without `raft.shards`.
@@ -52,6 +54,21 @@ final class ShardContext: Sendable {
 
     /// Nil until the cluster has this node's number of shards.
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
+
+    /// Gives this node the cluster's host overrides, which engines read when they start.
+    func copyOverrides() {
+        changedHosts.withLock { changed in
+            guard let wanted = table?.overrides, case let own = office.orders.all, own != wanted else {
+                return
+            }
+            for host in Set(own.keys).union(wanted.keys) where own[host] != wanted[host] {
+                office.orders.set(host, wanted[host])
+                changed.insert(host)
+            }
+        }
+    }
+
+    func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
 
     /// The file that marks the pages in module code, of one shard of a run.
     func leaseBoardPath(run: String, shard: Int) -> String {

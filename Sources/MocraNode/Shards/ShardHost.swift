@@ -67,6 +67,7 @@ actor ShardHost {
     private func tick() async {
         guard context.lease.wasAcquired, let member = context.client.raft.status.memberID, await hasTable()
         else { return }
+        await applyOverrides()
         context.isPaused.store(await context.office.ownPauses.contains(.node), ordering: .relaxed)
         let active = context.client.replica.read {
             $0.runs.open.filter { $0.isSharded == true && $0.phase == .active }
@@ -86,8 +87,17 @@ actor ShardHost {
     private func hasTable() async -> Bool {
         guard let count = context.client.replica.read({ $0.shards?.shards.count }) else {
             let key = (0..<32).map { _ in UInt8.random(in: 0...255) }
+            let own = context.office.orders.all
             // The next tick tries again.
-            _ = try? await context.client.send(.shards(.create(count: context.count, key: key)))
+            guard (try? await context.client.send(.shards(.create(count: context.count, key: key)))) == .done
+            else { return false }
+            for (host, order) in own {
+                do {
+                    try await setOverride(order, for: host)
+                } catch {
+                    context.log.error("the override for host \(host) is lost, so set it again: \(error)")
+                }
+            }
             return false
         }
         guard count != context.count else { return true }
@@ -114,6 +124,29 @@ actor ShardHost {
                 await sharded.coordinate()
             }
             coordinators[run.id] = (epoch, task)
+        }
+    }
+
+    // MARK: Host overrides
+
+    /// Returns once the cluster has stored the override. Other nodes apply it at their next tick.
+    func setOverride(_ order: HostOrder, for host: String) async throws {
+        let command = ShardCommand.override(host: host, order: order.isEmpty(at: .now()) ? nil : order)
+        switch try await context.client.send(.shards(command)) {
+        case .done: await applyOverrides()
+        case .queueFull:
+            throw NodeError.state(
+                "the cluster has \(ShardTable.overridesMax) host overrides: reset some first")
+        default: throw ClusterError.unavailable("the cluster has not created its shards yet")
+        }
+    }
+
+    private func applyOverrides() async {
+        context.copyOverrides()
+        let hosts = context.takeChangedHosts()
+        guard !hosts.isEmpty else { return }
+        for engine in await engines.map(\.engine) + context.office.engines.values {
+            for host in hosts { await engine.order(changed: host, in: context.office.orders) }
         }
     }
 

@@ -1,4 +1,5 @@
 import Foundation
+import Logging
 import MocraEngine
 import MocraFastPath
 
@@ -83,7 +84,8 @@ actor ShardOutputs {
         do throws(SinkError) {
             return try await SharedSinks(
                 sinks, run: run, directory: office.files.directory(of: record.id),
-                escapesFormulas: configuration.csv.escapeFormulas)
+                escapesFormulas: configuration.csv.escapeFormulas
+            ) { [log = office.log] in log.warning("run \(record.id): \($0)") }
         } catch {
             // The first error is the one to report.
             for (_, sink) in sinks { try? await sink.close() }

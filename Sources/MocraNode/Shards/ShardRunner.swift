@@ -41,7 +41,10 @@ actor ShardRunner {
     }
 
     func report(_ poll: ShardPoll) async -> ShardReport {
-        guard let open else { return ShardReport(shard: index, problem: problem) }
+        guard let open else {
+            return ShardReport(
+                shard: index, problem: context.lease.isValid ? problem : "its node has no lease")
+        }
         var report = ShardReport(
             shard: index, sequence: open.journal.sequence, inTransit: await open.inTransit)
         if let run = poll.run { report.part = await open.report(on: run, poll) }
