@@ -44,10 +44,10 @@ struct ClusterBench {
             }, targets: [.pagesPerSecond: "≥ 3.2 ×"])
     }
 
-    /// The targets are for the default lease of 10 s and the default delay of 1 s.
+    /// Five voters keep a majority without two. The targets are for the default lease and delay.
     var failover: CrawlWorkload {
         CrawlWorkload(
-            name: "cluster-failover", clients: [client("4 nodes", nodes: 4) { try await measurePauses($0) }],
+            name: "cluster-failover", clients: [client("5 nodes", nodes: 5) { try await measurePauses($0) }],
             targets: [.failoverSeconds: "≤ 20", .handoverSeconds: "≤ 3"])
     }
 
@@ -101,7 +101,9 @@ struct ClusterBench {
                 Double(try await cluster.brokerBytes()), MeasuredProcess.cpuSeconds(of: turn.origin.server),
             ]
         }
-        try await cluster.run(seconds: seconds / 3, share: share)
+        // Without the limit, or a slow cluster would still be in the costly start of the crawl.
+        try await cluster.run(seconds: seconds / 3)
+        if share != nil { try await cluster.run(seconds: seconds / 3, share: share) }
         let (before, startMs) = (try await counters(), Self.nowMs)
         try await cluster.run(seconds: seconds, share: share)
         let (used, window) = (zip(try await counters(), before).map(-), startMs..<Self.nowMs)

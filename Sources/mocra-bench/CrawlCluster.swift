@@ -50,6 +50,7 @@ final class CrawlCluster {
                 raft.addr = "127.0.0.1:\(Self.raftPort + number)"
                 raft.peers = [\(number == 0 ? "" : "'127.0.0.1:\(Self.raftPort)'")]
                 raft.shards = \(shards)
+                raft.voters = \(count < 5 ? 3 : 5)
                 """
             let own = """
                 crawler.node_id = "n\(number)"
