@@ -5,9 +5,10 @@ usage: shard_recovery.py MOCRA
 """
 
 import csv
+import shutil
 
 from harness import Lab, main, wait_until
-from sharding import NATS, sharded, wait_balanced
+from sharding import NATS, NATSClient, NATSCluster, sharded, wait_balanced
 from web import Web
 
 
@@ -40,11 +41,11 @@ def test_blocks_and_overrides_follow_their_shards(lab: Lab) -> None:
 
 def test_a_restored_cluster_resumes_from_its_journals(lab: Lab) -> None:
     web, archive = Web(lab, hosts=12, pages=20), lab.directory / "backup.tar.zst"
-    surviving, lost = lab.directory / "items.csv", lab.directory / "items.jsonl"
-    sinks = [{"type": "csv", "path": surviving}, {"type": "jsonl", "path": lost}]
+    sinks = [{"type": kind, "path": lab.directory / f"{{run}}.{kind}"} for kind in ("csv", "jsonl")]
     config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 500}}
     [node] = lab.cluster(1, sharded(NATS(lab), 4, config)).nodes
     run = node.dispatch("pages")
+    surviving, lost = lab.directory / f"{run}.csv", lab.directory / f"{run}.jsonl"
     wait_until("the first fetches", lambda: len(web.log) > 10)
     lab.mocra("backup", "snapshot", "--data-dir", node.data, "--output", archive)
     before = len(web.log)
@@ -60,6 +61,28 @@ def test_a_restored_cluster_resumes_from_its_journals(lab: Lab) -> None:
     with open(surviving) as file:
         assert sorted({row["_mocra_id"]: row["url"] for row in csv.DictReader(file)}.values()) == web.urls()
     assert not web.early_requests(500)
+
+
+def test_a_replicated_journal_survives_a_snapshot_and_broker_restarts(lab: Lab) -> None:
+    web, broker = Web(lab, hosts=100, pages=100), NATSCluster(lab, "127.0.0.1")
+    cluster = lab.cluster(1, sharded(broker, 1, {"modules": [web.module()]}))
+    [node] = cluster.nodes
+    run = node.dispatch("pages")
+    node.wait_for_run(run, timeout=300)
+
+    def is_trimmed() -> bool:
+        with NATSClient(broker.ports[0][0]) as client:
+            return client.request("$JS.API.STREAM.INFO.test_journal_0", b"")["state"]["first_seq"] > 1
+
+    wait_until("a snapshot", lambda: "upgrade the NATS servers" in node.log or is_trimmed())
+    node.stop()
+    for _ in broker.ports:
+        broker.stop()
+    broker.start()
+    shutil.rmtree(node.data / "shard-cache")
+    node.start()
+    wait_balanced(cluster)
+    assert node.get(f"/why?url={web.url(99, 99)}")["runs"][0]["histories"][0]["fate"] == "done"
 
 
 if __name__ == "__main__":
