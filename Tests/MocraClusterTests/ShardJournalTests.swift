@@ -39,6 +39,15 @@ import Testing
         return reason
     }
 
+    @Test func aRecordOfAnOlderEpochIsSkippedEvenWithTheNextSequence() throws {
+        var replay = JournalReplayMachine(JournalPosition(offset: 0))
+        _ = try replay.read(JournalRecord(kind: .marker, epoch: epoch(2)))
+        let late = JournalRecord(kind: .commit, epoch: epoch(1), sequence: 2, payload: [7])
+        #expect(try replay.read(late) == .none)
+        let current = JournalRecord(kind: .commit, epoch: epoch(2), sequence: 2, payload: [8])
+        #expect(try replay.read(current) == .save(payload: [8]))
+    }
+
     @Test func aFormerOwnerCannotCommit() throws {
         let log = MemoryLog()
         let first = try owner(log, 1)
