@@ -60,9 +60,7 @@ enum ArrowChecks {
             module: "CDeflate", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
         ImportRule(
             module: "COpenSSL", within: ["Sources"],
-            only: [
-                "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
-            ]),
+            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft"]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),
         ImportRule(

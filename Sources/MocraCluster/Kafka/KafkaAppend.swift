@@ -15,16 +15,9 @@ import Synchronization
     /// Each record's opaque pointer is its slot: the content names the batch, and the address the index.
     private let slots: UnsafeMutablePointer<Unmanaged<KafkaAppend>>
     private let state: Mutex<State>
-    private let onDelivery: (@Sendable (rd_kafka_resp_err_t, Int64) -> Void)?
 
     /// Hands at least one record to the producer, which copies them. Does not block.
-    ///
-    /// - Parameter onDelivery: Gets each record's error code and offset, on any thread.
-    init(
-        _ records: [BrokerRecord], topic: String, client: KafkaClient,
-        onDelivery: (@Sendable (rd_kafka_resp_err_t, Int64) -> Void)? = nil
-    ) {
-        self.onDelivery = onDelivery
+    init(_ records: [BrokerRecord], topic: String, client: KafkaClient) {
         unsafe slots = .allocate(capacity: records.count)
         state = Mutex(State(unreported: records.count))
         unsafe slots.initialize(repeating: .passRetained(self), count: records.count)
@@ -57,7 +50,7 @@ import Synchronization
         while let message = unsafe rd_kafka_event_message_next(event) {
             let slot = unsafe message.pointee._private.assumingMemoryBound(to: Unmanaged<KafkaAppend>.self)
             let batch = unsafe slot.pointee.takeUnretainedValue()
-            unsafe batch.finish(slot - batch.slots, message.pointee.err, offset: message.pointee.offset)
+            unsafe batch.finish(slot - batch.slots, message.pointee.err)
         }
     }
 
@@ -88,8 +81,7 @@ import Synchronization
         return unsafe rd_kafka_error_code(error)
     }
 
-    private func finish(_ index: Int, _ code: rd_kafka_resp_err_t, offset: Int64 = -1) {
-        onDelivery?(code, offset)
+    private func finish(_ index: Int, _ code: rd_kafka_resp_err_t) {
         let failures: [Int: rd_kafka_resp_err_t]? = state.withLock { state in
             if code != RD_KAFKA_RESP_ERR_NO_ERROR { state.failures[index] = code }
             state.unreported -= 1

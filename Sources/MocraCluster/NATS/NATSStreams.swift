@@ -1,5 +1,4 @@
 import CNats
-import FoundationEssentials
 import Glibc
 
 /// Blocking requests about the stream that stores a subject.
@@ -98,11 +97,6 @@ struct NATSStreams {
         // This also keeps out the sequences 0 and 1, which purge the whole stream.
         guard offset > stream.offsets.lowerBound else { return }
         try Brokers.check(offset, in: stream.offsets, of: topic, place: connection.place)
-        if stream.replicas > 1, try !replaysPurgesCorrectly(stream, topic) {
-            throw .refused(
-                "NATS before 2.10 can lose the messages of a replicated stream that has been trimmed, so"
-                    + " \(stream.name) is not trimmed: upgrade the NATS servers")
-        }
         try unsafe connection.request(topic: topic) { code in
             unsafe topic.withCString { subject in
                 var options = unsafe jsOptions()
@@ -111,23 +105,6 @@ struct NATSStreams {
                 return unsafe js_PurgeStream(connection.jetStream, stream.name, &options, code)
             }
         }
-    }
-
-    /// A replica of an older server repeats a partial purge as a full one when it restarts (nats-server issue
-    /// 4196). libnats does not give the server's version, but only 2.10 and later date their responses.
-    private func replaysPurgesCorrectly(_ stream: Stream, _ topic: String) throws(BrokerError) -> Bool {
-        struct Information: Decodable { var ts: String }
-        var reply: OpaquePointer?
-        defer { unsafe natsMsg_Destroy(reply) }
-        try unsafe connection.request(topic: topic) { _ in
-            unsafe natsConnection_RequestString(
-                &reply, connection.handle, "$JS.API.STREAM.INFO.\(stream.name)", "",
-                Int64(connection.timeoutMs))
-        }
-        guard let body = unsafe natsMsg_GetData(reply) else { return false }
-        let data = unsafe Data(bytes: body, count: Int(natsMsg_GetDataLength(reply)))
-        // An error response has no timestamp either, and leaves the stream untrimmed.
-        return (try? JSONDecoder().decode(Information.self, from: data)) != nil
     }
 
     // MARK: Creation and validation
@@ -141,40 +118,20 @@ struct NATSStreams {
                 try create(topic, replication: replication)
             } catch .refused(let reason) {
                 // Nodes that start together race to create it.
-                if let stream = try? stream(of: topic.name) {
-                    return try validate(stream, topic, replication)
-                }
+                if let stream = try? stream(of: topic.name) { return warnings(stream, topic, replication) }
                 let retention = topic.purpose == .tasks ? "work" : "limits"
-                let advice =
+                return [
                     "\(reason). The stream is missing and mocra cannot create it. Run: nats stream add"
-                    + " \(Self.name(for: topic.name)) --subjects \(topic.name)"
-                    + " --storage file --retention \(retention)"
-                guard topic.purpose != .journal else { throw .refused(advice) }
-                return [advice]
+                        + " \(Self.name(for: topic.name)) --subjects \(topic.name)"
+                        + " --storage file --retention \(retention)"
+                ]
             }
             found = try stream(of: topic.name)
         } catch .refused(let reason) where topic.purpose == .items {
             // The user may be allowed to publish and nothing else.
             return ["cannot check that a stream stores the subject \(topic.name): \(reason)"]
         }
-        return try validate(found, topic, replication)
-    }
-
-    private func validate(_ stream: Stream, _ topic: TopicSpecification, _ replication: Int?)
-        throws(BrokerError) -> [String]
-    {
-        let found = warnings(stream, topic, replication)
-        guard topic.purpose == .journal else { return found }
-        if stream.isShared || stream.isInMemory || stream.dropsOldMessages
-            || stream.retention != js_LimitsPolicy
-        {
-            throw .refused(
-                "NATS stream \(stream.name) could lose parts of a journal: it needs the one subject"
-                    + " \(topic.name), file storage, limits retention and no limit that drops messages")
-        }
-        let risk =
-            "NATS stream \(stream.name): it has fewer than 3 replicas, so losing a server can lose crawls"
-        return found.isEmpty && stream.replicas < 3 ? [risk] : found
+        return warnings(found, topic, replication)
     }
 
     private func create(_ topic: TopicSpecification, replication: Int?) throws(BrokerError) {

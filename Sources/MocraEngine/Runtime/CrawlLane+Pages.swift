@@ -109,10 +109,7 @@ extension CrawlLane {
     /// and the page is queued as before.
     private func hasPlace(_ id: RequestID, _ module: CompiledModule) async -> Bool {
         guard let places = module.places else { return true }
-        guard await places.take() else {
-            putBackUnfetched(id)
-            return false
-        }
+        await places.take()
         guard isStopping, context.coordinator.stopCause != .maxPages else { return true }
         places.leave()
         putBackUnfetched(id)

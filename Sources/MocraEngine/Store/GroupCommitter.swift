@@ -26,7 +26,8 @@ final class GroupCommitter: Sendable {
     }
 
     /// How long submissions gather when a busy crawl allows it.
-    private let gatherUs: UInt32
+    private static let gatherUs: UInt32 = 10_000
+
     let mayGather = Atomic<Bool>(false)
     private let state = Mutex(State())
     /// How many jobs wait, readable without the lock.
@@ -38,11 +39,10 @@ final class GroupCommitter: Sendable {
 
     /// Starts the thread. `onFailure` is called once, at the first write that fails.
     init(
-        _ store: any Store, batchBytesMax: Int = 4 << 20, gatherUs: UInt32 = 10_000,
+        _ store: any Store, batchBytesMax: Int = 4 << 20,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)
-        self.gatherUs = gatherUs
         rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
     }
 
@@ -69,7 +69,7 @@ final class GroupCommitter: Sendable {
             if let ended = rounds.run(takeMore: { self.takeWaiting() }) { return end(ended) }
             // A backlog needs no gathering, and a thread that has one must not rest.
             if mayGather.exchange(false, ordering: .relaxed), waiting.load(ordering: .relaxed) < 32 {
-                thread.pause(us: gatherUs)
+                thread.pause(us: Self.gatherUs)
             }
         }
     }

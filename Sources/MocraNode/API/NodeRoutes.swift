@@ -21,8 +21,7 @@ struct NodeRoutes: Sendable {
     private(set) var answers = AnswerMemory()
     let reloadsNode: @Sendable () async throws -> NodeReload
 
-    var shards: ShardHost? { cluster?.shards }
-    var letters: NodeLetters { NodeLetters(office: office, shards: shards) }
+    var letters: NodeLetters { NodeLetters(office: office) }
     var pulse: NodePulse { office.pulse }
     var tasks: TaskQueue? { health.tasks }
     var dispatcher: any RunDispatcher { cluster?.control ?? office }

@@ -362,8 +362,7 @@ actor RunOffice: RunDispatcher {
             }
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
-            pulse.began(
-                record, engine, sinkNames: setup.itemSinkNames, key: record.id, isNew: record.starts <= 1)
+            pulse.began(record, engine, sinkNames: setup.itemSinkNames)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             let summary = try await Self.run(engine, options(for: record))
             end = .outcome(summary.outcome)
@@ -379,7 +378,7 @@ actor RunOffice: RunDispatcher {
             }
         }
         endedAt = .now()
-        pulse.ended(record.id, progress)
+        pulse.ended(record, progress)
         engines[record.id] = nil
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
@@ -419,7 +418,7 @@ actor RunOffice: RunDispatcher {
         table.ended(id, end, figures, isStopping: resumesLater, at: now)
     }
 
-    func options(for record: RunRecord) -> RunOptions {
+    private func options(for record: RunRecord) -> RunOptions {
         var options = RunOptions()
         options.runtime = runtime
         options.needsOwnLoops =
@@ -432,7 +431,7 @@ actor RunOffice: RunDispatcher {
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
-        options.run = record.identifier
+        options.run = UUIDv7(record.id).map { RunIdentifier(high: $0.high, low: $0.low) }
         return options
     }
 
