@@ -1,4 +1,5 @@
 import CNats
+import FoundationEssentials
 import Glibc
 
 /// Blocking requests about the stream that stores a subject.
@@ -97,6 +98,11 @@ struct NATSStreams {
         // This also keeps out the sequences 0 and 1, which purge the whole stream.
         guard offset > stream.offsets.lowerBound else { return }
         try Brokers.check(offset, in: stream.offsets, of: topic, place: connection.place)
+        if stream.replicas > 1, try !replaysPurgesCorrectly(stream, topic) {
+            throw .refused(
+                "NATS before 2.10 can lose the messages of a replicated stream that has been trimmed, so"
+                    + " \(stream.name) is not trimmed: upgrade the NATS servers")
+        }
         try unsafe connection.request(topic: topic) { code in
             unsafe topic.withCString { subject in
                 var options = unsafe jsOptions()
@@ -105,6 +111,23 @@ struct NATSStreams {
                 return unsafe js_PurgeStream(connection.jetStream, stream.name, &options, code)
             }
         }
+    }
+
+    /// A replica of an older server repeats a partial purge as a full one when it restarts (nats-server issue
+    /// 4196). libnats does not give the server's version, but only 2.10 and later date their responses.
+    private func replaysPurgesCorrectly(_ stream: Stream, _ topic: String) throws(BrokerError) -> Bool {
+        struct Information: Decodable { var ts: String }
+        var reply: OpaquePointer?
+        defer { unsafe natsMsg_Destroy(reply) }
+        try unsafe connection.request(topic: topic) { _ in
+            unsafe natsConnection_RequestString(
+                &reply, connection.handle, "$JS.API.STREAM.INFO.\(stream.name)", "",
+                Int64(connection.timeoutMs))
+        }
+        guard let body = unsafe natsMsg_GetData(reply) else { return false }
+        let data = unsafe Data(bytes: body, count: Int(natsMsg_GetDataLength(reply)))
+        // An error response has no timestamp either, and leaves the stream untrimmed.
+        return (try? JSONDecoder().decode(Information.self, from: data)) != nil
     }
 
     // MARK: Creation and validation
