@@ -5,6 +5,7 @@
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
 	@echo 'make run-cluster            crawl the demo site on three local nodes, and kill the leader'
+	@echo '  [BROKER=nats|HOST:PORT]   as one sharded run, with NATS or with your Kafka broker'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash sites cluster'
 	@echo '                            queues docs api deploy fuzz address thread consumers (or sanitizers)'
@@ -29,7 +30,7 @@ run:
 	@scripts/run-demo $(ARGS)
 
 run-cluster:
-	@scripts/bootstrap
+	@scripts/bootstrap $(if $(filter nats,$(BROKER)),--nats)
 	@scripts/run-cluster
 
 test:

@@ -19,6 +19,8 @@ struct RunDesk: Sendable {
     /// Nil: the run keeps nothing, is over, or has no such module or node.
     let fallbackGates: @Sendable (String, _ resets: Bool) async throws(StoreError) -> [String: Int]?
     let add: @Sendable (AddedRequest) async throws(StoreError) -> AddedURLs?
+    /// Nil unless the engine crawls one shard of the run.
+    let part: PartDesk?
 }
 
 /// URLs that an operator adds to a run.

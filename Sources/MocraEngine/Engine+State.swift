@@ -147,13 +147,25 @@ extension Engine {
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
+            if let part = options.part {
+                let steps = opening.modules.digest
+                let outbox = try ShardOutbox(run: part.run, part.shards, steps: steps, store: store) {
+                    changes in
+                    // Rows that stay are sent again by the next engine, and skipped by their receiver.
+                    writer.submit {
+                        $0.append(contentsOf: changes)
+                    } then: { _ in
+                    }
+                }
+                frontier.remote = RemoteShards(map: part.shards, outbox: outbox)
+            }
             try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
             if !configuration.frontier.trapGuard {
                 try await DeferredURLs(frontier: frontier).requeue(writer)
             }
             try await LostNodes(frontier)?.bury(writer)
-            let (board, restedMs) = try await board(opening, writer, frontier, laneCount)
+            let (board, restedMs) = try await board(opening, writer, frontier, laneCount, options.part)
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
             let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
@@ -185,10 +197,11 @@ extension Engine {
     /// Counts what the marks of the process before say, then begins a board of its own. With it, for how long
     /// that process has been gone.
     private func board(
-        _ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore, _ laneCount: Int
+        _ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore, _ laneCount: Int,
+        _ part: RunPart?
     ) async throws(StoreError) -> (LeaseBoard?, restedMs: Int) {
         guard configuration.channel.backend == .rocksdb else { return (nil, 0) }
-        let path = configuration.node.dataDirectory + "/leases"
+        let path = part?.leaseBoardPath ?? configuration.node.dataDirectory + "/leases"
         let remains = try LeaseBoard.remains(path)
         try await opening.countDeaths(remains, writer, frontier)
         let board = try LeaseBoard(
@@ -197,7 +210,8 @@ extension Engine {
         let now = WallClockInstant.now()
         board.beat(at: now)
         let goneMs = remains.aliveAt.map { now.milliseconds - $0.milliseconds - Self.aliveMs } ?? 0
-        return (board, Int(max(0, goneMs)))
+        // Another node may have had the shard until just now.
+        return (board, part == nil ? Int(max(0, goneMs)) : 0)
     }
 
     /// Starts to give the sinks what is committed.
@@ -272,7 +286,11 @@ extension Engine {
             if queued <= Self.rowsCounted { try state.frontier.checkRowCount(queued) }
             if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
-            context.coordinator.removeOutstanding(1)
+            if let part = context.part, let outbox = state.frontier.remote?.outbox {
+                part.resumed(context, outbox, bytesMax: configuration.frontier.maxBytes)
+            } else {
+                context.coordinator.removeOutstanding(1)
+            }
         } catch {
             context.coordinator.end(.failed(.store(error)))
         }

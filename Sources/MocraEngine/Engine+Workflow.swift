@@ -101,7 +101,8 @@ extension Engine {
             fallbackGates: { module, resets throws(StoreError) in
                 try await context.durable?.fallbackGates(of: module, resets: resets)
             },
-            add: { request throws(StoreError) in try await Self.add(request, lanes, context) })
+            add: { request throws(StoreError) in try await Self.add(request, lanes, context) },
+            part: Self.partDesk(lanes, context))
     }
 
     private static func held(_ context: RunContext) async -> [Int: HeldInput] {

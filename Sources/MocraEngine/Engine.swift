@@ -177,7 +177,8 @@ public final class Engine: Sendable {
         let settings = LoopPool.Settings(
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
-            let downloader = try pool.downloader(for: settings, isExclusive: options.needsOwnLoops)
+            let downloader = try pool.downloader(
+                for: settings, isExclusive: options.needsOwnLoops, shard: options.part?.shards.own)
             state.withLock { state in
                 (state.sharedParsers, state.loopSettings) = (downloader.parsers, settings)
                 state.fetchSlots = downloader.slots
@@ -260,7 +261,7 @@ public final class Engine: Sendable {
         let (sinkError, isLate) = await Self.end(
             draining, end, within: options.maxTimeMs.map { $0 - startedAt.milliseconds(to: .now()) })
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
-        let unwritten = await Self.close(sinks)
+        let unwritten = options.part == nil ? await Self.close(sinks) : nil
         if !isLate { failure = failure ?? unwritten }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
@@ -300,7 +301,8 @@ public final class Engine: Sendable {
         do throws(EngineError) {
             (modules, sinks) = try begin(options, cache)
             state = try await openState(
-                store, modules, sinks, options, laneCount: downloader.lanes.count, freeBytes)
+                store ?? options.part?.store, modules, sinks, options, laneCount: downloader.lanes.count,
+                freeBytes)
         } catch {
             if error != .alreadyRun { bus.close() }
             await downloader.shutdown()
@@ -361,6 +363,9 @@ public final class Engine: Sendable {
         return await running.gate.pass { await body(running.desk) }
     }
 
+    /// For calls that may outlast the run.
+    var currentDesk: RunDesk? { state.withLock { $0.running }?.desk }
+
     /// Why the run begins nothing right now; nil while it goes on. Costs next to nothing.
     public var pause: IntakePause? { state.withLock { $0.running }?.intake?.pause }
 
@@ -375,8 +380,8 @@ public final class Engine: Sendable {
             state.isBegun = true
             let modules = try state.modules.map { module throws(EngineError) in
                 let middleware = state.middleware.filter { $0.modules?.contains(module.name) ?? true }
-                return try module.starting(with: options.task)
-                    .paced(by: configuration.download, options.paces).behind(middleware.map(\.0), cache)
+                return options.paced(try module.starting(with: options.task), by: configuration.download)
+                    .behind(middleware.map(\.0), cache)
             }
             return (modules, state.sinks)
         }
@@ -395,7 +400,7 @@ public final class Engine: Sendable {
         // A page counts once it is dealt with: what the last process had begun is begun again.
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
         let coordinator = RunCoordinator(
-            laneCount: laneCount, moduleCount: modules.count, pagesMax: pagesMax,
+            laneCount: laneCount, moduleCount: modules.count, pagesMax: options.part == nil ? pagesMax : nil,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
             seedIndexes: modules.map(\.scope.seedIndex))
         let (downloaders, proxies, parsers) = self.state.withLock {
@@ -408,7 +413,9 @@ public final class Engine: Sendable {
             configuration, modules, options,
             robotsCache: archive == nil ? robotsCache(options, fetchRouter) : nil,
             restartedAt: state?.hostsLeftAt)
-        let poolSize = poolSize(loops: laneCount)
+        let poolSize =
+            options.part?.share(ofPool: poolSize(loops: loopCount), loops: loopCount)
+            ?? poolSize(loops: laneCount)
         let workersMax = min(poolSize, RunContext.workersLimit)
         let frontierLimits = frontierLimits(
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots), workersMax: workersMax,
@@ -422,7 +429,8 @@ public final class Engine: Sendable {
             storage: state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
                 ?? .inMemory(WorkflowKeeper()),
             limits: RunLimits(
-                configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits),
+                configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits,
+                sharers: options.part?.sharers ?? 1),
             politeness: politeness,
             urlRules: URLRules(
                 canonicalization: frontier.canonicalization,
@@ -440,7 +448,9 @@ public final class Engine: Sendable {
             sinks: itemSinks, archive: archive,
             parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
-            waitsForDecisions: options.waitsForDecisions)
+            waitsForDecisions: options.waitsForDecisions, part: options.part,
+            allowance: options.part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
+        )
     }
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
@@ -487,16 +497,6 @@ public final class Engine: Sendable {
         }
     }
 
-    /// Ends what the lanes do, all at once, since each may have to wait for a module. Returns whether one has
-    /// not returned all the same.
-    private static func close<Lane>(_ lanes: [CrawlLane<Lane>]) async -> Bool {
-        for lane in lanes { lane.requestStop() }
-        return await withTaskGroup(of: Bool.self) { group in
-            for lane in lanes { group.addTask { await lane.close() } }
-            return await group.reduce(false) { $0 || $1 }
-        }
-    }
-
     /// Ends a run whose lane a module has taken: whatever else there is would wait for that lane too. What a
     /// run keeps is safe; of another one the sinks get what they can take.
     private func leave(_ context: RunContext, _ sinks: [any Sink]) async -> EngineError {
@@ -519,19 +519,6 @@ public final class Engine: Sendable {
             if ownsParsers { context.parserPool.stop() }
         }
         if !isHeld { await ending.value }
-    }
-
-    /// Closes every sink, whatever becomes of the others; the first error.
-    private static func close(_ sinks: [any Sink]) async -> EngineError? {
-        var failure: EngineError?
-        for sink in sinks {
-            do throws(SinkError) {
-                try await sink.close()
-            } catch {
-                failure = failure ?? .sink(error)
-            }
-        }
-        return failure
     }
 
     private func finish(_ progress: RunProgress) {
@@ -575,19 +562,5 @@ public final class Engine: Sendable {
     /// A number of threads, 0 standing for one a core.
     private static func threads(_ configured: Int) -> Int {
         configured > 0 ? configured : max(1, ProcessorCount.available)
-    }
-}
-
-extension RunCoordinator.End {
-    fileprivate var isCancelled: Bool {
-        if case .cancelled = self { return true }
-        return false
-    }
-
-    fileprivate var failure: EngineError? {
-        switch self {
-        case .failed(let error): error
-        case .completed, .drained, .cancelled: nil
-        }
     }
 }

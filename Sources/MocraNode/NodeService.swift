@@ -170,7 +170,9 @@ public final class NodeService: Service {
             grants: link.map { RunGrants(onChange: $0.wake) }
         ) { [end] in end.yield(.failed(.stuck($0))) }
         state.withLock { $0.office = office }
-        let cluster = link.map { ClusterMember($0, office) }
+        let cluster = try link.map { link in
+            try ClusterMember(name: name, link, office) { [end] in end.yield(.failed($0)) }
+        }
         let schedules =
             cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
@@ -202,7 +204,9 @@ public final class NodeService: Service {
         logger.info("the node is stopping")
         schedules?.stop()
         tasks?.setOpen(false)
+        async let handingOver: Void? = cluster?.shards?.handOver()
         await office.stop()
+        await handingOver
         await tasks?.close()
         await cluster?.stop()
         // Not before the runs have drained: a sink's look-up may not heed its cancellation.
@@ -242,7 +246,7 @@ public final class NodeService: Service {
         // A member is ready only once it holds its lease, which it logs itself.
         log.logger.info("the node \(name) \(dispatcher.isReplicated ? "has started" : "is ready")")
         async let trying: Void = warmup.keepTrying()
-        if await office.idlesTooLong(unless: { await health.tasks?.isIdle() == false }) { end.yield(.asked) }
+        if await office.idlesTooLong(unless: health.expectsWork) { end.yield(.asked) }
         await trying
     }
 
@@ -346,7 +350,7 @@ public final class NodeService: Service {
             logger.info("metrics are at http://\(bind):\(listener.port)/metrics")
         }
         // Peers forward requests to this node even if it has no API of its own.
-        cluster?.peers.serve(routes.local, logger)
+        cluster?.peers.serve(routes.local, cluster?.shards, logger)
         guard let port = configuration.api.port else { return }
         let certificate = try APICertificate(configuration.api)
         let server = APIServer(routes.all(), keys, meter, configuration.api, audit, logger)

@@ -63,5 +63,5 @@ struct CrawlBenchOptions: ParsableArguments {
         if let first = failures.first { throw BenchFailure("\(failures.count) failed; the first: \(first)") }
     }
 
-    private var program: String { mocra ?? ProcessFacts.programs + "/mocra" }
+    var program: String { mocra ?? ProcessFacts.programs + "/mocra" }
 }

@@ -50,8 +50,8 @@ struct CrawlReport {
             }
         }
         let legend =
-            "Rounds: \(rounds). Figures are medians. Parentheses give mocra's figure divided by the column's:"
-            + " median, lowest and highest round. Load before: \(FetchResult.round(load, 1))."
+            "Rounds: \(rounds). Figures are medians. Parentheses give the first figure divided by the"
+            + " column's: median, lowest and highest round. Load before: \(FetchResult.round(load, 1))."
         var notes = Self.distinct(results.flatMap(\.workload.notes))
         let single = results.map(\.workload).filter(\.isSingleRound).map(\.name)
         if rounds > 1, !single.isEmpty {

@@ -11,7 +11,8 @@ struct MocraBench: AsyncParsableCommand {
         subcommands: [
             FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,
             FrontierCommand.self, HostsCommand.self, RaftCommand.self, RaftMemberCommand.self,
-            BroadCommand.self, SiteCommand.self, RunsCommand.self, OverheadCommand.self, AllCommand.self,
+            BroadCommand.self, SiteCommand.self, RunsCommand.self, ClusterCommand.self, OverheadCommand.self,
+            AllCommand.self,
         ])
 }
 

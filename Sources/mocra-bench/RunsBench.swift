@@ -1,6 +1,4 @@
-internal import FoundationEssentials
 internal import Glibc
-internal import MocraFastPath
 
 /// One-page runs for distinct hosts, dispatched to a node through its API.
 struct RunsBench {
@@ -8,20 +6,11 @@ struct RunsBench {
         var running, waiting: Int
     }
 
-    private struct Dispatched: Decodable {
-        enum CodingKeys: String, CodingKey { case id = "run_id" }
-        var id: String
-    }
-
     private struct Run: Decodable {
         struct Figures: Decodable { var items: Int }
         var state: String
         var figures: Figures?
     }
-
-    /// The network is private, so a fixed port is free and a fixed key is safe.
-    private static let apiPort = 8_080
-    private static let apiKey = String(repeating: "bench", count: 8)
 
     let options: CrawlBenchOptions
     var runs = 1_000
@@ -36,7 +25,7 @@ struct RunsBench {
     }
 
     /// Each run has a module of its own, because version 0.1.0 takes no seed URLs with a dispatch.
-    private func configuration(port: UInt16) -> String {
+    private func configuration(port: UInt16, apiPort: Int) -> String {
         let modules = (0..<runs).map { run in
             """
             [[modules]]
@@ -47,8 +36,8 @@ struct RunsBench {
         }
         return """
             name = "bench"
-            api.port = \(Self.apiPort)
-            api.api_key = "\(Self.apiKey)"
+            api.port = \(apiPort)
+            api.api_key = "\(NodeAPI.key)"
             api.rate_limit = 1000000
             api.max_concurrency = 4096
             limits = { max_queue_depth = 1000000 }
@@ -74,34 +63,25 @@ struct RunsBench {
             server { listen \($0) backlog=4096; }
             """
         }
-        try TemporaryFolder.write(configuration(port: origin.port), to: folder + "/node.toml")
-        var client = FetchConfiguration()
-        client.addressPolicy = .any
-        (client.poolSize, client.poolPerHost) = (callers, callers)
-        (client.timeoutMs, client.firstByteTimeoutMs) = (300_000, 300_000)
-        let fetcher = try Fetcher(client)
-        do {
+        return try await NodeAPI.with(connections: callers) { api in
+            try TemporaryFolder.write(
+                configuration(port: origin.port, apiPort: api.port), to: folder + "/node.toml")
             let node = try MeasuredProcess(
                 [mocra, "run", "node.toml", "--data-dir", "data"], in: folder,
                 cores: "0-\(ProcessFacts.coreCount - 1)", memoryLimitMiB: options.memoryLimit)
-            let sample = try await drive(node, fetcher, origin, data: folder + "/data")
-            await fetcher.shutdown()
-            return sample
-        } catch {
-            await fetcher.shutdown()
-            throw error
+            return try await drive(node, api, origin, data: folder + "/data")
         }
     }
 
     private func drive(
-        _ node: MeasuredProcess, _ fetcher: Fetcher, _ origin: NginxProcess, data: String
+        _ node: MeasuredProcess, _ api: NodeAPI, _ origin: NginxProcess, data: String
     ) async throws -> CrawlSample {
-        try await wait(for: "become ready", node) { (try? await Self.call(fetcher, "/ready")) != nil }
+        try await wait(for: "become ready", node) { await api.isReady }
         let (started, cpuBefore) = (ContinuousClock.now, MeasuredProcess.cpuSeconds(of: node.pid))
-        let ids = try await dispatch(fetcher)
+        let ids = try await dispatch(api)
         let log = origin.folder + "/requests"
         try await wait(for: holdsRuns ? "start all runs" : "finish all runs", node) {
-            let status = try JSONDecoder().decode(Status.self, from: await Self.call(fetcher, "/status"))
+            let status = try await api.get("/status", as: Status.self)
             guard status.waiting == 0 else { return false }
             if holdsRuns, status.running < runs {
                 throw node.failure("only \(status.running) runs stayed open")
@@ -120,7 +100,7 @@ struct RunsBench {
         sample.figures[.originBusy] = MeasuredProcess.cpuSeconds(of: origin.server) / seconds
         var incomplete = 0
         for id in ids {
-            let run = try JSONDecoder().decode(Run.self, from: await Self.call(fetcher, "/runs/\(id)"))
+            let run = try await api.get("/runs/\(id)", as: Run.self)
             if run.state != "completed" || run.figures?.items != 1 { incomplete += 1 }
         }
         if incomplete > 0 { sample.failures.append("\(incomplete) runs did not complete with one item") }
@@ -136,16 +116,14 @@ struct RunsBench {
     }
 
     /// Returns the ids of the runs. A caller sends its next request as soon as the last one is accepted.
-    private func dispatch(_ fetcher: Fetcher) async throws -> [String] {
+    private func dispatch(_ api: NodeAPI) async throws -> [String] {
         let (runs, callers) = (runs, callers)
         return try await withThrowingTaskGroup(of: [String].self) { group in
             for caller in 0..<callers {
                 group.addTask {
                     var ids: [String] = []
                     for run in stride(from: caller, to: runs, by: callers) {
-                        let body = try await Self.call(
-                            fetcher, "/tasks/dispatch", json: "{\"module\":\"m\(run)\"}")
-                        ids.append(try JSONDecoder().decode(Dispatched.self, from: body).id)
+                        ids.append(try await api.dispatch("m\(run)"))
                     }
                     return ids
                 }
@@ -166,21 +144,5 @@ struct RunsBench {
             try await Task.sleep(for: .milliseconds(20))
         }
         throw node.failure("the node did not \(goal) in time")
-    }
-
-    private static func call(_ fetcher: Fetcher, _ path: String, json: String? = nil) async throws -> Data {
-        var request = FetchRequest(try WebURL("http://127.0.0.1:\(apiPort)\(path)"))
-        request.headers = [HeaderField("Authorization", "Bearer \(apiKey)")]
-        if let json {
-            request.method = "POST"
-            request.headers.append(HeaderField("Content-Type", "application/json"))
-            request.body = Array(json.utf8)
-        }
-        let response = try await fetcher.fetch(request)
-        let (status, body) = (response.status, response.bodyCopy())
-        guard (200..<300).contains(status) else {
-            throw BenchFailure("\(path) returned \(status): \(String(decoding: body, as: UTF8.self))")
-        }
-        return Data(body)
     }
 }

@@ -49,7 +49,8 @@ struct ClusterCommand: ParsableCommand {
 
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the leader and the members.", discussion: "Example: mocra cluster status")
+            abstract: "Show the leader, the members and the shards.",
+            discussion: "Example: mocra cluster status")
 
         @OptionGroup var node: NodeOptions
 
@@ -61,22 +62,40 @@ struct ClusterCommand: ParsableCommand {
             print(
                 "node     \(status["node"].text ?? ""), \(status["role"].text ?? ""),"
                     + " committed \(status["commit_index"].count), applied \(status["applied_index"].count)")
+            let hasShards = status["shards"].count > 0
+            if hasShards { try await printShards(handovers: status["handovers"].count) }
             for warning in status["warnings"].texts { print("warning  \(warning)") }
             let members = status["nodes"].list.map { member in
                 let modules = member["modules"].names.map { "\($0)@\(member["modules"][$0].count)" }
                 return ["name", "address", "role"].map { member[$0].text ?? "" } + [
                     member["healthy"].number == 0
                         ? "unreachable" : member["live"].number == 0 ? "no lease" : "up",
-                    "\(member["runs"].count)", modules.joined(separator: " "),
-                ]
+                    "\(member["runs"].count)",
+                ] + (hasShards ? ["\(member["shards"].count)"] : []) + [modules.joined(separator: " ")]
             }
             guard !members.isEmpty else { return }
-            let rows = [["NAME", "ADDRESS", "ROLE", "STATE", "RUNS", "MODULES"]] + members
+            let headings = ["NAME", "ADDRESS", "ROLE", "STATE", "RUNS"] + (hasShards ? ["SHARDS"] : [])
+            let rows = [headings + ["MODULES"]] + members
             let widths = rows[0].indices.map { column in rows.map(\.[column].count).max() ?? 0 }
             print("")
             for row in rows {
                 let padded = zip(row, widths).map { $0 + String(repeating: " ", count: $1 - $0.count + 2) }
                 print(padded.joined().trimmingCharacters(in: .whitespaces))
+            }
+        }
+
+        private func printShards(handovers: Int) async throws {
+            let shards = try await node.ask("/cluster/shards")["shards"].list
+            let states = ["open", "moving", "unavailable"].map { state in
+                "\(shards.count { $0["state"].text == state }) \(state)"
+            }
+            let inTransit = shards.reduce(0) { $0 + $1["in_transit"].count }
+            let summary = states.joined(separator: ", ")
+            print("shards   \(summary); \(handovers) handovers, \(inTransit) links in transit")
+            for shard in shards {
+                if let error = shard["error"].text {
+                    print("warning  shard \(shard["shard"].count): \(error)")
+                }
             }
         }
     }

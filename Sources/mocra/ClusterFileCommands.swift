@@ -57,7 +57,8 @@ extension ClusterCommand {
                 print("member \(before.memberName), term \(before.term), last log index \(before.lastIndex)")
                 Terminal.printError(
                     "warning: recovery loses the runs, cancellations, pauses, settings, cron firings and"
-                        + " cache writes after log index \(before.lastIndex); other nodes' runs restart")
+                        + " cache writes after log index \(before.lastIndex); other nodes' runs restart,"
+                        + " unless they are sharded")
                 guard force else {
                     throw Ending(
                         Ending.wrongUse, "nothing was changed: stop all other nodes, then add --force")

@@ -77,6 +77,7 @@ struct VerifyCommand: AsyncParsableCommand {
     }
 
     private static func hasSharedRuns(_ directory: String) -> Bool {
+        // A directory without readable runs is not a node's.
         let runs = (try? FileManager.default.contentsOfDirectory(atPath: directory + "/runs")) ?? []
         return runs.contains { RunDirectory("\(directory)/runs/\($0)").isShared }
     }

@@ -41,6 +41,8 @@ class Network:
     """
 
     SUBNET = "10.77.0"
+    # The addresses of a `Web`, which nodes reach through the first of the origin's.
+    WEB = "10.78"
 
     def __init__(self, lab: Lab) -> None:
         if not shutil.which("nft") or not shutil.which("ip"):
@@ -52,6 +54,7 @@ class Network:
         commands = ["link set lo up", "link add hub type bridge", "link set hub up"]
         # The origin's hosts.
         commands += [f"address add {self.SUBNET}.{host}/24 dev hub" for host in range(101, 111)]
+        commands.append(f"route add local {self.WEB}.0.0/16 dev lo")
         run("ip", "-batch", "-", input="\n".join(commands))
 
     def add_host(self) -> tuple[str, list[str]]:
@@ -61,6 +64,7 @@ class Network:
         outside = [f"link add name {link} type veth peer name eth0 netns {namespace.pid}"]
         run("ip", "-batch", "-", input="\n".join([*outside, f"link set {link} master hub up"]))
         inside = ["link set lo up", f"address add {address}/24 dev eth0", "link set eth0 up"]
+        inside.append(f"route add {self.WEB}.0.0/16 via {self.SUBNET}.101")
         run(*namespace.prefix, "ip", "-batch", "-", input="\n".join(inside))
         rules = """table ip test {
             set cut { type ipv4_addr; }

@@ -119,8 +119,8 @@ class Kafka:
 class NATSClient:
     """Enough of the NATS protocol for requests."""
 
-    def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
+    def __init__(self, port: int, host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
         self.socket.sendall(
@@ -210,6 +210,54 @@ class NATS:
     def delete(self, topic: str) -> None:
         with NATSClient(self.port) as client:
             client.request(f"$JS.API.STREAM.DELETE.{client.stream(f'{self.name}.{topic}')}", b"")
+
+
+class NATSCluster:
+    """Three nats-servers. `stop` kills the next one in turn, and `start` starts those that are down."""
+
+    name = "test"
+
+    def __init__(self, lab: Lab, host: str) -> None:
+        self.directory, self.host = lab.directory, host
+        self.ports = [(free_port(), free_port()) for _ in range(3)]
+        self.processes: dict[int, subprocess.Popen[bytes]] = {}
+        self.stops = 0
+        lab.callback(lambda: [self._kill(server) for server in list(self.processes)])
+        self.start()
+
+    @property
+    def config(self) -> Config:
+        url = ",".join(f"nats://{self.host}:{port}" for port, _ in self.ports)
+        return {"name": self.name, "channel_config": {"nats": {"url": url, "replication": 3}}}
+
+    def start(self) -> None:
+        routes = ",".join(f"nats://{self.host}:{port}" for _, port in self.ports)
+        for server, (port, route) in enumerate(self.ports):
+            if server not in self.processes:
+                path = self.directory / f"nats{server}"
+                command = [program("nats-server"), "-js", "-a", self.host, "-p", str(port), "-n", path.name]
+                command += ["--cluster", f"nats://{self.host}:{route}", "--cluster_name", "test"]
+                command += ["--routes", routes, "-sd", str(path), "-l", f"{path}.log"]
+                self.processes[server] = subprocess.Popen(command)
+
+        def is_ready(port: int) -> bool:
+            try:
+                with NATSClient(port, self.host) as client:
+                    client.socket.settimeout(1)
+                    return bool(client.request("$JS.API.STREAM.NAMES", b""))
+            except OSError:
+                return False
+
+        wait_until("the NATS cluster", lambda: all(is_ready(port) for port, _ in self.ports))
+
+    def stop(self) -> None:
+        self._kill(self.stops % 3)
+        self.stops += 1
+
+    def _kill(self, server: int) -> None:
+        process = self.processes.pop(server)
+        process.kill()
+        process.wait()
 
 
 Broker = Kafka | NATS

@@ -60,7 +60,9 @@ enum ArrowChecks {
             module: "CDeflate", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/Envelope"]),
         ImportRule(
             module: "COpenSSL", within: ["Sources"],
-            only: ["Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft"]),
+            only: [
+                "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
+            ]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),
         ImportRule(

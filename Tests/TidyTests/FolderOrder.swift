@@ -8,8 +8,8 @@ enum FolderOrder {
     static let folders = [
         "Support", "Store", "Extraction", "Robots", "Sitemaps", "HTTP", "Model", "TextFiles", "Sessions",
         "Proxies", "Retry", "Frontier", "Sinks", "Configuration", "Cache", "Telemetry", "Fetching", "Module",
-        "Cron", "Declared", "Queue", "DeadLetter", "RunState", "Runtime", ".", "Scheduling", "Backup",
-        "Testing",
+        "Cron", "Declared", "Queue", "DeadLetter", "Journal", "RunState", "Runtime", ".", "Scheduling",
+        "Backup", "Testing",
     ]
 
     /// The upward references that remain, as "File: Type". Do not add to this list.

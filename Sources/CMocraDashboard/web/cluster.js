@@ -1,4 +1,4 @@
-// The cluster panel: the leader, and each member's role and health. A standalone node has none.
+// The cluster panel: the leader, each member's role and health, and the shards. A standalone node has none.
 
 import { get } from './api.js';
 import { byId, numeric, renderTable, setText, wide } from './dom.js';
@@ -8,7 +8,9 @@ import { formatDuration } from './format.js';
  * @typedef {{id: string, name: string, address: string, role: string, healthy: boolean, live: boolean,
  *   last_contact_ms?: number, runs: number}} Member
  * @typedef {{node: string, role: string, term: number, leader?: string, error?: string, warnings: string[],
- *   nodes: Member[]}} Cluster
+ *   nodes: Member[], shards?: number, handovers?: number}} Cluster
+ * @typedef {{shard: number, state: string, node?: string, successor?: string, journal_records: number,
+ *   in_transit: number, error?: string}} Shard
  */
 
 /** @type {(member: Member) => import('./dom.js').Cell} */
@@ -34,6 +36,23 @@ function render({ node, role, term, leader, error, warnings, nodes }) {
   }));
 }
 
+/** @type {(shard: Shard) => import('./dom.js').Cell} */
+function availability({ state, successor, error }) {
+  if (state === 'open') return { text: state, style: 'good' };
+  if (state === 'moving') return { text: `moving to ${successor}`, style: 'warn' };
+  return { text: error ? `${state}: ${error}` : state, style: 'bad' };
+}
+
+/** @type {(shards: Shard[], handovers: number) => void} */
+function renderShards(shards, handovers) {
+  const open = shards.filter(({ state }) => state !== 'unavailable').length;
+  setText(byId('sharding-summary'), `${open} of ${shards.length} available, ${handovers} handovers`);
+  renderTable('shards', shards.map(shard => [
+    String(shard.shard),
+    [shard.shard, wide(shard.node || '–'), availability(shard), shard.journal_records, shard.in_transit],
+  ]));
+}
+
 /**
  * Returns this node's name in the cluster, if it is in one.
  * @type {() => Promise<string | undefined>}
@@ -43,6 +62,8 @@ export async function refreshCluster() {
   /** @type {{raft?: Cluster}} */
   const { raft } = await get('/status');
   byId('cluster').hidden = !raft;
+  byId('sharding').hidden = !(raft && raft.shards);
   if (raft) render(raft);
+  if (raft && raft.shards) renderShards((await get('/cluster/shards')).shards, raft.handovers || 0);
   return raft && raft.node;
 }

@@ -27,6 +27,15 @@ package enum BlockingCall {
         pthread_detach(thread)
     }
 
+    /// Waits for `body`, even in a cancelled task.
+    package static func complete<Value: Sendable, Failure>(
+        _ body: @escaping @Sendable () throws(Failure) -> Value
+    ) async throws(Failure) -> Value {
+        try await withCheckedContinuation { continuation in
+            detach { continuation.resume(returning: Result(catching: body)) }
+        }.get()
+    }
+
     /// Waits for `body`. If the task is cancelled, it throws `abandoned()` and lets the thread finish alone.
     package static func run<Value: Sendable>(
         _ body: @escaping @Sendable () throws(BrokerError) -> Value, abandoned: () -> BrokerError

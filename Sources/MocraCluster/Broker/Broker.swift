@@ -70,6 +70,8 @@ package struct TopicSpecification: Sendable, Equatable {
         case deadLetters
         /// Other programs consume it, with the broker's default retention.
         case items
+        /// It holds the state of shards, so settings that could delete messages are refused.
+        case journal
     }
 
     package var name: String

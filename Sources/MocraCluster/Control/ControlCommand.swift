@@ -24,6 +24,10 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case resetSchedule(module: String, cron: String, sinceMs: Int64)
     /// Consumes a cron time. Without `run` the time was missed; without `timeMs` an operator asked.
     case fire(module: String, timeMs: Int64?, run: ControlRun?)
+    case shards(ShardCommand)
+    case setBusyRuns(member: MemberID, runs: [String])
+    /// Queues a sharded run again, because an operator is giving it more work. It gets a new coordinator.
+    case reopen(run: String)
 }
 
 /// What a command did.
@@ -36,6 +40,7 @@ package enum ControlResult: Codable, Sendable, Equatable {
     case queueFull
     case unknownModule(name: String)
     case unknownRun
+    case acquired(epoch: FencingToken)
 }
 
 /// The entries of `/config/*`.

@@ -22,6 +22,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     package private(set) var paused: Set<String> = []
     package private(set) var settings = ControlSettings(revision: 0, document: "")
     package private(set) var schedules: [String: ControlSchedule] = [:]
+    /// Nil until a node with `raft.shards` has joined.
+    package private(set) var shards: ShardTable?
     private(set) var recentAffinity: [String: RecentAffinity] = [:]
     /// Raised by forced recovery. With `grants`, it forms the epochs.
     private(set) var generation: UInt64 = 0
@@ -43,6 +45,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     mutating func apply(_ command: ControlCommand) -> ControlResult {
         let result = perform(command)
         releaseRunsOfLostNodes()
+        placeShards()
         recentAffinity = recentAffinity.filter { $0.value.untilMs > nowMs }
         place()
         let retentionMs = nodes.values.map(\.profile.retentionMs).max()
@@ -87,6 +90,15 @@ package struct ControlMachine: Codable, Sendable, Equatable {
                 cron: cron, sinceMs: sinceMs, lastMs: sinceMs, run: schedules[module]?.run)
         case .fire(let module, let timeMs, let run):
             return fire(module, timeMs: timeMs, run)
+        case .shards(let change):
+            return perform(change)
+        case .setBusyRuns(let member, let ids):
+            nodes[member]?.busyRuns = ids
+        case .reopen(let id):
+            guard var run = runs[id] else { return .unknownRun }
+            guard run.isSharded == true, run.cancellation == nil else { return .stale }
+            (run.phase, run.owner, run.epoch, run.endedAtMs) = (.queued, nil, nil, nil)
+            runs.put(run)
         }
         return .done
     }
@@ -154,8 +166,9 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     private mutating func releaseRunsOfLostNodes() {
         for var run in runs.open {
             guard let owner = run.owner, nodes[owner]?.isLive != true else { continue }
+            if run.isSharded == true, run.phase == .suspended { continue }
             if let node = nodes[owner], let expiredAtMs = node.expiredAtMs, run.hasStarted,
-                run.cancellation == nil, nowMs - expiredAtMs < node.profile.graceMs
+                run.isSharded != true, run.cancellation == nil, nowMs - expiredAtMs < node.profile.graceMs
             {
                 continue
             }
@@ -167,6 +180,24 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             }
             runs.put(run)
         }
+    }
+
+    // MARK: Shards
+
+    private mutating func perform(_ command: ShardCommand) -> ControlResult {
+        if case .create(let count, let key) = command, shards == nil, 1...ShardMap.countMax ~= count {
+            shards = ShardTable(count: count, key: key)
+            return .done
+        }
+        let epoch = nextEpoch()
+        return shards?.apply(command, epoch: epoch) ?? .stale
+    }
+
+    private mutating func placeShards() {
+        guard let count = shards?.shards.count else { return }
+        let live = nodes.filter(\.value.isLive)
+        let accepting = live.filter { $0.value.acceptsRuns && $0.value.profile.shards == count }
+        shards?.rebalance(live: Set(live.keys), accepting: Set(accepting.keys))
     }
 
     // MARK: Runs
@@ -201,7 +232,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             if module.hasRateLimit || run.seedDomains == nil { keys.insert("module:" + name) }
             if run.seedDomains == nil { keys.formUnion(module.seedDomains.map { "domain:" + $0 }) }
         }
-        run.affinity = keys.sorted()
+        // A sharded run's hosts have their owners already.
+        run.affinity = run.isSharded == true ? [] : keys.sorted()
         run.seedDomains = nil
         return run
     }

@@ -22,6 +22,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package var graceMs: Int64 = 30_000
         /// How long finished runs are retained.
         package var retentionMs: Int64 = 2_592_000_000
+        /// `raft.shards`. Nil for a node that takes no shards.
+        package var shards: Int?
         /// The newest command version that the node can apply. A release that adds commands must check this
         /// on every member before it proposes them.
         package var commandVersion = ControlCodec.version
@@ -36,6 +38,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
     package var expiredAtMs: Int64?
     /// False while the node is warming up, paused or stopping.
     package var acceptsRuns = false
+    /// The sharded runs with rate limits for which it has work. Such nodes divide those limits.
+    package var busyRuns: [String]?
     /// The node's wall clock minus cluster time, at its last renewal.
     package var clockOffsetMs: Int64 = 0
     /// When `profile` last changed, in cluster time.

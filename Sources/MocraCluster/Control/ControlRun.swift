@@ -1,7 +1,8 @@
 package import MocraEngine
 package import MocraRaft
 
-/// A run in the control state. Its pages, items and dead letters stay on the node that owns it.
+/// A run in the control state. Its pages, items and dead letters stay on the node that owns it, or
+/// else in its shards.
 package struct ControlRun: Codable, Sendable, Equatable {
     package enum Phase: String, Codable, Sendable {
         /// It waits for placement. If it has an owner, it was reopened and resumes on that node.
@@ -29,6 +30,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
     /// The node's `run.json`, which the control state does not interpret.
     package var record: String
 
+    /// True if it is spread over the shards. Its owner then only coordinates it.
+    package var isSharded: Bool?
     package var phase = Phase.queued
     package var owner: MemberID?
     /// Identifies the latest grant. Reports with another epoch are ignored.

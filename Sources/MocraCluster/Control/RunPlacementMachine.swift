@@ -85,7 +85,8 @@ package struct RunPlacementMachine {
         if let owner = run.owner { return isAvailable(owner) ? [owner] : [] }
         func members(_ matches: (Int, Int) -> Bool) -> [MemberID] {
             nodes.filter { _, node in
-                run.versions.allSatisfy { name, wanted in
+                guard run.isSharded != true || node.profile.shards != nil else { return false }
+                return run.versions.allSatisfy { name, wanted in
                     node.profile.modules[name].map { matches($0.version, wanted) } ?? false
                 }
             }.map(\.key)

@@ -15,9 +15,16 @@ import Synchronization
     /// Each record's opaque pointer is its slot: the content names the batch, and the address the index.
     private let slots: UnsafeMutablePointer<Unmanaged<KafkaAppend>>
     private let state: Mutex<State>
+    private let onDelivery: (@Sendable (rd_kafka_resp_err_t, Int64) -> Void)?
 
     /// Hands at least one record to the producer, which copies them. Does not block.
-    init(_ records: [BrokerRecord], topic: String, client: KafkaClient) {
+    ///
+    /// - Parameter onDelivery: Gets each record's error code and offset, on any thread.
+    init(
+        _ records: [BrokerRecord], topic: String, client: KafkaClient,
+        onDelivery: (@Sendable (rd_kafka_resp_err_t, Int64) -> Void)? = nil
+    ) {
+        self.onDelivery = onDelivery
         unsafe slots = .allocate(capacity: records.count)
         state = Mutex(State(unreported: records.count))
         unsafe slots.initialize(repeating: .passRetained(self), count: records.count)
@@ -50,7 +57,7 @@ import Synchronization
         while let message = unsafe rd_kafka_event_message_next(event) {
             let slot = unsafe message.pointee._private.assumingMemoryBound(to: Unmanaged<KafkaAppend>.self)
             let batch = unsafe slot.pointee.takeUnretainedValue()
-            unsafe batch.finish(slot - batch.slots, message.pointee.err)
+            unsafe batch.finish(slot - batch.slots, message.pointee.err, offset: message.pointee.offset)
         }
     }
 
@@ -81,7 +88,8 @@ import Synchronization
         return unsafe rd_kafka_error_code(error)
     }
 
-    private func finish(_ index: Int, _ code: rd_kafka_resp_err_t) {
+    private func finish(_ index: Int, _ code: rd_kafka_resp_err_t, offset: Int64 = -1) {
+        onDelivery?(code, offset)
         let failures: [Int: rd_kafka_resp_err_t]? = state.withLock { state in
             if code != RD_KAFKA_RESP_ERR_NO_ERROR { state.failures[index] = code }
             state.unreported -= 1

@@ -44,6 +44,7 @@ import MocraFastPath
     private var nextCommitAt = LoopInstant.now()
     private var isCommitting = false
     private var turn = 0
+    private var wasAssigned: Bool = false
 
     private var handle: OpaquePointer { unsafe topics.client.handle }
     private var errors: KafkaErrors { topics.client.errors }
@@ -79,6 +80,7 @@ import MocraFastPath
     }
 
     func leave() {
+        let hasJoined = hasMemberID
         commitAndWait(Array(partitions.values))
         if let error = unsafe rd_kafka_consumer_close_queue(handle, groupQueue) {
             unsafe rd_kafka_error_destroy(error)
@@ -90,6 +92,17 @@ import MocraFastPath
         partitions = [:]
         unsafe rd_kafka_queue_cb_event_enable(groupQueue, nil, nil)
         unsafe rd_kafka_queue_destroy(groupQueue)
+        // Before 2.3, librdkafka aborts when it destroys a member that has joined but has had no assignment
+        // (its issue 4312). Such a handle is closed, and stays allocated.
+        if hasJoined, !wasAssigned, rd_kafka_version() < 0x0203_0000 {
+            _ = unsafe Unmanaged.passRetained(topics.client)
+        }
+    }
+
+    private var hasMemberID: Bool {
+        guard let id = unsafe rd_kafka_memberid(handle) else { return false }
+        defer { unsafe rd_kafka_mem_free(handle, id) }
+        return unsafe id.pointee != 0
     }
 
     // MARK: Messages
@@ -212,6 +225,7 @@ import MocraFastPath
     }
 
     private func assign(_ numbers: [Int32]) {
+        wasAssigned = true
         // Without the checkpoints, librdkafka finds the offsets itself, and more messages are redelivered.
         let checkpoints = numbers.isEmpty ? [:] : (try? topics.checkpoints(of: topic, numbers)) ?? [:]
         var offsets: [Int32: Int64] = [:]

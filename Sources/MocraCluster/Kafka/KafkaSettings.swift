@@ -49,6 +49,14 @@ struct KafkaSettings: Sendable {
             ], required: [("delivery.report.only.error", "false")])
     }
 
+    /// A journal fences by offsets, and a record that the client has retried can report a wrong one.
+    var journalProducer: Properties {
+        producer + [
+            ("acks", "all"), ("enable.idempotence", "false"), ("retries", "0"),
+            ("message.timeout.ms", "\(timeoutMs)"), ("compression.codec", "none"),
+        ]
+    }
+
     var reader: Properties {
         properties(
             defaults: [("fetch.wait.max.ms", "10"), ("queued.max.messages.kbytes", "8192")],

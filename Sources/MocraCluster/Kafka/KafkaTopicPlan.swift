@@ -16,7 +16,9 @@ struct KafkaTopicPlan {
 
     /// The settings of a new topic.
     var settings: [(String, String)] {
+        // Trimming frees only whole segments, and the default is 1 GiB.
         required + (replicas >= 3 ? [("min.insync.replicas", "2")] : [])
+            + (topic.purpose == .journal ? [("segment.bytes", "\(64 << 20)")] : [])
     }
 
     /// The settings without which messages can be lost, in words.
@@ -40,6 +42,8 @@ struct KafkaTopicPlan {
         if foundReplicas < replicas {
             warnings.append(
                 "its replication factor is \(foundReplicas) instead of \(replicas); reassign its partitions")
+        } else if topic.purpose == .journal, foundReplicas < 3 {
+            warnings.append("it has fewer than 3 replicas, so the loss of a broker can lose crawls")
         }
         return warnings
     }
@@ -55,10 +59,22 @@ struct KafkaTopicPlan {
         }
     }
 
+    /// Why a journal must not be stored in a topic. Nil for other purposes.
+    func refusal(partitions found: Int, settings current: [String: String]) -> String? {
+        guard topic.purpose == .journal else { return nil }
+        guard found == partitions else {
+            return "it has \(found) partitions, but raft.shards is \(partitions)"
+        }
+        return required.first { key, value in current[key, default: value] != value }.map { key, value in
+            "\(key)=\(current[key] ?? "") would delete parts of the journal; set \(key)=\(value)"
+        }
+    }
+
     private var required: [(String, String)] {
         switch topic.purpose {
         case .tasks: [("cleanup.policy", "delete")]
-        case .deadLetters: [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")]
+        case .deadLetters, .journal:
+            [("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1")]
         case .items: []
         }
     }

@@ -53,7 +53,10 @@ struct KafkaTopics {
     }
 
     func offsets(of topic: String) throws(BrokerError) -> [Int32: Range<Int64>] {
-        let partitions = try layout(of: topic).partitions
+        try offsets(of: topic, try layout(of: topic).partitions)
+    }
+
+    func offsets(of topic: String, _ partitions: [Int32]) throws(BrokerError) -> [Int32: Range<Int64>] {
         // The protocol uses these two logical offsets as timestamps too.
         let starts = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_BEGINNING)
         let ends = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_END)
@@ -132,19 +135,26 @@ struct KafkaTopics {
             do throws(BrokerError) {
                 try create(plan)
             } catch .refused(let reason) {
-                return ["\(reason). The topic is missing and mocra cannot create it. Run: \(plan.command)"]
+                let advice =
+                    "\(reason). The topic is missing and mocra cannot create it. Run: \(plan.command)"
+                guard topic.purpose != .journal else { throw .refused(advice) }
+                return [advice]
             }
             found = try layoutOnceLed(topic.name)
         }
         plan.brokers = found.brokers
         var warnings = plan.warnings(partitions: found.partitions.count, replicas: found.replicas)
+        var current: [String: String] = [:]
         do throws(BrokerError) {
-            warnings += plan.warnings(
-                settings: try settings(of: topic.name, from: found.anyBroker), replicas: found.replicas)
+            current = try settings(of: topic.name, from: found.anyBroker)
+            warnings += plan.warnings(settings: current, replicas: found.replicas)
         } catch {
             if let needs = plan.needs {
                 warnings.append("cannot read its settings (\(error)); it needs \(needs)")
             }
+        }
+        if let reason = plan.refusal(partitions: found.partitions.count, settings: current) {
+            throw .refused("Kafka topic \(topic.name): \(reason)")
         }
         return warnings.map { "Kafka topic \(topic.name): \($0)" }
     }

@@ -141,20 +141,40 @@ struct NATSStreams {
                 try create(topic, replication: replication)
             } catch .refused(let reason) {
                 // Nodes that start together race to create it.
-                if let stream = try? stream(of: topic.name) { return warnings(stream, topic, replication) }
+                if let stream = try? stream(of: topic.name) {
+                    return try validate(stream, topic, replication)
+                }
                 let retention = topic.purpose == .tasks ? "work" : "limits"
-                return [
+                let advice =
                     "\(reason). The stream is missing and mocra cannot create it. Run: nats stream add"
-                        + " \(Self.name(for: topic.name)) --subjects \(topic.name)"
-                        + " --storage file --retention \(retention)"
-                ]
+                    + " \(Self.name(for: topic.name)) --subjects \(topic.name)"
+                    + " --storage file --retention \(retention)"
+                guard topic.purpose != .journal else { throw .refused(advice) }
+                return [advice]
             }
             found = try stream(of: topic.name)
         } catch .refused(let reason) where topic.purpose == .items {
             // The user may be allowed to publish and nothing else.
             return ["cannot check that a stream stores the subject \(topic.name): \(reason)"]
         }
-        return warnings(found, topic, replication)
+        return try validate(found, topic, replication)
+    }
+
+    private func validate(_ stream: Stream, _ topic: TopicSpecification, _ replication: Int?)
+        throws(BrokerError) -> [String]
+    {
+        let found = warnings(stream, topic, replication)
+        guard topic.purpose == .journal else { return found }
+        if stream.isShared || stream.isInMemory || stream.dropsOldMessages
+            || stream.retention != js_LimitsPolicy
+        {
+            throw .refused(
+                "NATS stream \(stream.name) could lose parts of a journal: it needs the one subject"
+                    + " \(topic.name), file storage, limits retention and no limit that drops messages")
+        }
+        let risk =
+            "NATS stream \(stream.name): it has fewer than 3 replicas, so losing a server can lose crawls"
+        return found.isEmpty && stream.replicas < 3 ? [risk] : found
     }
 
     private func create(_ topic: TopicSpecification, replication: Int?) throws(BrokerError) {

@@ -135,7 +135,9 @@ package struct DirectorySnapshot {
     private static func isPassing(_ name: String) -> Bool {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == Raft.liveMarkerName || name == RunRecordWriter.trashName
-            || name.hasSuffix(".new")
+            || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")
+            // The journals are ahead of a backup, so a restored position would cut off delivered items.
+            || name.hasSuffix(SharedSinks.positionSuffix)
     }
 
     // MARK: Stores

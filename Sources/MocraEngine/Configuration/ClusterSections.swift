@@ -26,6 +26,8 @@ public struct RaftConfiguration: Sendable, Equatable {
     public var leaseMs = 10_000
     /// How long a node's runs wait for it after its lease has expired.
     public var graceMs = 30_000
+    /// The number of shards that spread a run over all nodes. With 0, each run executes on one node.
+    public var shards: Int = 0
 
     public init() {}
 

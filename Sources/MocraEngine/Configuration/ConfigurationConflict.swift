@@ -83,6 +83,12 @@ extension EngineConfiguration {
                     "one broker for tasks: set enabled = false in [channel_config.kafka] or"
                         + " [channel_config.nats]"))
         }
+        if raft.isEnabled, raft.shards > 0, channel.broker == nil {
+            all.append(
+                .init(
+                    "raft.shards", "\(raft.shards)",
+                    "0, unless [channel_config.kafka] or [channel_config.nats] is enabled"))
+        }
         if cache.backend == .raftRocksDB, !raft.isEnabled {
             all.append(
                 .init("cache.backend", cache.backend.rawValue, "\"local\", unless [raft] is enabled"))

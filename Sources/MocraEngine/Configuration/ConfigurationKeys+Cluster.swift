@@ -201,5 +201,9 @@ extension EngineConfiguration {
         ConfigurationKey(
             "raft.grace_ms", .number(\.raft.graceMs, 0...86_400_000, .milliseconds),
             "How long a node's runs wait for it after its lease expires, before they restart elsewhere."),
+        ConfigurationKey(
+            "raft.shards", .number(\.raft.shards, 0...ShardMap.countMax, .count),
+            "Number of shards that spread a run over all nodes. Requires Kafka or NATS, and cannot be changed"
+                + " later. With 0, each run executes on one node."),
     ]
 }

@@ -100,6 +100,14 @@ extension FrontierMachine {
         reschedule(entry.host)
     }
 
+    /// Undoes the first start of a request that `next` has just returned. Its next start is the first.
+    mutating func undoFirstStart(_ id: RequestID) {
+        spared(id)
+        hosts[table[id].host].budget.takeBack()
+        table[id].starts = 0
+        putBack(id)
+    }
+
     /// A leased request, of which no fetch has begun, stays queued, and this process does not come back to
     /// it.
     mutating func setAside(_ id: RequestID) {

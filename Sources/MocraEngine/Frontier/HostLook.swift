@@ -76,6 +76,8 @@ package struct AddedURLs: Sendable, Equatable {
     package var known = 0
     package var refused: [(url: String, reason: SkipReason)] = []
 
+    package init() {}
+
     package static func == (left: AddedURLs, right: AddedURLs) -> Bool {
         left.queued == right.queued && left.known == right.known
             && left.refused.elementsEqual(right.refused) { $0 == $1 }

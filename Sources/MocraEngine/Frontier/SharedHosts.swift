@@ -73,6 +73,7 @@ public final class SharedHosts: Sendable {
 
     private let state: Mutex<State>
     private let graceMs: Int
+    private let onBlock: (@Sendable (String, LoopInstant) -> Void)?
 
     /// - Parameter isRestart: Whether another process may have asked hosts until just now: each then waits
     ///   its delay first.
@@ -80,10 +81,18 @@ public final class SharedHosts: Sendable {
         self.init(restartedAt: isRestart ? .now() : nil, graceMs: SharedHostMachine.graceMs)
     }
 
-    /// - Parameter graceMs: How long a host's entry outlasts its delay.
-    init(restartedAt: LoopInstant?, graceMs: Int) {
-        state = Mutex(State(unknownAskedAt: restartedAt))
-        self.graceMs = graceMs
+    /// - Parameters:
+    ///   - graceMs: How long a host's entry outlasts its delay.
+    ///   - blocks: Hosts that an earlier process was told not to request before some time.
+    ///   - onBlock: Called when a host's block begins or grows.
+    init(
+        restartedAt: LoopInstant?, graceMs: Int, blocks: [String: LoopInstant] = [:],
+        onBlock: (@Sendable (String, LoopInstant) -> Void)? = nil
+    ) {
+        var initial = State(unknownAskedAt: restartedAt)
+        for (host, instant) in blocks { initial.update(host) { $0.machine.block(until: instant) } }
+        state = Mutex(initial)
+        (self.graceMs, self.onBlock) = (graceMs, onBlock)
     }
 
     /// A number for a run.
@@ -146,6 +155,7 @@ public final class SharedHosts: Sendable {
 
     /// Nobody asks the host before then: it has said so.
     func block(_ host: String, until instant: LoopInstant) {
+        if let onBlock, instant > blockedUntil(host) ?? .now() { onBlock(host, instant) }
         let sentAway = state.withLock { state -> [Waiter] in
             state.update(host) { $0.machine.block(until: instant) }
             guard LoopInstant.now().milliseconds(to: instant) > Self.blockMsMax,

@@ -101,7 +101,7 @@ struct CompiledModule: Sendable {
     /// Nil where hosts alone decide.
     private(set) var pace: ModulePace?
     /// As above.
-    let places: ModulePlaces?
+    private(set) var places: ModulePlaces?
     let headers: [HeaderField]
     /// Nil: as configured.
     let usesSession: Bool?
@@ -248,6 +248,14 @@ struct CompiledModule: Sendable {
             pace.map { paces?.shared($0, of: name) ?? $0 }
             ?? download.rateLimit.map { ModulePace(rate: Double($0)) }
         module.pace = download.enableRateLimit ? own : nil
+        return module
+    }
+
+    /// As `paced`, for one shard of a run: the module has the node's share of each limit.
+    func paced(by download: DownloadConfiguration, _ limits: DividedLimits, run: String) -> CompiledModule {
+        var module = paced(by: download, nil)
+        module.pace = module.pace.map { limits.shared($0, of: name, in: run, acrossRuns: pace != nil) }
+        module.places = places.map { limits.shared($0, of: name, in: run) }
         return module
     }
 

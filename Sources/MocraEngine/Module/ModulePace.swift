@@ -16,6 +16,8 @@ final class ModulePace: Sendable {
 
     private struct State {
         var intervalNs: UInt64
+        /// The number of nodes that share the rate. With 0, this node has no share yet.
+        var divisor: UInt64 = 1
         var next = LoopInstant(nanoseconds: 0)
         /// When whoever was sent away last is to ask again.
         var asks = LoopInstant(nanoseconds: 0)
@@ -33,21 +35,25 @@ final class ModulePace: Sendable {
         state = Mutex(State(intervalNs: UInt64(min(1_000_000_000 / rate, 86_400_000_000_000))))
     }
 
-    fileprivate func adoptRate(of other: ModulePace) {
+    func setDivisor(_ divisor: Int) { state.withLock { $0.divisor = UInt64(divisor) } }
+
+    func adoptRate(of other: ModulePace) {
         let intervalNs = other.state.withLock { $0.intervalNs }
         state.withLock { $0.intervalNs = intervalNs }
     }
 
     func turn(at now: LoopInstant) -> Turn {
         state.withLock { state in
+            guard state.divisor > 0 else { return .askAgain(at: now.advanced(byMs: 100)) }
+            let intervalNs = state.intervalNs * state.divisor
             let turn = max(now, state.next)
             if turn.nanoseconds - now.nanoseconds <= Self.soonNs {
-                state.next = LoopInstant(nanoseconds: turn.nanoseconds + state.intervalNs)
+                state.next = LoopInstant(nanoseconds: turn.nanoseconds + intervalNs)
                 return .begin(at: turn)
             }
             // One after the other, each a little before its turn.
             let latest = now.nanoseconds + Self.lateNs
-            let at = min(max(state.asks.nanoseconds + state.intervalNs, turn.nanoseconds), latest)
+            let at = min(max(state.asks.nanoseconds + intervalNs, turn.nanoseconds), latest)
             state.asks = LoopInstant(nanoseconds: at)
             return .askAgain(at: LoopInstant(nanoseconds: at - Self.soonNs / 2))
         }

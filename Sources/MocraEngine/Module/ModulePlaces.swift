@@ -2,42 +2,69 @@
 
 import Synchronization
 
-/// Gives out so many places; whoever finds none waits for one, the first one first.
+/// Limits the concurrent fetches of a module. Those that must wait are served in order.
 ///
 /// Isolation: any thread.
 final class ModulePlaces: Sendable {
     private struct State {
-        var free: Int
-        var waiting = FirstInFirstOut<CheckedContinuation<Void, Never>>()
+        var limit: Int
+        var taken: Int = 0
+        var lastTicket: Int = 0
+        /// Includes the tickets of cancelled waiters.
+        var tickets: FirstInFirstOut<Int> = FirstInFirstOut()
+        var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
+
+        mutating func serve() -> [CheckedContinuation<Bool, Never>] {
+            var served: [CheckedContinuation<Bool, Never>] = []
+            while taken < limit, let ticket = tickets.popFirst() {
+                guard let waiter = waiters.removeValue(forKey: ticket) else { continue }
+                taken += 1
+                served.append(waiter)
+            }
+            return served
+        }
     }
 
+    /// The module's `maxInflight`.
+    let count: Int
     private let state: Mutex<State>
 
-    init(_ count: Int) { state = Mutex(State(free: count)) }
+    init(_ count: Int) {
+        self.count = count
+        state = Mutex(State(limit: count))
+    }
 
-    /// Returns once the caller has a place. A fetch that is broken off gives its place back, so those of a
-    /// run that ends come to their turn as well.
-    func take() async {
-        await withCheckedContinuation { continuation in
-            let isFree = state.withLock { state in
-                if state.free == 0 {
-                    state.waiting.append(continuation)
-                    return false
+    /// Returns true once the caller has a place, and false if its task is cancelled first.
+    func take() async -> Bool {
+        let ticket = state.withLock { state in
+            state.lastTicket += 1
+            return state.lastTicket
+        }
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                // Under the lock, because the handler may already have found nothing to cancel.
+                let isQueued = change { state in
+                    guard !Task.isCancelled else { return false }
+                    state.tickets.append(ticket)
+                    state.waiters[ticket] = continuation
+                    return true
                 }
-                state.free -= 1
-                return true
+                if !isQueued { continuation.resume(returning: false) }
             }
-            if isFree { continuation.resume() }
+        } onCancel: {
+            state.withLock { $0.waiters.removeValue(forKey: ticket) }?.resume(returning: false)
         }
     }
 
     /// A place is free again.
-    func leave() {
-        let next = state.withLock { state in
-            let next = state.waiting.popFirst()
-            if next == nil { state.free += 1 }
-            return next
-        }
-        next?.resume()
+    func leave() { change { $0.taken -= 1 } }
+
+    /// Sets this node's share of `count`. Fetches in flight keep their places.
+    func setLimit(_ limit: Int) { change { $0.limit = limit } }
+
+    private func change<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        let (result, served) = state.withLock { state in (body(&state), state.serve()) }
+        for waiter in served { waiter.resume(returning: true) }
+        return result
     }
 }

@@ -3,7 +3,30 @@ import MocraFastPath
 /// Sends work to the partition that owns it, and applies what other partitions send.
 extension FrontierStore {
     /// Call it after each batch is written.
-    func batchWasWritten() { router.releaseClaims() }
+    func batchWasWritten() {
+        router.releaseClaims()
+        guard let rows = remote?.unwritten, !rows.isEmpty else { return }
+        remote?.outbox.committed(rows)
+        remote?.unwritten = []
+    }
+
+    /// The `TransferRow` for another partition or shard.
+    func row(of content: Transfer.Content, parentLog: UInt64) -> [UInt8] {
+        TransferRow.value(content, parentLog: parentLog) {
+            frontierRow($0, RequestTries(), notBefore: $0.payload.request.notBefore)
+        }
+    }
+
+    /// A link of a `TransferRow` as a candidate.
+    ///
+    /// Errors: for a step that is not registered.
+    func link(_ row: FrontierRow) throws(RowError) -> Candidate {
+        var link = try candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
+        var pending = link.payload
+        (pending.request.notBefore, pending.lineage) = (row.notBefore, row.lineage)
+        link.payload = pending
+        return link
+    }
 
     /// Applies what another partition has committed for this one.
     func receive(_ transfer: Transfer, _ batch: inout StoreBatch) throws(StoreError) -> Admission {
@@ -17,11 +40,11 @@ extension FrontierStore {
         }
     }
 
-    /// Applies a page's step inputs, or transfers them to partition 0.
+    /// Applies a page's step inputs, or transfers them to partition 0 of the run's home shard.
     func accept(
         _ steps: StepInputs, parentLog: UInt64, _ batch: inout StoreBatch, _ admission: inout Admission
     ) throws(StoreError) {
-        guard !steps.isEmpty else { return }
+        guard !steps.isEmpty, !sendHome(steps, parentLog: parentLog, &batch) else { return }
         guard router.partition == 0 else {
             return transfer(.steps(steps), to: 0, parentLog: parentLog, &batch, &admission)
         }
@@ -44,10 +67,7 @@ extension FrontierStore {
         _ admission: inout Admission
     ) {
         let sequence = sequences.nextFrontier(&counts)
-        let value = TransferRow.value(content, parentLog: parentLog) {
-            frontierRow($0, RequestTries(), notBefore: $0.payload.request.notBefore)
-        }
-        batch.put(.queue, TransferRow.key(sequence), value)
+        batch.put(.queue, TransferRow.key(sequence), row(of: content, parentLog: parentLog))
         guard let receiver else { return }
         admission.transfers.append(
             Transfer(receiver: receiver, sequence: sequence, parentLog: parentLog, content: content))

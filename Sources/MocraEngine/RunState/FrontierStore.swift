@@ -57,6 +57,8 @@ final class FrontierStore: @unchecked Sendable {
     /// The run's counters when this partition's own began; zero for partition 0, whose own include them.
     private(set) var earlierCounts = StoredCounts()
     var router: LinkRouter
+    /// Set before the first change if this is one shard of a run.
+    var remote: RemoteShards?
     private var countsKey = StoredCounts.key
     /// Goes into the batch that first writes the counters.
     private var merge: StoreBatch?
@@ -131,6 +133,7 @@ final class FrontierStore: @unchecked Sendable {
         guard !found.isEmpty else { return admission }
         defer { flush(&batch) }
         var (candidates, keys) = (found, found.map { Keys($0.candidate, layout) })
+        routeToShards(&candidates, &keys, parentLog: parentLog, &batch)
         if !router.ownsEverything { route(&candidates, &keys, parentLog: parentLog, &batch, &admission) }
         seen.forgetWrittenRows(batch)
         var written = try seen.writtenRows(keys.compactMap(\.seen)).makeIterator()

@@ -34,6 +34,11 @@ package final class KeptRun: Sendable {
         try self.init(RunDirectory(directory).openForWriting(in: shared), directory, changes: true)
     }
 
+    /// Takes over an open view of a run's rows in one shard.
+    package convenience init(shard store: any Store) throws(StoreError) {
+        try self.init(store, store.path, changes: true)
+    }
+
     private init(_ store: any Store, _ directory: String, changes: Bool) throws(StoreError) {
         do throws(StoreError) {
             opening = try RunOpening(store, [], newRun: RunIdentifier(high: 0, low: 0))
@@ -129,6 +134,9 @@ package final class KeptRun: Sendable {
             parent = page.parentLog
         }
         history.reachesStart = parent == 0
+        if parent >= ShardMessage.remoteLogMin {
+            history.referrerShard = Int(parent / ShardMessage.remoteLogMin) - 1
+        }
         while last > 0, history.fetches.count < Self.stepsMax {
             guard let fetch = try frontier.logRow(last) else {
                 history.rowsDropped = try frontier.readLogCut().count

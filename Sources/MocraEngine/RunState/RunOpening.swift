@@ -106,7 +106,8 @@ struct RunOpening {
     func prepare(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool
     ) async throws(StoreError) {
-        let begun = startsAgain ? Array(registered.indices) : newModules
+        let isStarter = frontier.remote?.map.isHome ?? true
+        let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
             let start = registered[module].start
             var task = StoredTask(

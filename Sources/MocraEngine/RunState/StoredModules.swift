@@ -1,5 +1,7 @@
 // The numbers by which rows of a store name modules and nodes, whatever order they are registered in.
 
+import MocraFastPath
+
 /// Pairs of module and node; a pair's place is its number, which never changes in a store.
 ///
 /// ```
@@ -53,6 +55,8 @@ struct ModuleNumbers: Sendable {
     /// By number; nil for what is not registered any more.
     private let positions: [(module: Int, node: Int)?]
     private let pairs: [StoredModules.Pair]
+    /// Equal for stores that number their steps alike.
+    let digest: UInt64
     /// Of the modules that are registered.
     private let versions: [String: UInt32]
 
@@ -73,6 +77,8 @@ struct ModuleNumbers: Sendable {
         self.numbers = numbers
         self.positions = positions
         pairs = stored.pairs
+        let row = stored.bytes
+        digest = URLFingerprint(row.span).high
         versions = Dictionary(modules.map { ($0.name, UInt32(clamping: $0.version)) }) { first, _ in first }
     }
 

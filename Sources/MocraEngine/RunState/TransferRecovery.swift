@@ -47,10 +47,7 @@ struct TransferRecovery {
         var orphans: [FrontierRow] = []
         for (row, refusal) in transfer.links {
             // This fails only for a step that is no longer registered.
-            if var link = try? frontier.candidate(row, FrontierKey(host: 0, order: 0, depth: 0, sequence: 0))
-            {
-                link.payload.request.notBefore = row.notBefore
-                link.payload.lineage = row.lineage
+            if let link = try? frontier.link(row) {
                 found.append((link, refusal))
             } else if refusal == nil {
                 orphans.append(row)

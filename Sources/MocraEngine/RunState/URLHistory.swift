@@ -22,6 +22,8 @@ package struct URLHistory: Sendable {
     package var discoveredFrom: [String] = []
     /// Whether the first of them is known to be a start's.
     package var reachesStart = false
+    /// Set if the chain continues in another shard.
+    package var referrerShard: Int?
     /// Its fetches, the first one first.
     package var fetches: [LogRow] = []
     /// Set where the log no longer has all of them: how many rows it has lost to their age.
@@ -35,7 +37,11 @@ package struct URLHistory: Sendable {
             lines.append("  \(index == 0 ? "found on" : "which was found on") \(HumanText.printable(page))")
         }
         if discoveredFrom.isEmpty, reachesStart { lines.append("  a seed URL") }
-        if !reachesStart { lines.append("  the referring page is no longer in the log") }
+        if let referrerShard {
+            lines.append("  the referring page is in shard \(referrerShard)")
+        } else if !reachesStart {
+            lines.append("  the referring page is no longer in the log")
+        }
         if let rowsDropped {
             lines.append(
                 "  \(fetches.isEmpty ? "its" : "its earlier") fetches are no longer in the log, whose"
@@ -80,6 +86,7 @@ extension URLHistory: JSONRepresentable {
         }
         writer.field("discovered_from", discoveredFrom)
         writer.field("reaches_start", reachesStart)
+        if let referrerShard { writer.field("referrer_shard", referrerShard) }
         writer.field("log_dropped", rowsDropped != nil)
         writer.key("fetches")
         writer.beginArray()

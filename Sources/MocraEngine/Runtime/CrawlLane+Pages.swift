@@ -109,7 +109,10 @@ extension CrawlLane {
     /// and the page is queued as before.
     private func hasPlace(_ id: RequestID, _ module: CompiledModule) async -> Bool {
         guard let places = module.places else { return true }
-        await places.take()
+        guard await places.take() else {
+            putBackUnfetched(id)
+            return false
+        }
         guard isStopping, context.coordinator.stopCause != .maxPages else { return true }
         places.leave()
         putBackUnfetched(id)

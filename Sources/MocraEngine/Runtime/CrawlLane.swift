@@ -135,7 +135,7 @@ actor CrawlLane<Lane: DownloadLane> {
     func pump() {
         if !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
-        guard !isStopping, !context.storage.isPaused, hasWork() else { return }
+        guard !isStopping, !context.isPaused, hasWork() else { return }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
@@ -201,7 +201,7 @@ actor CrawlLane<Lane: DownloadLane> {
 
     /// The next job, which counts as active. Nil if there is none now.
     private func nextJob() -> Job? {
-        guard !isStopping, !context.storage.isPaused else { return nil }
+        guard !isStopping, !context.isPaused else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
@@ -259,6 +259,10 @@ actor CrawlLane<Lane: DownloadLane> {
 
     /// Charges a page's first fetch to the run's budget. If none is left, ends the lease and returns false.
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
+        if context.allowance?.take() == false {
+            frontier.undoFirstStart(id)
+            return false
+        }
         answers.errors.began(at: now)
         switch (context.coordinator.takePage(), policy.pageBudget) {
         case (.granted, _): break

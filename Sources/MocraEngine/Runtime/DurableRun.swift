@@ -163,6 +163,7 @@ final class DurableRun: Sendable {
         // Any partition can delete the input's row. This one needs no transfer if there is only one host.
         let first = found.first.map { owner(of: $0.candidate) } ?? 0
         return try await admit(to: first, on: executor) { frontier, batch throws(StoreError) in
+            frontier.shareOrigins(origins, module: module, &batch)
             let admission = try frontier.admit(found, known: known, parentLog: task.parentLog, &batch)
             if !origins.isEmpty { frontier.putOrigins(origins, module: module, &batch) }
             if isLast { batch.delete(.tasks, StoredTask.key(task.sequence)) }
@@ -198,6 +199,15 @@ final class DurableRun: Sendable {
             total.refusedStarts += admission.refusedStarts
         }
         return total
+    }
+
+    /// Commits what another shard has sent, and returns the step inputs that it starts.
+    func receive(
+        _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int
+    ) async throws(StoreError) -> [(task: StoredTask, place: StoredTask.Place)] {
+        try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
+            try frontier.receive(messages, from: sender, &batch)
+        }.started
     }
 
     /// As `FrontierStore.fallbackGates`.

@@ -55,8 +55,12 @@ package final class LoopPool: Sendable {
 
     /// Returns a downloader for one run; its `shutdown` gives the loops back.
     ///
-    /// - Parameter isExclusive: No other run uses the loops meanwhile.
-    func downloader(for settings: Settings, isExclusive: Bool) throws(FetchError) -> PooledDownloader {
+    /// - Parameters:
+    ///   - isExclusive: No other run uses the loops meanwhile.
+    ///   - shard: If set, the downloader has only the loop of this shard.
+    func downloader(for settings: Settings, isExclusive: Bool, shard: Int? = nil) throws(FetchError)
+        -> PooledDownloader
+    {
         let entry = try state.withLock { state throws(FetchError) in
             let matches = state.entries.indices.filter { index in
                 !state.entries[index].isRetired && state.entries[index].settings == settings
@@ -72,7 +76,7 @@ package final class LoopPool: Sendable {
             state.entries[index].isExclusive = isExclusive
             return state.entries[index]
         }
-        return PooledDownloader(entry.set) { await self.release(entry.id) }
+        return PooledDownloader(entry.set, shard: shard) { await self.release(entry.id) }
     }
 
     /// Stops the idle loops now, and the others when their last run ends. Later runs get new loops.

@@ -2,14 +2,16 @@
 final class PooledDownloader: Downloader {
     /// The run's share of each loop's connections, which its lane takes before a fetch.
     let slots: [FetchSlots]
+    let lanes: [RingLane]
     private let set: LoopSet
     private let release: @Sendable () async -> Void
 
-    var lanes: [RingLane] { self.set.downloader.lanes }
     var parsers: ParserPool { self.set.parsers }
 
-    init(_ set: LoopSet, release: @escaping @Sendable () async -> Void) {
-        slots = set.limiters.map(FetchSlots.init)
+    init(_ set: LoopSet, shard: Int?, release: @escaping @Sendable () async -> Void) {
+        let loops = shard.map { [$0 % set.limiters.count] } ?? Array(set.limiters.indices)
+        slots = loops.map { FetchSlots(set.limiters[$0]) }
+        lanes = loops.map { set.downloader.lanes[$0] }
         self.set = set
         self.release = release
     }

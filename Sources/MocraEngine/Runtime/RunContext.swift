@@ -33,6 +33,13 @@ struct RunContext: Sendable {
     let laneWatch = LaneWatch()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool
+    /// Nil unless the engine crawls one shard of the run.
+    let part: RunPart?
+    /// Set for a shard of a run that has a page budget.
+    let allowance: PageAllowance?
+
+    /// Whether lanes must start no new work for now.
+    var isPaused: Bool { storage.isPaused || allowance?.usage.isBlocked == true }
 
     /// The store of a persistent run, for the engine. Lanes use their `CommitPath`.
     var durable: DurableRun? {

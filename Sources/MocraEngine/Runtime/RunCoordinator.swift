@@ -16,6 +16,14 @@ final class RunCoordinator: Sendable {
         case drained
         case cancelled
         case failed(EngineError)
+
+        var isCancelled: Bool {
+            if case .cancelled = self { true } else { false }
+        }
+
+        var failure: EngineError? {
+            if case .failed(let error) = self { error } else { nil }
+        }
     }
 
     /// Why lanes were told to stop.
@@ -37,6 +45,8 @@ final class RunCoordinator: Sendable {
         var seedHosts: Set<UInt64> = []
         /// Modules whose seeds are being streamed.
         var seedFeeds: Set<Int> = []
+        /// How often work has come from outside.
+        var arrivals: Int = 0
         var lastLook: (@Sendable () -> Bool)?
         /// Nodes that wait until less is outstanding.
         var waitsForRoom: [(outstandingMax: Int, continuation: CheckedContinuation<Void, Never>)] = []
@@ -147,8 +157,17 @@ final class RunCoordinator: Sendable {
         gate.withLock { gate in
             guard gate.end == nil else { return false }
             outstanding.wrappingAdd(1, ordering: .relaxed)
+            gate.arrivals += 1
             return true
         }
+    }
+
+    /// Counts work as coming from outside, while the caller has other work outstanding.
+    func countArrival() { gate.withLock { $0.arrivals += 1 } }
+
+    /// Both numbers at one moment.
+    var load: (outstanding: Int, arrivals: Int) {
+        gate.withLock { (outstanding.load(ordering: .acquiring), $0.arrivals) }
     }
 
     private func endIfNothingIsLeft() {
@@ -174,6 +193,9 @@ final class RunCoordinator: Sendable {
         let left = active.wrappingSubtract(1, ordering: .acquiringAndReleasing).newValue
         if left == 0 { endIfDrained() }
     }
+
+    /// Whether a worker has work, or a message is on its way.
+    var isActive: Bool { active.load(ordering: .acquiring) > 0 }
 
     /// A lane will begin nothing more. Once a lane.
     func laneStopped() {
@@ -215,6 +237,9 @@ final class RunCoordinator: Sendable {
     func takeBytes(_ count: Int) -> Bool {
         bytesLeft.wrappingSubtract(count, ordering: .relaxed).newValue > 0
     }
+
+    /// What is left of the byte budget.
+    var remainingBytes: Int { bytesLeft.load(ordering: .relaxed) }
 
     var isByteBudgetUsed: Bool { bytesLeft.load(ordering: .relaxed) <= 0 }
 

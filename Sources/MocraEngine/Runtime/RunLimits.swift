@@ -13,8 +13,13 @@ struct RunLimits: Sendable {
     /// The size of each lane's `SeenCache`.
     let seenCacheBytes: Int
 
-    init(_ configuration: EngineConfiguration, laneCount: Int, workersMax: Int, frontier: FrontierLimits) {
-        let memoryBytes = configuration.frontier.memoryBudgetMb << 20
+    /// - Parameter sharers: The number of engines that divide the memory budget.
+    init(
+        _ configuration: EngineConfiguration, laneCount: Int, workersMax: Int, frontier: FrontierLimits,
+        sharers: Int = 1
+    ) {
+        let budgetBytes = configuration.frontier.memoryBudgetMb << 20
+        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / sharers)
         self.laneCount = laneCount
         self.frontier = frontier
         self.workersMax = workersMax

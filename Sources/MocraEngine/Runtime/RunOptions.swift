@@ -34,6 +34,8 @@ public struct RunOptions: Sendable, Equatable {
     package var runtime: CrawlRuntime?
     /// Whether the run has loops to itself, because its code could block them.
     package var needsOwnLoops = true
+    /// Set if the engine crawls one shard of the run. It needs `runtime`.
+    package var part: RunPart?
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
     package var task: TaskInput?
 
@@ -41,6 +43,12 @@ public struct RunOptions: Sendable, Equatable {
         self.maxTimeMs = maxTimeMs
         self.seed = seed
         self.startsAgain = startsAgain
+    }
+
+    /// A module with the limits that it shares with other engines.
+    func paced(_ module: CompiledModule, by download: DownloadConfiguration) -> CompiledModule {
+        guard let part else { return module.paced(by: download, paces) }
+        return module.paced(by: download, part.limits, run: part.run)
     }
 
     public static func == (left: RunOptions, right: RunOptions) -> Bool {

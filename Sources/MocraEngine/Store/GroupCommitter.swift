@@ -26,8 +26,7 @@ final class GroupCommitter: Sendable {
     }
 
     /// How long submissions gather when a busy crawl allows it.
-    private static let gatherUs: UInt32 = 10_000
-
+    private let gatherUs: UInt32
     let mayGather = Atomic<Bool>(false)
     private let state = Mutex(State())
     /// How many jobs wait, readable without the lock.
@@ -39,10 +38,11 @@ final class GroupCommitter: Sendable {
 
     /// Starts the thread. `onFailure` is called once, at the first write that fails.
     init(
-        _ store: any Store, batchBytesMax: Int = 4 << 20,
+        _ store: any Store, batchBytesMax: Int = 4 << 20, gatherUs: UInt32 = 10_000,
         onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
     ) {
         precondition(batchBytesMax > 0)
+        self.gatherUs = gatherUs
         rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
     }
 
@@ -69,7 +69,7 @@ final class GroupCommitter: Sendable {
             if let ended = rounds.run(takeMore: { self.takeWaiting() }) { return end(ended) }
             // A backlog needs no gathering, and a thread that has one must not rest.
             if mayGather.exchange(false, ordering: .relaxed), waiting.load(ordering: .relaxed) < 32 {
-                thread.pause(us: Self.gatherUs)
+                thread.pause(us: gatherUs)
             }
         }
     }

@@ -1,23 +1,38 @@
 import Synchronization
 
-/// One run's rows in a `SharedStore`. It looks like a store of its own: keys have the run's prefix only in
+/// A store that holds the rows of many runs, each under a key prefix.
+protocol RunStoreHost: AnyObject, Sendable {
+    var rows: any Store { get }
+
+    /// The store thread with this number. Nil in a read-only store.
+    func committer(_ thread: Int) -> GroupCommitter?
+
+    /// The row of table `meta` that has a run's key prefix.
+    func numberKey(_ id: String) -> [UInt8]
+
+    /// A view has been closed.
+    func release()
+}
+
+/// One run's rows in a `RunStoreHost`. It looks like a store of its own: keys have the run's prefix only in
 /// the database.
 final class RunStore: Store {
-    /// The `store` entry of the run's directory.
+    /// The `store` entry of the run's directory, or the name of its shard.
     let path: String
     let prefix: KeyPrefix
     private let id: String
-    private let shared: SharedStore
+    private let shared: any RunStoreHost
+    private let database: any Store
     /// The tables that may have rows. A new run's other tables are not searched, which spares it the range
     /// tombstones of all other runs.
     private let usedTables: Atomic<UInt32>
     private let isClosed = Atomic<Bool>(false)
 
-    var bytesOnDisk: Int { shared.database.bytesOnDisk }
+    var bytesOnDisk: Int { database.bytesOnDisk }
 
     /// Ownership: takes over one reference to `shared`, which `close` releases.
-    init(_ run: RunDirectory, prefix: KeyPrefix, in shared: SharedStore, isNew: Bool) {
-        (path, id) = (run.storePath, run.id)
+    init(id: String, path: String, prefix: KeyPrefix, in shared: any RunStoreHost, isNew: Bool) {
+        (self.id, self.path, database) = (id, path, shared.rows)
         self.prefix = prefix
         self.shared = shared
         usedTables = Atomic(isNew ? 0 : .max)
@@ -39,11 +54,11 @@ final class RunStore: Store {
         try checkOpen()
         var batch = StoreBatch()
         // This write bypasses the group commit, where the run's number may still be waiting.
-        batch.put(.meta, SharedStore.numberKey(id), prefix.bytes)
+        batch.put(.meta, shared.numberKey(id), prefix.bytes)
         batch.beginChanges(under: prefix)
         batch.append(contentsOf: changes)
         noteChanges(to: batch.changedTables)
-        try shared.database.write(batch, durably: durably)
+        try database.write(batch, durably: durably)
     }
 
     func read<Result>(
@@ -53,7 +68,7 @@ final class RunStore: Store {
         var prefixed: [UInt8] = []
         prefixed.reserveCapacity(KeyPrefix.byteCount + key.byteCount)
         prefix.append(key, to: &prefixed)
-        return unsafe try shared.database.read(table, prefixed.span.bytes, body)
+        return unsafe try database.read(table, prefixed.span.bytes, body)
     }
 
     func read(
@@ -67,7 +82,7 @@ final class RunStore: Store {
         for index in 0..<count {
             prefix.append(keys.extracting(index * keyBytes..<(index + 1) * keyBytes), to: &prefixed)
         }
-        unsafe try shared.database.read(table, keys: prefixed.span.bytes, keyBytes: prefixedBytes, body)
+        unsafe try database.read(table, keys: prefixed.span.bytes, keyBytes: prefixedBytes, body)
     }
 
     func scan(
@@ -76,7 +91,7 @@ final class RunStore: Store {
     ) throws(StoreError) {
         guard try mayHaveRows(table) else { return }
         let start = prefix.bytes
-        try shared.database.scan(
+        try database.scan(
             table, from: start + lower, below: upper.map { start + $0 } ?? prefix.upperBound,
             reversed: reversed
         ) { key, value throws(StoreError) in
@@ -99,6 +114,27 @@ final class RunStore: Store {
 }
 
 extension Store {
+    /// Deletes all rows of a run.
+    func deleteRows(under prefix: KeyPrefix, _ batch: inout StoreBatch) throws(StoreError) {
+        // A table with more rows gets a range tombstone, which slows down its readers.
+        let pointDeletesMax = 256
+        let (lower, upper) = (prefix.bytes, prefix.upperBound)
+        // The outbox is full of range tombstones, which a scan would have to sort first.
+        batch.deleteRange(.outbox, from: lower, below: upper)
+        for table in StoreTable.allCases where table != .outbox {
+            let mark = batch.mark
+            var count = 0
+            try scan(table, from: lower, below: upper, reversed: false) { key, _ in
+                batch.delete(table, key)
+                count += 1
+                return count <= pointDeletesMax
+            }
+            guard count > pointDeletesMax else { continue }
+            batch.rewind(to: mark)
+            batch.deleteRange(table, from: lower, below: upper)
+        }
+    }
+
     /// Copies all rows but the format's to another store, syncs it, and returns their number.
     func copyRows(to target: any Store) throws(StoreError) -> Int {
         var (batch, count) = (StoreBatch(), 0)

@@ -10,7 +10,7 @@ import Synchronization
 /// "number/ID"   the run's key prefix, from its first start
 /// ```
 /// Isolation: any thread. At most one view of a run may write at a time.
-package final class SharedStore: Sendable {
+package final class SharedStore: RunStoreHost {
     private struct State {
         var lastNumber: UInt64
         /// The owner and each open view. The last to release closes the database.
@@ -22,8 +22,6 @@ package final class SharedStore: Sendable {
     /// The subdirectory of the node's data directory that holds the store.
     package static let directoryName = "shared"
     static let markKey = Array("shared".utf8)
-    /// A table with more rows of a dropped run gets a range tombstone, which slows down its readers.
-    private static let pointDeletesMax = 256
 
     let database: RocksDBStore
     /// Nil in a read-only store.
@@ -93,7 +91,10 @@ package final class SharedStore: Sendable {
         release()
     }
 
-    /// The store thread with this number. Nil in a read-only store.
+    var rows: any Store { database }
+
+    func numberKey(_ id: String) -> [UInt8] { Self.numberKey(id) }
+
     func committer(_ thread: Int) -> GroupCommitter? {
         guard writer != nil else { return nil }
         return state.withLock { state in
@@ -123,9 +124,10 @@ package final class SharedStore: Sendable {
         var view: RunStore?
         defer { if view == nil { release() } }
         if let prefix = try prefix(of: run.id) {
-            view = RunStore(run, prefix: prefix, in: self, isNew: false)
+            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: false)
         } else if creates {
-            view = RunStore(run, prefix: try assignPrefix(to: run.id), in: self, isNew: true)
+            let prefix = try assignPrefix(to: run.id)
+            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: true)
         }
         return view
     }
@@ -174,21 +176,7 @@ package final class SharedStore: Sendable {
     func deleteRows(of id: String, _ batch: inout StoreBatch) throws(StoreError) {
         guard let prefix = try prefix(of: id) else { return }
         batch.delete(.meta, Self.numberKey(id))
-        let (lower, upper) = (prefix.bytes, prefix.upperBound)
-        // The outbox is full of range tombstones, which a scan would have to sort first.
-        batch.deleteRange(.outbox, from: lower, below: upper)
-        for table in StoreTable.allCases where table != .outbox {
-            let mark = batch.mark
-            var count = 0
-            try database.scan(table, from: lower, below: upper, reversed: false) { key, _ in
-                batch.delete(table, key)
-                count += 1
-                return count <= Self.pointDeletesMax
-            }
-            guard count > Self.pointDeletesMax else { continue }
-            batch.rewind(to: mark)
-            batch.deleteRange(table, from: lower, below: upper)
-        }
+        try database.deleteRows(under: prefix, &batch)
     }
 
     /// The records of all runs, by run id.

@@ -169,7 +169,7 @@ public struct RunProgress: Sendable, Equatable {
     }
 
     /// Adds what another lane counted.
-    mutating func add(_ other: RunProgress) {
+    package mutating func add(_ other: RunProgress) {
         counters = counters + other.counters
         ledger = ledger + other.ledger
         skips.merge(other.skips) { $0 + $1 }

@@ -57,3 +57,12 @@ struct WarningTable: Sendable, Equatable {
         text.utf8.count <= textMax ? text : String(text.unicodeScalars.prefix(textMax))
     }
 }
+
+extension CrawlWarning {
+    /// Adds up warnings as a run does.
+    package static func totals(of warnings: [CrawlWarning]) -> [CrawlWarning] {
+        var table = WarningTable()
+        table.add(contentsOf: warnings)
+        return table.sorted
+    }
+}

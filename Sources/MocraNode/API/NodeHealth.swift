@@ -189,6 +189,12 @@ final class NodeHealth: Sendable {
             && Self.writeFault(office.files.path) == nil && office.gates.refusal(of: [], at: .now()) == nil
     }
 
+    /// Whether the broker or a sharded run may still bring work to a node that has none.
+    @Sendable func expectsWork() async -> Bool {
+        if cluster?.shards?.hasWork == true { return true }
+        return await tasks?.isIdle() == false
+    }
+
     // MARK: What operators say
 
     /// Why modules get no new run; nil: they may have one. A pause is no reason: their runs wait for its end.

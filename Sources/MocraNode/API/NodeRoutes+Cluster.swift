@@ -25,7 +25,8 @@ extension NodeRoutes {
         .init("node", .string), .init("role", .string), .init("term", .integer(nil)),
         .init("commit_index", .integer(nil)), .init("applied_index", .integer(nil)),
         .init("leader", .string, isRequired: false), .init("voters_wanted", .integer(nil)),
-        .init("warnings", .array(.string)),
+        .init("warnings", .array(.string)), .init("shards", .integer(nil), isRequired: false),
+        .init("handovers", .integer(nil), isRequired: false),
         .init(
             "nodes",
             .array(
@@ -35,6 +36,7 @@ extension NodeRoutes {
                     .init("last_contact_ms", .integer(nil), isRequired: false),
                     .init("match_index", .integer(nil), isRequired: false), .init("live", .boolean),
                     .init("runs", .integer(nil)), .init("modules", .map(.integer(nil))),
+                    .init("shards", .integer(nil), isRequired: false),
                 ]))),
     ])
     private static let leader: APISchema = .object([
@@ -64,7 +66,7 @@ extension NodeRoutes {
             clusterRoute(
                 .get, "/cluster/ping", "Measure the round trip from this node to the other members.",
                 answers: .object([.init("nodes", .array(Self.ping))]), handle: Self.ping),
-        ] + membershipRoutes
+        ] + [shardsRoute] + membershipRoutes
     }
 
     private var membershipRoutes: [APIRoute] {
@@ -97,7 +99,7 @@ extension NodeRoutes {
         ]
     }
 
-    private func clusterRoute(
+    func clusterRoute(
         _ method: HTTPRequest.Method, _ pattern: String, _ text: String, body: APISchema? = nil,
         answers: APISchema = Self.done,
         handle: @escaping @Sendable (ClusterMember, APICall) async throws -> APIAnswer

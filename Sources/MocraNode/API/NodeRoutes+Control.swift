@@ -248,8 +248,15 @@ extension NodeRoutes {
             }
             all += found.map { ShownSuspension($0, run: record.id) }
         }
+        for record in await shards?.records ?? [] where record.state == .running || record.state == .suspended
+        {
+            let found = try await shards?.home(of: record.id)?.reading(record.id) { try $0.suspensions() }
+            all += (found ?? []).map { ShownSuspension($0, run: record.id) }
+        }
         return all
     }
+
+    private static let notSuspended: APIFault = APIFault(409, "gone", "the input is no longer suspended")
 
     private func decide(_ call: APICall) async throws -> APIAnswer {
         let parts = (call.place["id"] ?? "").split(separator: ".")
@@ -260,6 +267,10 @@ extension NodeRoutes {
         let run = String(parts[0])
         guard let text = try call.body?.text("decision"), let decision = Decision(rawValue: text) else {
             throw APIFault(400, "decision", "decision: accepted: approve, reject, escalate")
+        }
+        if let shards, shards.has(run: run) {
+            guard try await shards.decide(number, decision, in: run) else { throw Self.notSuspended }
+            return Self.doneAnswer
         }
         if let engine = await office.engine(of: run), await engine.decide(number, decision) {
             return Self.doneAnswer
@@ -275,7 +286,7 @@ extension NodeRoutes {
                 throw error
             }
         }
-        guard isFound else { throw APIFault(409, "gone", "the input is no longer suspended") }
+        guard isFound else { throw Self.notSuspended }
         return Self.doneAnswer
     }
 }

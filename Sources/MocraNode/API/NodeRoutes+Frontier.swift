@@ -5,7 +5,7 @@ import MocraEngine
 import MocraFastPath
 
 extension NodeRoutes {
-    private struct ShownHost: Encodable {
+    struct FrontierHost: Codable {
         var host: String
         /// Runs that have found it.
         var runs: [String] = []
@@ -46,7 +46,7 @@ extension NodeRoutes {
         }
     }
 
-    private struct ShownOrder: Encodable {
+    struct ShownOrder: Codable {
         var delayMs: Int?
         var blockedUntil: String?
         var droppedFor: String?
@@ -135,18 +135,22 @@ extension NodeRoutes {
         return String(url.host)
     }
 
-    private func shown(_ query: HostQuery) async -> [ShownHost] {
+    private func shown(_ query: HostQuery) async -> [FrontierHost] {
         let orders = office.orders.all
-        var all: [String: ShownHost] = [:]
-        for (run, engine) in await office.engines {
+        var all: [String: FrontierHost] = [:]
+        for (run, engine) in await office.engines.map({ ($0, $1) }) + (shards?.engines ?? []) {
             for look in await engine.hosts(query) {
-                all[look.host, default: ShownHost(look.host, orders[look.host])].add(look, run: run)
+                all[look.host, default: FrontierHost(look.host, orders[look.host])].add(look, run: run)
             }
         }
         for (host, order) in orders where all[host] == nil && (query.name ?? host) == host {
-            all[host] = ShownHost(host, order)
+            all[host] = FrontierHost(host, order)
         }
-        func rank(_ host: ShownHost) -> Int {
+        return Self.first(of: Array(all.values), query)
+    }
+
+    static func first(of hosts: [FrontierHost], _ query: HostQuery) -> [FrontierHost] {
+        func rank(_ host: FrontierHost) -> Int {
             switch query.rank {
             case .size: host.queued
             case .age: host.ageMs
@@ -155,10 +159,10 @@ extension NodeRoutes {
             case .wait: host.queued * host.delayMs
             }
         }
-        return Array(all.values.sorted { (rank($0), $1.host) > (rank($1), $0.host) }.prefix(query.limit))
+        return Array(hosts.sorted { (rank($0), $1.host) > (rank($1), $0.host) }.prefix(query.limit))
     }
 
-    private func hosts(_ call: APICall) async throws -> APIAnswer {
+    func hostQuery(_ call: APICall) throws(APIFault) -> HostQuery {
         var query = HostQuery()
         query.limit = try limit(call)
         if let text = call.query["sort"] {
@@ -168,12 +172,17 @@ extension NodeRoutes {
             }
             query.rank = rank
         }
+        return query
+    }
+
+    private func hosts(_ call: APICall) async throws -> APIAnswer {
+        let query = try hostQuery(call)
         return try await answers.answer("frontier \(query.rank) \(query.limit)") {
             try .json(["hosts": await shown(query)])
         }
     }
 
-    private func oneHost(_ call: APICall) async throws -> ShownHost {
+    private func oneHost(_ call: APICall) async throws -> FrontierHost {
         var query = HostQuery()
         query.name = try hostName(call)
         guard let host = await shown(query).first else {
@@ -208,14 +217,18 @@ extension NodeRoutes {
     }
 
     private func take(_ order: HostOrder, for name: String) async throws -> APIAnswer {
-        try await office.order(order, for: name)
+        if let shards {
+            try await shards.setOverride(order, for: name)
+        } else {
+            try await office.order(order, for: name)
+        }
         var query = HostQuery()
         query.name = name
-        return try .json(await shown(query).first ?? ShownHost(name, nil))
+        return try .json(await shown(query).first ?? FrontierHost(name, nil))
     }
 
-    private struct ShownAddition: Encodable {
-        struct Refusal: Encodable {
+    struct ShownAddition: Codable {
+        struct Refusal: Codable {
             var url: String
             var reason: String
         }
@@ -241,8 +254,14 @@ extension NodeRoutes {
         request.module = try body.text("module")
         request.node = try body.text("node")
         request.isAgain = try body.flag("again") ?? false
-        guard await office.table.runs[run] != nil else { throw NodeError.noRun(run) }
-        guard let added = try await office.engine(of: run)?.add(request) else {
+        let result: AddedURLs?
+        if let shards, shards.has(run: run) {
+            result = try await shards.add(request, to: run)
+        } else {
+            guard await office.table.runs[run] != nil else { throw NodeError.noRun(run) }
+            result = try await office.engine(of: run)?.add(request)
+        }
+        guard let added = result else {
             throw APIFault(
                 409, "state", "run \(run) is not active, or has no such module or step",
                 hint: "list active runs with GET /runs?state=running")
@@ -250,7 +269,8 @@ extension NodeRoutes {
         return try .json(
             ShownAddition(
                 queued: added.queued, known: added.known,
-                refused: others.map { .init(url: $0, reason: "url") }
+                refused: (call.isFromPeer && shards?.has(run: run) == true ? [] : others)
+                    .map { .init(url: $0, reason: "url") }
                     + added.refused.map { .init(url: $0.url, reason: $0.reason.rawValue) }))
     }
 }

@@ -65,7 +65,8 @@ extension NodeRoutes {
         .init("settings", .array(.string), isRequired: false),
         .init("traceparent", .string, isRequired: false), .init("node", .string, isRequired: false),
         .init("epoch", counts, isRequired: false), .init("task", .map(.anything), isRequired: false),
-        .init("dead_letters", .integer(nil)), .init("paused", .string, isRequired: false),
+        .init("shards", .integer(nil), isRequired: false), .init("dead_letters", .integer(nil)),
+        .init("paused", .string, isRequired: false),
         .init("waits_for", .string, isRequired: false), .init("forecast", .string, isRequired: false),
         .init(
             "figures",
@@ -199,21 +200,27 @@ extension NodeRoutes {
         guard failed == "true" || failed == "false" else {
             throw APIFault(400, "failed", "failed: accepted: true or false")
         }
-        guard await office.table.runs[id] != nil else { throw NodeError.noRun(id) }
         let host = call.query["host"]?.lowercased()
-        return try await reading(id) { run in
-            var writer = JSONWriter()
-            writer.beginObject()
-            writer.key("fetches")
-            writer.beginArray()
+        @Sendable func latest(in run: KeptRun) throws -> [LogRow] {
+            var rows: [LogRow] = []
             try run.forEachFetch(last: limit, host: host, failedOnly: failed == "true") { row in
-                writer.value(row)
+                rows.append(row)
                 return true
             }
-            writer.endArray()
-            writer.endObject()
-            return APIAnswer(content: .bytes(writer.bytes))
-        } ?? APIAnswer(content: .bytes(Array("{\"fetches\":[]}".utf8)))
+            return rows
+        }
+        let rows: [LogRow]
+        if let shards, shards.has(run: id) {
+            rows = try await shards.reading(id, latest).sorted { $0.at < $1.at }.suffix(limit)
+        } else {
+            guard await office.table.runs[id] != nil else { throw NodeError.noRun(id) }
+            rows = try await reading(id, latest) ?? []
+        }
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.field("fetches", rows)
+        writer.endObject()
+        return APIAnswer(content: .bytes(writer.bytes))
     }
 
     /// Each is a store that is opened; older ones are asked by name.
@@ -225,23 +232,27 @@ extension NodeRoutes {
             throw APIFault(
                 404, "unknown_url", "\(text.prefix(200).debugDescription) is not a valid URL")
         }
-        let ids = await office.table.runs.values.filter {
+        let shard = await shards?.shard(of: url)
+        let sharded = Set(shard?.store.runs.filter { (call.query["run"] ?? $0) == $0 } ?? [])
+        let whole = await office.table.runs.values.filter {
             $0.starts > 0 && (call.query["run"] ?? $0.id) == $0.id
-        }.map(\.id).sorted(by: >)
+        }
+        let ids = sharded.union(whole.map(\.id)).sorted(by: >)
         var writer = JSONWriter()
         writer.beginObject()
         writer.key("runs")
         writer.beginArray()
         var isFound = false
         let rules = office.setup.configuration.frontier.canonicalization
+        @Sendable func search(_ run: KeptRun) throws -> [URLHistory] {
+            // As a link, or else as the target of a redirect.
+            let found = try run.history(of: url.canonicalized(rules))
+            return try found.isEmpty ? run.history(of: url) : found
+        }
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
-                histories = try await reading(id) { run in
-                    // As a link, or else as the target of a redirect.
-                    let found = try run.history(of: url.canonicalized(rules))
-                    return try found.isEmpty ? run.history(of: url) : found
-                }
+                histories = try await sharded.contains(id) ? shard?.reading(id, search) : reading(id, search)
             } catch let error as StoreError where call.query["run"] == nil {
                 await office.leftOut(id, error)
                 continue
@@ -264,21 +275,9 @@ extension NodeRoutes {
     @concurrent func reading<Value: Sendable>(
         _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
     ) async throws -> Value? {
-        let run: KeptRun
-        do throws(StoreError) {
-            run = try KeptRun(reading: office.files.directory(of: id), in: office.runtime.store)
-        } catch {
-            if case .foreign = error { return nil }
-            throw error
-        }
-        do {
-            let value = try await body(run)
-            await run.close()
-            return value
-        } catch {
-            await run.close()
-            throw error
-        }
+        let (directory, store) = (office.files.directory(of: id), office.runtime.store)
+        return try await KeptRun.with(
+            { () throws(StoreError) in try KeptRun(reading: directory, in: store) }, body)
     }
 
     // MARK: Modules and schedules

@@ -21,7 +21,8 @@ struct NodeRoutes: Sendable {
     private(set) var answers = AnswerMemory()
     let reloadsNode: @Sendable () async throws -> NodeReload
 
-    var letters: NodeLetters { NodeLetters(office: office) }
+    var shards: ShardHost? { cluster?.shards }
+    var letters: NodeLetters { NodeLetters(office: office, shards: shards) }
     var pulse: NodePulse { office.pulse }
     var tasks: TaskQueue? { health.tasks }
     var dispatcher: any RunDispatcher { cluster?.control ?? office }

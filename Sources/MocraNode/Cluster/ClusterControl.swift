@@ -48,7 +48,7 @@ struct ClusterControl: RunDispatcher {
         for case let id? in [order.id?.description, runID(forKey: order.idempotencyKey)] {
             if let known = self.record(id) { return known }
         }
-        let record = try await office.makeRecord(for: order, knownModules: moduleNames)
+        let record = sharded(try await office.makeRecord(for: order, knownModules: moduleNames))
         let limits = office.setup.configuration.limits
         let run = ControlRun(record, office)
         let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
@@ -60,7 +60,7 @@ struct ClusterControl: RunDispatcher {
             case .run(let id): return self.record(id) ?? record
             case .unknownModule(let name):
                 throw NodeError(.unavailable("no node with module \(name) has joined the cluster yet"))
-            case .queueFull, .done, .stale, .unknownRun:
+            case .queueFull, .done, .stale, .unknownRun, .acquired:
                 try await office.admitWaiter(order)
                 let hasSpace = await waitForFreeSpace(limit: limits.maxQueueDepth, until: deadline)
                 await office.waiterLeft()
@@ -81,7 +81,7 @@ struct ClusterControl: RunDispatcher {
         switch try await send(.cancel(run: id, time: WallClockInstant.now().description)) {
         case .unknownRun: throw .noRun(id)
         case .stale: throw .state("run \(id) has already ended")
-        case .done, .run, .queueFull, .unknownModule: break
+        case .done, .run, .queueFull, .unknownModule, .acquired: break
         }
     }
 
@@ -89,7 +89,20 @@ struct ClusterControl: RunDispatcher {
     func scheduledRun(of module: String, at time: WallClockInstant?) -> ControlRun {
         var order = RunOffice.Order(modules: [module], origin: .schedule)
         order.idempotencyKey = time.map { "schedule \(module) \(ScheduledRun.text(of: $0))" }
-        return ControlRun(RunRecord(order, id: Self.identifiers.next()), office)
+        return ControlRun(sharded(RunRecord(order, id: Self.identifiers.next())), office)
+    }
+
+    /// Spreads a new run over the shards, if there are any and it can be.
+    private func sharded(_ new: RunRecord) -> RunRecord {
+        var record = new
+        let count = client.replica.read { $0.shards?.shards.count } ?? office.setup.configuration.raft.shards
+        guard count > 0 else { return record }
+        if let reason = office.reasonNotToShard(record) {
+            office.log(of: record).info("run \(record.id) will execute on one node, because \(reason)")
+        } else {
+            record.shards = count
+        }
+        return record
     }
 
     private func record(_ id: String) -> RunRecord? {

@@ -11,13 +11,18 @@ final class ClusterMember: Sendable {
     let control: ClusterControl
     let schedules: ClusterSchedules
     let peers: ClusterPeers
+    /// Nil without `raft.shards`.
+    let shards: ShardHost?
     private let link: ClusterLink
     private let office: RunOffice
     private let lease: NodeLease
     private let synchronizer: RunSynchronizer
     private let loops = Mutex<[Task<Void, Never>]>([])
 
-    init(_ link: ClusterLink, _ office: RunOffice) {
+    init(
+        name: String, _ link: ClusterLink, _ office: RunOffice,
+        onFailure: @escaping @Sendable (NodeError) -> Void
+    ) throws(NodeError) {
         self.link = link
         self.office = office
         control = ClusterControl(link.client, office)
@@ -25,6 +30,8 @@ final class ClusterMember: Sendable {
         peers = ClusterPeers(link.client)
         lease = NodeLease(link.client, office)
         synchronizer = RunSynchronizer(control, lease)
+        shards = try ShardContext(name: name, link.client, office, lease, onFailure: onFailure).map(
+            ShardHost.init)
     }
 
     var raft: RaftNode { link.client.raft }
@@ -51,10 +58,12 @@ final class ClusterMember: Sendable {
             },
         ]
         loops.withLock { $0 = started }
+        await shards?.start()
     }
 
     /// Call after the runs have drained. Reports them, gives up the lease and hands over leadership.
     func stop() async {
+        await shards?.stop()
         let running = loops.withLock { $0 }
         for loop in running { loop.cancel() }
         for loop in running { await loop.value }
@@ -65,7 +74,7 @@ final class ClusterMember: Sendable {
         await link.close()
     }
 
-    private static func repeating(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
+    static func repeating(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
         Task {
             // The sleep fails only when the task is cancelled.
             repeat { await body() } while (try? await Task.sleep(for: tick)) != nil

@@ -29,8 +29,11 @@ struct ClusterPeers: Sendable {
     init(_ client: ControlClient) { self.client = client }
 
     /// Responds to other members with these routes. A response is its status in two bytes, then its body.
-    func serve(_ routes: [APIRoute], _ log: Logger) {
+    func serve(_ routes: [APIRoute], _ shards: ShardHost?, _ log: Logger) {
         client.raft.onCall { payload in
+            if let call = payload.first.flatMap(ShardPeers.Call.init) {
+                return await shards?.respond(to: call, Array(payload.dropFirst())) ?? []
+            }
             var answer: APIAnswer
             do {
                 answer = try await Self.handle(payload, routes)

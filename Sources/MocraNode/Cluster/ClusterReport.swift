@@ -16,6 +16,7 @@ struct ClusterReport: Sendable {
             /// Whether it holds a lease.
             var live: Bool
             var runs: Int
+            var shards: Int?
             var modules: [String: Int]
         }
 
@@ -30,6 +31,9 @@ struct ClusterReport: Sendable {
         var votersWanted: Int
         var warnings: [String]
         var nodes: [Node]
+        /// Both are nil in a cluster without shards.
+        var shards: Int?
+        var handovers: Int?
     }
 
     /// A clock that is further from the others' median is reported, and its node fires no schedule.
@@ -41,6 +45,7 @@ struct ClusterReport: Sendable {
     private let nodes: [MemberID: ControlNode]
     private let activeRuns: [MemberID: Int]
     private let unplacedRuns: Int
+    private let shards: ShardTable?
     private let skewsMs: [MemberID: Int64]
 
     init(_ client: ControlClient, _ setup: RunOffice.Setup, hasLease: Bool) {
@@ -49,6 +54,7 @@ struct ClusterReport: Sendable {
         self.hasLease = hasLease
         let (nodes, open) = client.replica.read { ($0.nodes, $0.runs.open) }
         self.nodes = nodes
+        shards = client.replica.read(\.shards)
         let owners = open.filter { $0.phase == .active }.compactMap(\.owner)
         activeRuns = Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
         unplacedRuns = open.count { $0.phase == .queued }
@@ -72,14 +78,18 @@ struct ClusterReport: Sendable {
             "the clock of node \(nodes[member]?.profile.name ?? "") is \(abs(skewMs) / 1_000) s"
                 + " \(skewMs > 0 ? "ahead of" : "behind") the other nodes: check its time synchronization"
         }
+        let unsharded = nodes.values.filter { shards != nil && $0.isLive && $0.profile.shards == nil }.map {
+            "node \($0.profile.name) takes no shards: set raft.shards = \(shards?.shards.count ?? 0) on it"
+        }
         return Summary(
             clusterId: status.clusterID, generation: status.generation, node: setup.nodeID,
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
-                + clocks,
-            nodes: status.members.sorted { $0.name < $1.name }.map(node))
+                + clocks + unsharded.sorted(),
+            nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
+            handovers: shards?.handovers)
     }
 
     /// Public, so it names no node or address.
@@ -135,6 +145,7 @@ struct ClusterReport: Sendable {
             role: member.id == status.leader ? "leader" : member.isVoter ? "voter" : "learner",
             healthy: member.isHealthy, lastContactMs: member.lastContactMs, matchIndex: member.matchIndex,
             live: nodes[member.id]?.isLive ?? false, runs: activeRuns[member.id] ?? 0,
+            shards: shards?.shards.count { $0.owner == member.id },
             modules: nodes[member.id]?.profile.modules.mapValues(\.version) ?? [:])
     }
 }

@@ -71,14 +71,16 @@ struct ClusterRunList: Sendable {
                 if run.phase == .queued, case .wait(let reason)? = placement?.decide(run) {
                     waitsFor = reason
                 }
-                if run.isUnfinished, let owner = run.owner.flatMap({ control.nodes[$0] }), !owner.isLive {
+                if run.isUnfinished, run.isSharded != true,
+                    let owner = run.owner.flatMap({ control.nodes[$0] }), !owner.isLive
+                {
                     waitsFor = "node \(owner.profile.name) is down: the run moves after raft.grace_ms"
                 }
                 return NodeRoutes.RunView(
                     record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
             }
         }
-        let owners = Set(runs.filter { $0.1.state == .running }.compactMap(\.0.owner))
+        let owners = Set(runs.filter { $0.1.state == .running && $0.1.shards == nil }.compactMap(\.0.owner))
         let live = try await runningRuns(on: owners, caller: call.caller)
         return views.map { view in
             let current = view.record.state == .running && view.record.isCancelled != true

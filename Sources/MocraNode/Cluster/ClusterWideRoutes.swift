@@ -19,6 +19,7 @@ struct ClusterWideRoutes: Sendable {
     func widen(_ local: APIRoute) -> APIRoute {
         var route = local
         let runs = ClusterRunList(cluster, node)
+        let frontier = ShardedFrontierRoutes(cluster: cluster, node: node, route: local)
         switch (local.method, local.pattern) {
         case (.get, "/runs"): route.handle = refreshing(runs.list)
         case (.get, "/runs/{id}"): route.handle = refreshing(runs.one)
@@ -29,6 +30,11 @@ struct ClusterWideRoutes: Sendable {
             }
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
+        case (_, "/frontier/{host}") where cluster.shards != nil:
+            route.handle = local.method == .get ? frontier.host : local.handle
+        case (_, "/frontier") where cluster.shards != nil:
+            route.handle = frontier.list
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (.get, "/modules"), (_, "/schedules"), (_, "/schedules/{id}/fire"):
             route.handle = refreshing(local.handle)
         case (_, let pattern) where pattern.hasPrefix("/config/"): route.handle = refreshing(local.handle)
@@ -37,16 +43,18 @@ struct ClusterWideRoutes: Sendable {
         case (_, "/dlq/messages"), (_, "/dlq/stats"), (_, "/dlq/requeue"), (_, "/why"), (_, "/suspensions"),
             (_, "/control/fallback-gates/{module}"):
             route.handle = { try await askAll(local, $0) }
-            if case .object(let members)? = local.answers.1 {
-                route.answers.1 = .object(
-                    members + [.init("unavailable", .array(.string), isRequired: false)])
-            }
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         default: return local
         }
         if !route.others.contains(where: { $0.0 == 503 }) {
             route.others.append((503, "The cluster has no quorum, or a node that is needed is unreachable."))
         }
         return route
+    }
+
+    private static func listingUnavailable(_ schema: APISchema?) -> APISchema? {
+        guard case .object(let members)? = schema else { return schema }
+        return .object(members + [.init("unavailable", .array(.string), isRequired: false)])
     }
 
     /// Reads are linearizable with a quorum. Without one they use the local replica, and say so.
@@ -71,7 +79,11 @@ struct ClusterWideRoutes: Sendable {
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
         }
-        guard let owner = run.owner else {
+        if run.isSharded == true, route.method == .get { return try await askAll(route, call) }
+        if run.isSharded == true, route.pattern == "/frontier/urls" {
+            return try await ShardedFrontierRoutes(cluster: cluster, node: node, route: route).add(call)
+        }
+        guard let owner = run.isSharded == true ? homeOwner(of: id) : run.owner else {
             guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
             return try .json(["fetches": [String]()])
         }
@@ -79,6 +91,17 @@ struct ClusterWideRoutes: Sendable {
         let reply = try await cluster.peers.ask(route.method, route.pattern, call, of: [owner]).first
         guard let answer = reply?.answer else { throw Self.unreachable([reply?.node ?? "that ran it"]) }
         return answer
+    }
+
+    private func homeOwner(of run: String) -> MemberID? {
+        guard let shards = cluster.control.client.replica.read(\.shards)?.shards else { return nil }
+        return shards[ShardMap.home(ofRun: run, count: shards.count)].owner
+    }
+
+    /// The shards whose data is missing from a response now.
+    func unavailableShards() async -> [String] {
+        await ShardPeers(client: cluster.control.client).poll(ShardPoll()).filter { !$0.isOpen }
+            .map { "shard \($0.shard)" }
     }
 
     /// For a dead letter, which exists on one node at most.
@@ -91,7 +114,7 @@ struct ClusterWideRoutes: Sendable {
         {
             return found
         }
-        let missing = replies.filter { $0.answer == nil }.map(\.node)
+        let missing = replies.filter { $0.answer == nil }.map(\.node) + (await unavailableShards())
         guard missing.isEmpty else { throw Self.unreachable(missing) }
         return own
     }
@@ -106,7 +129,8 @@ struct ClusterWideRoutes: Sendable {
         } else {
             replies += try await cluster.peers.ask(route.method, route.pattern, call)
         }
-        let missing = replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node)
+        let missing =
+            replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node) + (await unavailableShards())
         let parts = replies.compactMap { $0.answer?.json }
         guard case .object(var merged)? = parts.dropFirst().reduce(parts.first, { $0?.merged(with: $1) })
         else {
@@ -118,6 +142,10 @@ struct ClusterWideRoutes: Sendable {
             let page = messages.sorted { $0["id"]?.string ?? "" > $1["id"]?.string ?? "" }.prefix(limit)
             merged["next"] = merged["next"] != nil || messages.count > limit ? page.last?["id"] : nil
             merged["messages"] = .array(Array(page))
+        }
+        if case .array(let fetches)? = merged["fetches"] {
+            let sorted = fetches.sorted { $0["at"]?.string ?? "" < $1["at"]?.string ?? "" }
+            merged["fetches"] = .array(sorted.suffix(try node.limit(call)))
         }
         if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
         return try .json(merged)
@@ -146,7 +174,7 @@ struct ClusterWideRoutes: Sendable {
         return replies
     }
 
-    private func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
+    func ownAnswer(_ route: APIRoute, _ call: APICall) async -> APIAnswer {
         do {
             return try await route.handle(call)
         } catch {
@@ -158,10 +186,10 @@ struct ClusterWideRoutes: Sendable {
         APIFault(error, node.office.log, request: "API request")
     }
 
-    private static func unreachable(_ nodes: [String]) -> APIFault {
+    static func unreachable(_ nodes: [String]) -> APIFault {
         APIFault(
             503, "node_unavailable",
-            "the data may be on an unreachable node: \(nodes.joined(separator: ", "))",
+            "the data may be on an unreachable node or shard: \(nodes.joined(separator: ", "))",
             hint: "see GET /cluster/nodes", retryAfterS: 10)
     }
 }

@@ -22,7 +22,8 @@ final class NodeLease: Sendable {
         self.office = office
     }
 
-    var isValid: Bool { state.withLock { LoopInstant.now() < $0.validUntil } }
+    var validUntil: LoopInstant { state.withLock { $0.validUntil } }
+    var isValid: Bool { .now() < validUntil }
 
     /// Whether a renewal has ever been applied here, which shows that the replica has caught up.
     var wasAcquired: Bool { state.withLock { $0.renewedAt != nil } }
@@ -70,6 +71,7 @@ extension ControlNode.Profile {
         leaseMs = Int64(configuration.raft.leaseMs)
         graceMs = Int64(configuration.raft.graceMs)
         retentionMs = Int64(configuration.store.runsKeptMs)
+        if configuration.raft.shards > 0 { shards = configuration.raft.shards }
         for module in setup.modules {
             var entry = ControlNode.Module(version: module.version)
             entry.cron = module.cron

@@ -73,6 +73,7 @@ extension RunOffice {
         }
         guard !pending.isEmpty else { return [] }
         let runs = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
+            .filter { $0.run?.isSharded != true }
         for (id, run) in runs {
             if let run {
                 follow(run, as: member)

@@ -7,6 +7,7 @@ import MocraFastPath
 /// Isolation: any thread; what reads the disk runs on the shared pool.
 struct NodeLetters: Sendable {
     let office: RunOffice
+    let shards: ShardHost?
 
     /// A letter with the run that it is of.
     struct Found: Sendable {
@@ -51,9 +52,9 @@ struct NodeLetters: Sendable {
                     return ids.count < most
                 }
                 return ids
-            }
+            }.prefix(most)
             left -= ids.count
-            if !ids.isEmpty { all.append((record.id, ids)) }
+            if !ids.isEmpty { all.append((record.id, Array(ids))) }
         }
         return all
     }
@@ -77,14 +78,17 @@ struct NodeLetters: Sendable {
         for run in await runs(nil).map(\.id) {
             let own = try await read(run, isOne: false) { letters throws(StoreError) in [try letters.counts()]
             }
-            for (kind, count) in own.first ?? [:] { counts[kind, default: 0] += count }
+            for (kind, count) in own.joined() { counts[kind, default: 0] += count }
         }
         return counts
     }
 
     /// Queues what letters of a run hold again, each exactly once. A run that was over goes on.
     func requeue(_ ids: [UUIDv7], of run: String) async throws -> DeadLetterChange {
-        try await change(run, goesOn: true) { engine throws(StoreError) in
+        if let shards = shards(of: run) {
+            return try await shards.change(letters: ids, of: run, requeues: true)
+        }
+        return try await change(run, goesOn: true) { engine throws(StoreError) in
             try await engine.requeue(ids)
         } kept: { run throws(StoreError) in
             let change = try await run.requeue(ids)
@@ -93,7 +97,10 @@ struct NodeLetters: Sendable {
     }
 
     func remove(_ ids: [UUIDv7], of run: String) async throws -> DeadLetterChange {
-        try await change(run, goesOn: false) { engine throws(StoreError) in
+        if let shards = shards(of: run) {
+            return try await shards.change(letters: ids, of: run, requeues: false)
+        }
+        return try await change(run, goesOn: false) { engine throws(StoreError) in
             try await engine.removeLetters(ids)
         } kept: { run throws(StoreError) in
             (try await run.remove(ids), hasMore: false)
@@ -118,9 +125,11 @@ struct NodeLetters: Sendable {
         }
     }
 
+    private func shards(of run: String) -> ShardHost? { shards?.has(run: run) == true ? shards : nil }
+
     /// Runs that may have letters, the newest first.
     private func runs(_ only: String?) async -> [RunRecord] {
-        let records = await office.table.runs.values
+        let records = await Array(office.table.runs.values) + (shards?.records ?? [])
         return records.filter { record in
             // What a crash kept from being counted may be there.
             let mayHave = record.deadLetters > 0 || (!record.state.isOver && record.starts > 0)
@@ -143,6 +152,7 @@ struct NodeLetters: Sendable {
     @concurrent private func read<Value: Sendable>(
         _ run: String, _ body: @Sendable (DeadLetterStore) throws(StoreError) -> [Value]
     ) async throws -> [Value] {
+        if let shards = shards(of: run) { return try await shards.reading(run) { try body($0.letters) } }
         if let engine = await office.engine(of: run), let found = try await engine.deadLetters(body) {
             return found
         }

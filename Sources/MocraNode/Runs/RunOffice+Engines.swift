@@ -36,17 +36,22 @@ extension RunOffice.Setup {
 }
 
 extension RunOffice {
-    func engine(for record: RunRecord) throws -> Engine {
-        let resolution = settings.resolve(
-            setup.configuration,
-            .init(account: record.account, platform: record.platform, modules: record.modules))
-        table.note(record.id, settings: resolution.entries)
-        var configuration = resolution.configuration.withoutClusterSettings
-        // As for a crawl: what the environment names counts for a service too.
-        if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
-        if let most = table.limits.limit(of: record.account)?.pagesMax {
+    /// The node's settings with those for the run's account, platform and modules.
+    nonisolated func configuration(of record: RunRecord) -> EngineConfiguration {
+        var configuration = settings.resolve(setup.configuration, .init(record)).configuration
+        let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
+        if let most = account?.pagesMax {
             configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
         }
+        return configuration
+    }
+
+    /// - Parameter sinks: Nil opens the run's own.
+    func engine(for record: RunRecord, sinks: [any Sink]? = nil) throws -> Engine {
+        table.note(record.id, settings: settings.resolve(setup.configuration, .init(record)).entries)
+        var configuration = configuration(of: record).withoutClusterSettings
+        // As for a crawl: what the environment names counts for a service too.
+        if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
         configuration.node.dataDirectory = files.directory(of: record.id)
         configuration.channel.backend = .rocksdb
         let engine = try Engine(configuration: configuration)
@@ -62,7 +67,14 @@ extension RunOffice {
         }
         if let pool = try proxyPool() { try engine.use(pool) }
         if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
-        try addSinks(of: record, to: engine)
+        if let sinks {
+            for sink in sinks { try engine.add(sink) }
+        } else {
+            let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
+            for (_, sink) in try openSinks(of: record, configuration, appending: isBegun) {
+                try engine.add(sink)
+            }
+        }
         return engine
     }
 
@@ -76,8 +88,10 @@ extension RunOffice {
         }
     }
 
-    private func addSinks(of record: RunRecord, to engine: Engine) throws {
-        let (configuration, directory) = (engine.configuration, files.directory(of: record.id))
+    func openSinks(of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool) throws
+        -> [(name: String, sink: any Sink)]
+    {
+        let directory = files.directory(of: record.id)
         let place = SinkDeclaration.Place(
             run: record.id, module: record.modules.joined(separator: "+"),
             time: ScheduledRun.text(
@@ -89,8 +103,8 @@ extension RunOffice {
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
-        let fields = modules.map(\.itemFields)
-        let isBegun = KeptRun.hasBegunOutput(directory, in: runtime.store)
+        let fields = modules.map(\.itemFields) + (record.shards == nil ? [] : [["_mocra_id"]])
+        var opened: [(name: String, sink: any Sink)] = []
         for (number, (name, sink)) in setup.usedSinks.enumerated() {
             let (log, pulse) = (log, pulse)
             let onTrouble = { @Sendable (reason: String?) in
@@ -99,19 +113,18 @@ extension RunOffice {
             }
             switch sink {
             case .engine(let sink):
-                try engine.add(
-                    sink.open(
-                        for: place, number: number, appending: isBegun, columns: CSVColumns(declared: fields),
-                        capacity: configuration.channel.capacity,
-                        allowsPrivate: configuration.download.fetch.addressPolicy == .any,
-                        onTrouble: onTrouble))
+                let open = try sink.open(
+                    for: place, number: number, appending: appending, columns: CSVColumns(declared: fields),
+                    capacity: configuration.channel.capacity,
+                    allowsPrivate: configuration.download.fetch.addressPolicy == .any, onTrouble: onTrouble)
+                opened.append((name, open))
             case .broker(let sink):
-                try engine.add(
-                    BrokerSink(
-                        sink, clients: sinkClients, refusedFile: "\(directory)/refused-\(number).jsonl",
-                        reports: BrokerSink.Reports(onTrouble: onTrouble, onWarning: { log.warning("\($0)") })
-                    ))
+                let open = try BrokerSink(
+                    sink, clients: sinkClients, refusedFile: "\(directory)/refused-\(number).jsonl",
+                    reports: BrokerSink.Reports(onTrouble: onTrouble, onWarning: { log.warning("\($0)") }))
+                opened.append((name, open))
             }
         }
+        return opened
     }
 }

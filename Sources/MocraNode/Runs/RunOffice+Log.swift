@@ -3,7 +3,7 @@ import MocraEngine
 
 extension RunOffice {
     /// For programs that read the log: which run it is about, of which module, in which trace.
-    func log(of record: RunRecord?) -> Logger {
+    nonisolated func log(of record: RunRecord?) -> Logger {
         guard let record else { return log }
         var own = log
         own[metadataKey: "run"] = "\(record.id)"

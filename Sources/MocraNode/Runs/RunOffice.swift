@@ -362,7 +362,8 @@ actor RunOffice: RunDispatcher {
             }
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
-            pulse.began(record, engine, sinkNames: setup.itemSinkNames)
+            pulse.began(
+                record, engine, sinkNames: setup.itemSinkNames, key: record.id, isNew: record.starts <= 1)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             let summary = try await Self.run(engine, options(for: record))
             end = .outcome(summary.outcome)
@@ -378,7 +379,7 @@ actor RunOffice: RunDispatcher {
             }
         }
         endedAt = .now()
-        pulse.ended(record, progress)
+        pulse.ended(record.id, progress)
         engines[record.id] = nil
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
@@ -418,7 +419,7 @@ actor RunOffice: RunDispatcher {
         table.ended(id, end, figures, isStopping: resumesLater, at: now)
     }
 
-    private func options(for record: RunRecord) -> RunOptions {
+    func options(for record: RunRecord) -> RunOptions {
         var options = RunOptions()
         options.runtime = runtime
         options.needsOwnLoops =
@@ -431,7 +432,7 @@ actor RunOffice: RunDispatcher {
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
-        options.run = UUIDv7(record.id).map { RunIdentifier(high: $0.high, low: $0.low) }
+        options.run = record.identifier
         return options
     }
 

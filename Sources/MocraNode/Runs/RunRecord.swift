@@ -1,6 +1,7 @@
 // What a node keeps of each of its runs, and shows to whoever asks. Must not know where it is kept.
 
 public import MocraEngine
+import MocraFastPath
 
 /// A run of a node.
 public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
@@ -57,11 +58,16 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public var settings: [String]?
     public var deadLetters = 0
     public var figures = RunFigures()
-    /// In a cluster, the name of the node that has the run's state, files and dead letters.
+    /// In a cluster, the name of the node that has the run's state, files and dead letters, or that
+    /// coordinates its shards.
     public internal(set) var node: String?
+    /// The number of shards that the run is spread over. Nil if it executes on one node.
+    public internal(set) var shards: Int?
     /// The grant under which this node executes the run. Nil with `node` set: the run moved elsewhere.
     var epoch: FencingToken?
     var task: TaskInput?
+
+    var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
 
     /// A run that was just asked for.
     public init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {
@@ -82,6 +88,9 @@ public struct RunFigures: Codable, Sendable, Equatable {
         public var leased = 0
         public var filtered = 0
         public var dead = 0
+        /// In a sharded run, links and step inputs on their way between shards. A link counts as discovered
+        /// once it has arrived.
+        public var inTransit: Int?
     }
 
     public var durationMs = 0

@@ -43,6 +43,19 @@ final class NodePulse: Sendable {
             return "all hosts are delayed for \(HumanText.duration(ms: nextMs)): see GET /frontier"
         }
 
+        /// Adds another shard of the same run.
+        mutating func add(_ other: Run) {
+            progress.add(other.progress)
+            progress.elapsedMs = max(progress.elapsedMs, other.progress.elapsedMs)
+            for (index, sink) in zip(progress.sinks.indices, other.progress.sinks) {
+                progress.sinks[index].waitingBytes += sink.waitingBytes
+            }
+            failingSinks.formUnion(other.failingSinks)
+            (pause, forecast) = (pause ?? other.pause, nil)
+            deadLetters += other.deadLetters
+            pagesPerSecond += other.pagesPerSecond
+        }
+
         /// A longer wait is not a host's usual delay. Units: milliseconds.
         private static let longMs = 15_000
     }
@@ -89,40 +102,59 @@ final class NodePulse: Sendable {
         var totals: NodeTotals
     }
 
+    /// By run. A sharded run has the sum of its shards on this node.
     var last: Look {
-        state.withLock {
-            Look(runs: $0.runs.mapValues(\.run), loops: Array($0.loops.values), totals: $0.totals)
+        state.withLock { state in
+            let runs = Dictionary(state.runs.map { (Self.run(ofKey: $0.key), $0.value.run) }) {
+                first, other in
+                var sum = first
+                sum.add(other)
+                return sum
+            }
+            return Look(runs: runs, loops: Array(state.loops.values), totals: state.totals)
         }
     }
 
-    func began(_ record: RunRecord, _ engine: Engine, sinkNames: [String]) {
+    /// The key of an engine that crawls one shard of a run. Any other engine's key is its run's id.
+    static func key(ofPart part: String, in run: String) -> String { "\(run)/\(part)" }
+
+    private static func run(ofKey key: String) -> String { String(key.prefix { $0 != "/" }) }
+
+    func sample(_ key: String) -> Run? { state.withLock { $0.runs[key]?.run } }
+
+    /// - Parameter isNew: Whether the engine's counters start from zero.
+    func began(_ record: RunRecord, _ engine: Engine, sinkNames: [String], key: String, isNew: Bool) {
         let pagesMax = engine.configuration.frontier.maxPages
         state.withLock { state in
-            state.runs[record.id] = Watched(
+            state.runs[key] = Watched(
                 engine: engine,
                 run: Run(
                     modules: record.modules.joined(separator: "+"), sinkNames: sinkNames,
-                    deadLetters: record.deadLetters),
+                    deadLetters: key == record.id ? record.deadLetters : 0),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
-                counted: record.starts > 1 ? state.before[record.id] : RunProgress(),
+                counted: isNew ? RunProgress() : state.before[key],
                 lookedAt: .now())
         }
     }
 
     /// - Parameter progress: Its last state; nil: it failed, and the last look counts.
-    func ended(_ record: RunRecord, _ progress: RunProgress?) {
+    func ended(_ key: String, _ progress: RunProgress?) {
         state.withLock { state in
-            guard let watched = state.runs.removeValue(forKey: record.id) else { return }
+            guard let watched = state.runs.removeValue(forKey: key) else { return }
             if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
+            // The engine of a shard never has a successor with its key.
+            guard key == Self.run(ofKey: key) else { return }
             if state.before.count >= Self.beforeMax { state.before = [:] }
-            state.before[record.id] = progress ?? watched.counted
+            state.before[key] = progress ?? watched.counted
         }
     }
 
     func sink(_ name: String, of run: String, isFailing: Bool) {
         state.withLock { state in
-            state.runs[run]?.run.failingSinks.remove(name)
-            if isFailing { state.runs[run]?.run.failingSinks.insert(name) }
+            for key in state.runs.keys.filter({ Self.run(ofKey: $0) == run }) {
+                state.runs[key]?.run.failingSinks.remove(name)
+                if isFailing { state.runs[key]?.run.failingSinks.insert(name) }
+            }
         }
     }
 
@@ -184,30 +216,37 @@ final class NodePulse: Sendable {
             state.looks += 1
             return (state.runs.mapValues(\.engine), state.looks % Self.looksPerCount == 1)
         }
-        for (id, engine) in engines {
-            let progress = await engine.progress()
-            // It is still opening what it keeps.
-            if progress.elapsedMs == 0 { continue }
-            let pause = engine.pause
-            let letters = countsLetters ? await Self.letterCount(engine) : nil
-
-            state.withLock { state in
-                guard var watched = state.runs[id], watched.engine === engine else { return }
-                state.totals.add(progress, of: watched.run, counted: watched.counted)
-                if let counted = watched.counted {
-                    let ms = max(1, watched.lookedAt.milliseconds(to: .now()))
-                    let pages = progress.counters.pages - counted.counters.pages
-                    watched.run.pagesPerSecond = Double(pages) * 1_000 / Double(ms)
-                }
-                watched.lookedAt = .now()
-                watched.counted = progress
-                watched.run.progress = progress
-                watched.run.pause = pause
-                if let letters { watched.run.deadLetters = letters }
-
-                watched.run.forecast = watched.forecast.observed(progress).map { "\($0)" }
-                state.runs[id] = watched
+        // Concurrently, because each engine waits for its store thread.
+        await withDiscardingTaskGroup { group in
+            for (id, engine) in engines {
+                group.addTask { await self.look(at: engine, id, countsLetters: countsLetters) }
             }
+        }
+    }
+
+    private func look(at engine: Engine, _ id: String, countsLetters: Bool) async {
+        let progress = await engine.progress()
+        // It is still opening what it keeps.
+        if progress.elapsedMs == 0 { return }
+        let pause = engine.pause
+        let letters = countsLetters ? await Self.letterCount(engine) : nil
+
+        state.withLock { state in
+            guard var watched = state.runs[id], watched.engine === engine else { return }
+            state.totals.add(progress, of: watched.run, counted: watched.counted)
+            if let counted = watched.counted {
+                let ms = max(1, watched.lookedAt.milliseconds(to: .now()))
+                let pages = progress.counters.pages - counted.counters.pages
+                watched.run.pagesPerSecond = Double(pages) * 1_000 / Double(ms)
+            }
+            watched.lookedAt = .now()
+            watched.counted = progress
+            watched.run.progress = progress
+            watched.run.pause = pause
+            if let letters { watched.run.deadLetters = letters }
+
+            watched.run.forecast = watched.forecast.observed(progress).map { "\($0)" }
+            state.runs[id] = watched
         }
     }
 }

@@ -4,7 +4,8 @@ import MocraFastPath
 /// lane from the store.
 final class PersistentCommitPath: CommitPath {
     /// With this many queued URLs and workers, nothing waits for one page's links or for its worker.
-    private static let gatheringMin = 256
+    /// A shard has only a part of the node's, and its commits cost more.
+    private var gatheringMin: Int { context.part == nil ? 256 : 64 }
 
     let policy = CommitPolicy(
         pageBudget: .keepsRest, keepsDeadLetters: true, isResumable: true, buffersFrontier: true)
@@ -36,7 +37,7 @@ final class PersistentCommitPath: CommitPath {
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
         let (completion, inputs) = prepare(page, entry, on: lane)
-        if lane.frontier.ledger.queued >= Self.gatheringMin, context.limits.workersMax >= Self.gatheringMin {
+        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin {
             durable.allowGathering(lane: lane.index)
         }
         let commit: DurableRun.Commit

@@ -1,0 +1,142 @@
+package import MocraEngine
+package import MocraRaft
+
+/// A shard in the control state. Its rows are in its journal.
+package struct ControlShard: Codable, Sendable, Equatable {
+    package var owner: MemberID?
+    /// The owner's latest acquisition. Nil until it has asked for one.
+    package var epoch: FencingToken?
+    /// The node that is catching up in order to take the shard over.
+    package var successor: MemberID?
+    package var isSuccessorReady: Bool = false
+    /// The journal has at least this many records.
+    package var sequence: UInt64 = 0
+}
+
+/// A change to the shards. Case names and labels are part of the Raft log's format.
+package enum ShardCommand: Codable, Sendable, Equatable {
+    /// Fixes the number of shards and the key of their journals. Only the first has an effect.
+    case create(count: Int, key: [UInt8])
+    /// Asks for a new epoch, which the owner needs each time that it opens the journal.
+    case acquire(shard: Int, member: MemberID)
+    case progress(shard: Int, sequence: UInt64)
+    /// The successor has caught up.
+    case ready(shard: Int, member: MemberID)
+    /// The owner has stopped all work in the shard. The epoch keeps a delayed command from applying.
+    case release(shard: Int, member: MemberID, epoch: FencingToken?)
+    /// Sets an operator's override for a host. Nil removes it.
+    case override(host: String, order: HostOrder?)
+}
+
+/// Places the shards: evenly on the nodes that accept work, and with as few moves as possible.
+///
+/// A shard leaves a node that holds its lease only when that node releases it.
+package struct ShardTable: Codable, Sendable, Equatable {
+    package static let overridesMax: Int = 10_000
+
+    /// Encrypts the journals, which contain cookies and request headers.
+    package let key: [UInt8]
+    package private(set) var shards: [ControlShard]
+    /// How often a shard has changed its owner.
+    package private(set) var handovers: Int = 0
+    /// By host. They are here because any node may come to own a host.
+    package private(set) var overrides: [String: HostOrder] = [:]
+
+    init(count: Int, key: [UInt8]) {
+        self.key = key
+        shards = Array(repeating: ControlShard(), count: count)
+    }
+
+    /// - Parameter epoch: A new one, for `acquire`.
+    mutating func apply(_ command: ShardCommand, epoch: FencingToken) -> ControlResult {
+        switch command {
+        case .create: return .stale
+        case .acquire(let index, let member):
+            guard shard(index)?.owner == member else { return .stale }
+            shards[index].epoch = epoch
+            return .acquired(epoch: epoch)
+        case .progress(let index, let sequence):
+            guard let known = shard(index) else { return .stale }
+            shards[index].sequence = max(known.sequence, sequence)
+        case .ready(let index, let member):
+            guard shard(index)?.successor == member else { return .stale }
+            shards[index].isSuccessorReady = true
+        case .release(let index, let member, let epoch):
+            guard let known = shard(index), known.owner == member, known.epoch == epoch,
+                known.isSuccessorReady
+            else { return .stale }
+            promoteSuccessor(of: index)
+        case .override(let host, let order):
+            guard order == nil || overrides[host] != nil || overrides.count < Self.overridesMax else {
+                return .queueFull
+            }
+            overrides[host] = order
+        }
+        return .done
+    }
+
+    /// - Parameters:
+    ///   - live: The nodes that hold a lease.
+    ///   - accepting: Those of them that may have shards.
+    mutating func rebalance(live: Set<MemberID>, accepting: Set<MemberID>) {
+        var assigned = Dictionary(uniqueKeysWithValues: accepting.map { ($0, [Int]()) })
+        var unplaced: [Int] = []
+        for index in shards.indices {
+            if let next = shards[index].successor, !accepting.contains(next) { setSuccessor(nil, of: index) }
+            if let owner = shards[index].owner, !live.contains(owner) { promoteSuccessor(of: index) }
+            if let member = shards[index].successor ?? shards[index].owner, accepting.contains(member) {
+                assigned[member]?.append(index)
+            } else {
+                unplaced.append(index)
+            }
+        }
+        // The nodes with the most shards get the remainder.
+        let members = accepting.sorted { (assigned[$1]?.count ?? 0, $0) < (assigned[$0]?.count ?? 0, $1) }
+        var capacity: [MemberID: Int] = [:]
+        for (rank, member) in members.enumerated() {
+            let quota = shards.count / members.count + (rank < shards.count % members.count ? 1 : 0)
+            let own = assigned[member] ?? []
+            capacity[member] = max(0, quota - own.count)
+            guard own.count > quota else { continue }
+            // A handover that has not happened yet is cheaper to redirect.
+            let (owned, incoming) = (
+                own.filter { shards[$0].owner == member }, own.filter { shards[$0].owner != member }
+            )
+            unplaced += (owned + incoming).dropFirst(quota)
+        }
+        place(unplaced, on: members, capacity: capacity)
+    }
+
+    private mutating func place(_ unplaced: [Int], on members: [MemberID], capacity: [MemberID: Int]) {
+        var capacity = capacity
+        var moving: [Int] = []
+        for index in unplaced {
+            setSuccessor(nil, of: index)
+            if let owner = shards[index].owner, capacity[owner, default: 0] > 0 {
+                capacity[owner]? -= 1
+            } else {
+                moving.append(index)
+            }
+        }
+        let slots = members.flatMap { Array(repeating: $0, count: capacity[$0] ?? 0) }
+        for (index, member) in zip(moving, slots) {
+            if shards[index].owner == nil {
+                shards[index].owner = member
+            } else {
+                setSuccessor(member, of: index)
+            }
+        }
+    }
+
+    private func shard(_ index: Int) -> ControlShard? { shards.indices.contains(index) ? shards[index] : nil }
+
+    private mutating func setSuccessor(_ member: MemberID?, of index: Int) {
+        (shards[index].successor, shards[index].isSuccessorReady) = (member, false)
+    }
+
+    private mutating func promoteSuccessor(of index: Int) {
+        (shards[index].owner, shards[index].epoch) = (shards[index].successor, nil)
+        setSuccessor(nil, of: index)
+        handovers += 1
+    }
+}

@@ -1,0 +1,264 @@
+import Synchronization
+
+/// Keeps a node's copy of one shard equal to a prefix of the shard's journal.
+///
+/// A change reaches the copy only after the journal has accepted it, so the copy needs no fsync and is valid
+/// after any crash. A snapshot is part of the journal: the owner appends copies of all rows between its
+/// commits, and then trims everything before the first copy.
+///
+/// Isolation: any thread. Calls block, and run one at a time. A node has one instance per shard in use.
+package final class ShardJournal: Sendable {
+    package struct Options: Sendable {
+        /// The largest payload of a record. Brokers refuse about 1 MB.
+        package var chunkBytes: Int = 512 << 10
+        /// A journal that has grown by less than this gets no snapshot.
+        package var snapshotBytesMin: Int = 4 << 20
+        /// Waits before an append is tried again.
+        package var pause: @Sendable () -> Void
+
+        package init(pause: @escaping @Sendable () -> Void) { self.pause = pause }
+    }
+
+    private struct State {
+        /// Nil before the first `catchUp`.
+        var replay: JournalReplayMachine?
+        /// Set by `acquire`.
+        var epoch: FencingToken?
+        var snapshot: ShardScan?
+        /// After a failed write, the journal may or may not have the change.
+        var failure: JournalError?
+
+        var position: JournalPosition { replay?.position ?? JournalPosition(offset: 0) }
+    }
+
+    private static let attemptsMax: Int = 4
+
+    let keys: ShardKeys
+    let local: any Store
+    private let log: any JournalLog
+    private let cluster: UInt64
+    private let options: Options
+    private let state: Mutex<State> = Mutex(State())
+    /// Readable while a call blocks.
+    private let summary: Mutex<(sequence: UInt64, wantsSnapshot: Bool, failure: JournalError?)> = Mutex(
+        (0, false, nil))
+    private let isCancelled: Atomic<Bool> = Atomic(false)
+
+    /// - Parameter cluster: Identifies the cluster, so that a copy from another one is not used.
+    package init(shard: Int, cluster: UInt64, log: any JournalLog, local: any Store, options: Options) {
+        keys = ShardKeys(shard: shard)
+        (self.cluster, self.log, self.local, self.options) = (cluster, log, local, options)
+    }
+
+    /// The number of records that count.
+    package var sequence: UInt64 { summary.withLock { $0.sequence } }
+
+    /// Whether `snapshotStep` has something to do.
+    package var wantsSnapshot: Bool { summary.withLock { $0.wantsSnapshot } }
+
+    /// Why nothing can be written any more. A new instance, with a new epoch, may succeed.
+    package var failure: JournalError? { summary.withLock { $0.failure } }
+
+    /// Makes the call in progress, and all later ones, fail soon.
+    package func cancel() { isCancelled.store(true, ordering: .relaxed) }
+
+    /// Deletes a node's copy of a shard that no instance is using.
+    package static func discard(shard: Int, in local: any Store) throws(StoreError) {
+        let keys = ShardKeys(shard: shard)
+        guard try local.value(.meta, keys.positionKey) != nil else { return }
+        var batch = StoreBatch()
+        for table in StoreTable.allCases {
+            batch.deleteRange(table, from: keys.lowerBound, below: keys.upperBound)
+        }
+        batch.delete(.meta, keys.positionKey)
+        try local.write(batch, durably: false)
+    }
+
+    // MARK: Reading
+
+    /// Brings the copy up to the end of the journal, without writing to it.
+    ///
+    /// - Parameter sequence: One that an owner has reported. A shorter journal has lost records.
+    package func catchUp(toAtLeast sequence: UInt64) throws(JournalError) {
+        try state.withLock { state throws(JournalError) in
+            precondition(state.epoch == nil, "an owner does not follow")
+            state.replay = JournalReplayMachine(try startingPosition())
+            try readToEnd(&state)
+            guard !state.position.isPartial else { throw JournalReplayMachine.incompleteSnapshot }
+            guard state.position.sequence >= sequence else {
+                throw .damaged(
+                    "the journal was deleted or truncated: it has \(state.position.sequence) records, and"
+                        + " had at least \(sequence)")
+            }
+        }
+    }
+
+    /// The copy's position if the journal continues from there. Otherwise the copy is discarded.
+    private func startingPosition() throws(JournalError) -> JournalPosition {
+        let stored = try log.offsets()
+        let row = try withStore { () throws(StoreError) in try local.value(.meta, keys.positionKey) }
+        // A row that cannot be decoded only costs the copy.
+        guard let row, let position = try? JournalPosition(row: row, cluster: cluster),
+            position.offset >= stored.lowerBound
+        else {
+            try withStore { () throws(StoreError) in try Self.discard(shard: keys.shard, in: local) }
+            return JournalPosition(offset: stored.lowerBound)
+        }
+        guard position.offset <= stored.upperBound else { throw Self.lostTail }
+        guard position.offset > stored.lowerBound else { return position }
+        guard let last = try log.read(from: position.offset - 1).first.map(Self.decode),
+            last.epoch == position.epoch, last.kind == .marker || last.sequence == position.sequence
+        else { throw Self.lostTail }
+        return position
+    }
+
+    private static let lostTail: JournalError = .damaged(
+        "the journal was deleted or truncated: it lacks records that this node has read")
+
+    private func readToEnd(_ state: inout State) throws(JournalError) {
+        while true {
+            try checkCancellation()
+            let records = try log.read(from: state.position.offset)
+            if records.isEmpty { return }
+            for bytes in records { try apply(try Self.decode(bytes), &state) }
+        }
+    }
+
+    /// - Parameter changes: The payload of the commit that this record ends, if the caller has it decoded.
+    private func apply(_ record: JournalRecord, changes: StoreBatch? = nil, _ state: inout State)
+        throws(JournalError)
+    {
+        if let epoch = state.epoch, record.kind == .marker, record.epoch > epoch { throw .fenced }
+        guard case .save(let payload)? = try state.replay?.read(record) else { return }
+        var batch: StoreBatch
+        do throws(RowError) {
+            batch = if let changes { changes } else { try StoreBatch(journalPayload: payload) }
+        } catch {
+            throw .damaged("a commit in the journal cannot be decoded (\(error))")
+        }
+        let position = state.position
+        batch.beginChanges(under: nil)
+        batch.put(.meta, keys.positionKey, position.row(cluster: cluster))
+        try withStore { [batch] () throws(StoreError) in try local.write(batch, durably: false) }
+        let isDue = position.bytesSinceSnapshot > max(options.snapshotBytesMin, 2 * position.snapshotBytes)
+        summary.withLock { summary in
+            summary.sequence = position.sequence
+            summary.wantsSnapshot = isDue || position.snapshotOffset != nil
+        }
+    }
+
+    // MARK: Writing
+
+    /// Fences all earlier owners, and applies what they wrote until then. Call it once, after `catchUp`.
+    package func acquire(_ epoch: FencingToken) throws(JournalError) {
+        try write { state throws(JournalError) in
+            precondition(state.replay != nil && state.epoch == nil, "a journal is acquired out of order")
+            if let current = state.position.epoch, current >= epoch { throw .fenced }
+            state.epoch = epoch
+            try append(JournalRecord(kind: .marker, epoch: epoch), &state)
+        }
+    }
+
+    /// Returns once the journal and the copy have the changes.
+    package func commit(_ changes: StoreBatch) throws(JournalError) {
+        guard !changes.isEmpty else { return }
+        let payload = changes.journalPayload
+        try write { state throws(JournalError) in try append(.commit, payload, changes: changes, &state) }
+    }
+
+    /// Appends the next piece of a snapshot, and trims the journal after the last one. Only a failed trim
+    /// leaves the journal usable.
+    package func snapshotStep() throws(JournalError) {
+        guard wantsSnapshot else { return }
+        var start: Int64?
+        try write { state throws(JournalError) in
+            if state.snapshot == nil { try append(.snapshotStart, [], &state) }
+            var scan = state.snapshot ?? ShardScan(keys)
+            let rows = try withStore { () throws(StoreError) in
+                try scan.read(from: local, bytes: options.chunkBytes / 2)
+            }
+            if !rows.isEmpty { try append(.snapshotRows, rows.journalPayload, &state) }
+            state.snapshot = scan.isAtEnd ? nil : scan
+            guard scan.isAtEnd else { return }
+            start = state.position.snapshotOffset
+            try append(.snapshotEnd, [], &state)
+        }
+        if let start { try log.trim(before: start) }
+    }
+
+    private func write(_ body: (inout State) throws(JournalError) -> Void) throws(JournalError) {
+        try state.withLock { state throws(JournalError) in
+            if let failure = state.failure { throw failure }
+            do throws(JournalError) {
+                try body(&state)
+            } catch {
+                state.failure = error
+                summary.withLock { $0.failure = error }
+                throw error
+            }
+        }
+    }
+
+    private func append(
+        _ kind: JournalRecord.Kind, _ payload: [UInt8], changes: StoreBatch? = nil, _ state: inout State
+    ) throws(JournalError) {
+        guard let epoch = state.epoch else { preconditionFailure("a journal is written before `acquire`") }
+        var rest = payload[...]
+        repeat {
+            let piece = Array(rest.prefix(options.chunkBytes))
+            rest = rest.dropFirst(piece.count)
+            let record = JournalRecord(
+                kind: rest.isEmpty ? kind : .chunk, epoch: epoch, sequence: state.position.sequence + 1,
+                payload: piece)
+            try append(record, changes: changes, &state)
+        } while !rest.isEmpty
+    }
+
+    /// Only an acknowledgement at exactly the expected offset proves that no marker came first. After any
+    /// other result the journal is read back, and the record is sent again if it is not there.
+    private func append(_ record: JournalRecord, changes: StoreBatch? = nil, _ state: inout State)
+        throws(JournalError)
+    {
+        let bytes = record.bytes
+        var problem = JournalError.unavailable("the broker acknowledged a record that it does not return")
+        for attempt in 0..<Self.attemptsMax {
+            try checkCancellation()
+            if attempt > 0 { options.pause() }
+            switch Result(catching: { () throws(JournalError) in try log.append(bytes) }) {
+            case .success(state.position.offset): return try apply(record, changes: changes, &state)
+            case .success(let offset) where offset < state.position.offset: throw Self.lostTail
+            case .success: break
+            case .failure(let error): problem = error
+            }
+            do throws(JournalError) {
+                try readToEnd(&state)
+            } catch .unavailable(let reason) {
+                problem = .unavailable(reason)
+            }
+            if state.position.epoch == record.epoch, state.position.sequence >= record.sequence { return }
+        }
+        throw problem
+    }
+
+    // MARK: Helpers
+
+    private func checkCancellation() throws(JournalError) {
+        if isCancelled.load(ordering: .relaxed) { throw .unavailable("the node has released the shard") }
+    }
+
+    private static func decode(_ bytes: [UInt8]) throws(JournalError) -> JournalRecord {
+        do throws(RowError) {
+            return try JournalRecord(bytes)
+        } catch {
+            throw .damaged("a record of the journal cannot be decoded (\(error))")
+        }
+    }
+
+    private func withStore<Value>(_ body: () throws(StoreError) -> Value) throws(JournalError) -> Value {
+        do {
+            return try body()
+        } catch {
+            throw .store(error)
+        }
+    }
+}

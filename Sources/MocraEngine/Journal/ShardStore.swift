@@ -1,0 +1,157 @@
+import MocraFastPath
+import Synchronization
+
+/// The rows of all runs in a shard that this node owns. One thread commits them, so the shard has one record
+/// in flight, and that record serves every run that waits.
+///
+/// ```
+/// the shard's own rows in table meta
+///   "run/ID": the run's key prefix
+///   "block/HOST": the end of the host's `Retry-After` or backoff, in decimal milliseconds since 1970
+/// ```
+/// Isolation: any thread. At most one view of a run may change its frontier at a time.
+package final class ShardStore: RunStoreHost {
+    /// In the node's data directory.
+    package static let cacheDirectoryName: String = "shard-cache"
+    /// A busy shard pauses this long between commits, because each costs a round trip to the broker.
+    private static let gatherUs: UInt32 = 100_000
+
+    let rows: any Store
+    private let journal: ShardJournal
+    private let thread: GroupCommitter
+    private let writer: StoreWriter
+    private let prefixes: Mutex<(byRun: [String: KeyPrefix], lastNumber: UInt64)>
+
+    /// - Parameter journal: It must have been acquired.
+    package init(_ journal: ShardJournal) throws(StoreError) {
+        let rows = JournaledStore(journal)
+        let start = journal.keys.lowerBound + Array("run/".utf8)
+        var found: [String: KeyPrefix] = [:]
+        try rows.scan(.meta, from: start, below: start + [0xff], reversed: false) {
+            key, value throws(StoreError) in
+            let id = unsafe key.withUnsafeBytes { unsafe String(decoding: $0[start.count...], as: UTF8.self) }
+            guard let prefix = KeyPrefix(bytes: unsafe value.withUnsafeBytes { unsafe Array($0) }) else {
+                throw .corrupt(path: rows.path, reason: "run \(id) has an invalid number")
+            }
+            found[id] = prefix
+            return true
+        }
+        (self.rows, self.journal) = (rows, journal)
+        prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
+        thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
+        writer = StoreWriter(owning: thread)
+    }
+
+    /// Opens the database that holds a node's copies of shards.
+    package static func openCache(_ configuration: EngineConfiguration) throws(StoreError) -> any Store {
+        let path = "\(configuration.node.dataDirectory)/\(cacheDirectoryName)/store"
+        var options = StoreOptions()
+        options.blockCacheBytes = configuration.store.blockCacheMb << 20
+        options.walBytesMax = configuration.store.walBytesMax
+        return try RocksDBStore(path: path, options: options)
+    }
+
+    /// Writes what was submitted, and refuses what comes later.
+    package func close() async { await writer.stop() }
+
+    /// Runs `ShardJournal.snapshotStep` between two commits. Returns its error.
+    package func snapshotStep() async -> JournalError? {
+        await withCheckedContinuation { continuation in
+            let isRunning = writer.perform { [journal] in
+                do throws(JournalError) {
+                    try journal.snapshotStep()
+                    continuation.resume(returning: nil)
+                } catch {
+                    continuation.resume(returning: error)
+                }
+            }
+            if !isRunning { continuation.resume(returning: nil) }
+        }
+    }
+
+    // MARK: Hosts
+
+    /// The politeness state that the shard's runs share. Its blocks are journalled, so that they also hold
+    /// for other runs on the next owner. Every host first waits its delay, since the last owner may just
+    /// have sent a request.
+    package func makeSharedHosts() throws(StoreError) -> SharedHosts {
+        let start = journal.keys.lowerBound + Array("block/".utf8)
+        let (now, nowMs) = (LoopInstant.now(), WallClockInstant.now().milliseconds)
+        var blocks: [String: LoopInstant] = [:]
+        var expired: [[UInt8]] = []
+        try rows.scan(.meta, from: start, below: start + [0xff], reversed: false) { key, value in
+            let key = unsafe key.withUnsafeBytes { unsafe Array($0) }
+            let text = unsafe value.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
+            if let untilMs = Int64(text), untilMs > nowMs {
+                blocks[String(decoding: key[start.count...], as: UTF8.self)] = now.advanced(
+                    byMs: Int(untilMs - nowMs))
+            } else {
+                expired.append(key)
+            }
+            return true
+        }
+        // A failed commit closes the shard.
+        if !expired.isEmpty {
+            writer.submit { [expired] batch in
+                for key in expired { batch.delete(.meta, key) }
+            } then: { _ in
+            }
+        }
+        return SharedHosts(restartedAt: now, graceMs: SharedHostMachine.graceMs, blocks: blocks) {
+            [writer] host, instant in
+            let untilMs =
+                WallClockInstant.now().milliseconds + Int64(LoopInstant.now().milliseconds(to: instant)) + 1
+            writer.submit {
+                $0.put(.meta, start + Array(host.utf8), Array("\(untilMs)".utf8))
+            } then: { _ in
+            }
+        }
+    }
+
+    // MARK: Runs
+
+    /// The ids of the runs that have rows here.
+    package var runs: [String] { prefixes.withLock { Array($0.byRun.keys) } }
+
+    package func contains(run id: String) -> Bool { prefixes.withLock { $0.byRun[id] != nil } }
+
+    /// A view of a run's rows. Nil if it has none.
+    package func view(of id: String) -> (any Store)? {
+        guard let prefix = prefixes.withLock({ $0.byRun[id] }) else { return nil }
+        return RunStore(id: id, path: rows.path, prefix: prefix, in: self, isNew: false)
+    }
+
+    /// Gives a run a place for rows, unless it has one.
+    package func add(run id: String) throws(StoreError) {
+        try prefixes.withLock { prefixes throws(StoreError) in
+            guard prefixes.byRun[id] == nil else { return }
+            guard let prefix = journal.keys.prefix(ofRun: prefixes.lastNumber + 1) else {
+                throw .corrupt(path: rows.path, reason: "the run numbers are used up")
+            }
+            prefixes.lastNumber += 1
+            prefixes.byRun[id] = prefix
+            // The run's first commit follows this one, and fails if it does.
+            writer.submit { [key = numberKey(id)] in
+                $0.put(.meta, key, prefix.bytes)
+            } then: { _ in
+            }
+        }
+    }
+
+    /// Deletes a run's rows. No view of the run may be writing.
+    package func remove(run id: String) async throws(StoreError) {
+        guard let prefix = prefixes.withLock({ $0.byRun.removeValue(forKey: id) }) else { return }
+        try await writer.commit { [rows, key = numberKey(id)] batch throws(StoreError) in
+            batch.delete(.meta, key)
+            try rows.deleteRows(under: prefix, &batch)
+        }
+    }
+
+    // MARK: RunStoreHost
+
+    func committer(_ thread: Int) -> GroupCommitter? { self.thread }
+
+    func numberKey(_ id: String) -> [UInt8] { journal.keys.lowerBound + Array("run/\(id)".utf8) }
+
+    func release() {}
+}

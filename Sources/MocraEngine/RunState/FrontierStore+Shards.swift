@@ -1,0 +1,118 @@
+import MocraFastPath
+
+/// What a frontier that is one shard of a run knows of the others.
+struct RemoteShards {
+    let map: ShardMap
+    let outbox: ShardOutbox
+    /// Outbox rows in the batch that is not written yet.
+    var unwritten: [(receiver: Int, count: Int)] = []
+    /// The sequence of the last row applied from each sender, as far as it has been read.
+    var applied: [Int: UInt64] = [:]
+}
+
+/// Sends work to the shard that owns it, and applies what other shards send.
+///
+/// ```
+/// meta row "applied/" sender: the sequence of its last row that was applied (8 bytes)
+/// ```
+extension FrontierStore {
+    /// Bounds the size of a row.
+    private static var linksPerRowMax: Int { 512 }
+
+    // MARK: Sending
+
+    /// Sends the URLs of other shards, and leaves this shard's with their keys.
+    func routeToShards(
+        _ found: inout [Found], _ keys: inout [Keys], parentLog: UInt64, _ batch: inout StoreBatch
+    ) {
+        guard let map = remote?.map else { return }
+        var outgoing: [Int: [Found]] = [:]
+        var localCount = 0
+        for index in keys.indices {
+            let shard = map.shard(ofHostKey: keys[index].host)
+            guard shard == map.own else {
+                outgoing[shard, default: []].append(found[index])
+                continue
+            }
+            if localCount < index { (found[localCount], keys[localCount]) = (found[index], keys[index]) }
+            localCount += 1
+        }
+        keys.removeLast(keys.count - localCount)
+        for (shard, links) in outgoing {
+            for start in stride(from: 0, to: links.count, by: Self.linksPerRowMax) {
+                let row = Array(links[start...].prefix(Self.linksPerRowMax))
+                send(.links(row), count: row.count, to: shard, parentLog: parentLog, &batch)
+            }
+        }
+    }
+
+    /// False if this is the home shard, or the run has no shards.
+    func sendHome(_ steps: StepInputs, parentLog: UInt64, _ batch: inout StoreBatch) -> Bool {
+        guard let map = remote?.map, !map.isHome else { return false }
+        let count = steps.parts.count + steps.followers.count + steps.held.count
+        send(.steps(steps), count: count, to: map.home, parentLog: parentLog, &batch)
+        return true
+    }
+
+    /// Tells the shards of seed origins about them. Call it before the seed URLs are admitted.
+    func shareOrigins(_ origins: [String], module: Int, _ batch: inout StoreBatch) {
+        guard let map = remote?.map else { return }
+        let byShard = Dictionary(grouping: origins) { origin in
+            // Each origin was taken from a URL.
+            (try? WebURL(origin)).map { map.shard(ofHostKey: layout.hostKey(of: $0)) } ?? map.own
+        }
+        let step = modules.number(module: module, node: 0)
+        for (shard, origins) in byShard where shard != map.own {
+            put(ShardMessage.value(origins: origins, firstStep: step), count: 1, to: shard, &batch)
+        }
+    }
+
+    private func send(
+        _ content: Transfer.Content, count: Int, to shard: Int, parentLog: UInt64, _ batch: inout StoreBatch
+    ) {
+        var parentLog = parentLog
+        if 1..<ShardMessage.remoteLogMin ~= parentLog, let own = remote?.map.own {
+            parentLog += UInt64(own + 1) * ShardMessage.remoteLogMin
+        }
+        put(
+            ShardMessage.value(transfer: row(of: content, parentLog: parentLog)), count: count, to: shard,
+            &batch)
+    }
+
+    private func put(_ value: [UInt8], count: Int, to shard: Int, _ batch: inout StoreBatch) {
+        let key = ShardOutbox.key(receiver: shard, sequence: sequences.nextFrontier(&counts), count: count)
+        batch.put(.queue, key, value)
+        remote?.unwritten.append((shard, count))
+    }
+
+    // MARK: Receiving
+
+    /// Applies the messages of a shard that have not been applied yet. A sender always begins with its first
+    /// unacknowledged row, so none is left out.
+    func receive(
+        _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int, _ batch: inout StoreBatch
+    ) throws(StoreError) -> Admission {
+        let key = Array("applied/\(sender)".utf8)
+        var last = if let known = remote?.applied[sender] { known } else { try appliedSequence(key) }
+        var total = Admission()
+        for (sequence, message) in messages where sequence > last {
+            last = sequence
+            switch message {
+            case .origins(let origins, let module): putOrigins(origins, module: module, &batch)
+            case .work(let links, let steps, let parentLog):
+                let admission = try admit(links, parentLog: parentLog, &batch)
+                total.queued += admission.queued
+                total.newCount += admission.newCount
+                try accept(steps, parentLog: parentLog, &batch, &total)
+            }
+        }
+        remote?.applied[sender] = last
+        batch.put(.meta, key, LogRow.key(last))
+        count(RunCounters(), &batch)
+        return total
+    }
+
+    private func appliedSequence(_ key: [UInt8]) throws(StoreError) -> UInt64 {
+        try store.value(.meta, key)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
+    }
+}

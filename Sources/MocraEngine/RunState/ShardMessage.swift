@@ -1,0 +1,45 @@
+import MocraFastPath
+
+/// What one shard of a run tells another, decoded for the receiver.
+///
+/// ```
+/// 1 (1 byte) | a `TransferRow`
+/// 2 (1 byte) | the module's first step | origins, each as text
+/// ```
+enum ShardMessage: Sendable {
+    case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64)
+    /// Origins of seed URLs, which receive a module's credentials.
+    case origins([String], module: Int)
+
+    /// A parent's log row from this number on is in another shard, which the bits above name.
+    static let remoteLogMin: UInt64 = 1 << 48
+
+    static func value(transfer: [UInt8]) -> [UInt8] { [1] + transfer }
+
+    static func value(origins: [String], firstStep: Int) -> [UInt8] {
+        var writer = RowWriter()
+        writer.byte(2)
+        writer.number(firstStep)
+        for origin in origins { writer.text(origin) }
+        return writer.bytes
+    }
+
+    /// Uses only the constants of `frontier`, so any thread may call it.
+    init(_ value: [UInt8], for frontier: FrontierStore) throws(RowError) {
+        var reader = unsafe RowReader(value.span.bytes)
+        switch try reader.byte() {
+        case 1:
+            let transfer = try TransferRow(try reader.part(value.count - 1))
+            let links = try transfer.links.map { row, refusal throws(RowError) in
+                (try frontier.link(row), refusal)
+            }
+            self = .work(links: links, steps: transfer.steps, parentLog: transfer.parentLog)
+        case 2:
+            let module = try frontier.modules.position(try reader.count()).module
+            var origins: [String] = []
+            while !reader.isAtEnd { origins.append(try reader.text()) }
+            self = .origins(origins, module: module)
+        default: throw RowError(reason: "an unknown kind of message", offset: 0)
+        }
+    }
+}

@@ -1,0 +1,44 @@
+import Synchronization
+
+/// One shard's share of its run's page budget. The shard may begin pages until its total, over all its
+/// engines, reaches a ceiling that the run's coordinator sets.
+///
+/// Isolation: any thread.
+package final class PageAllowance: Sendable {
+    package struct Usage: Codable, Sendable, Equatable {
+        /// Pages that the shard has begun.
+        package var used: Int
+        /// It begins no more than this until it is told otherwise.
+        package var ceiling: Int
+        /// Whether a page waits for a higher ceiling.
+        package var isBlocked: Bool = false
+
+        package init(used: Int, ceiling: Int) { (self.used, self.ceiling) = (used, ceiling) }
+    }
+
+    private let state: Mutex<Usage>
+
+    /// - Parameter used: The pages that earlier engines have committed.
+    init(used: Int) { state = Mutex(Usage(used: used, ceiling: used)) }
+
+    package var usage: Usage { state.withLock { $0 } }
+
+    /// Returns whether a page may begin.
+    func take() -> Bool {
+        state.withLock { usage in
+            usage.isBlocked = usage.used >= usage.ceiling
+            if !usage.isBlocked { usage.used += 1 }
+            return !usage.isBlocked
+        }
+    }
+
+    /// Returns whether a page that waits may begin now.
+    func setCeiling(_ ceiling: Int) -> Bool {
+        state.withLock { usage in
+            usage.ceiling = max(ceiling, usage.used)
+            guard usage.isBlocked, usage.used < usage.ceiling else { return false }
+            usage.isBlocked = false
+            return true
+        }
+    }
+}

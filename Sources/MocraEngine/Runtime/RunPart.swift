@@ -1,0 +1,85 @@
+import Synchronization
+
+/// Makes an engine crawl one shard of a run. It has one lane, sends the links of other shards to its outbox,
+/// and stays open without work until it is stopped.
+///
+/// Isolation: any thread.
+package final class RunPart: Sendable {
+    /// What termination detection needs to know.
+    package struct Activity: Sendable, Equatable {
+        /// No URL or step input is outstanding, and the outbox is empty.
+        package var isIdle: Bool
+        /// Grows whenever work arrives from outside, which is the only way for an idle part to become busy.
+        package var arrivals: Int
+    }
+
+    /// What a part has used of its run's budgets.
+    package struct Spending: Codable, Sendable, Equatable {
+        /// Nil without a page budget.
+        package var pages: PageAllowance.Usage?
+        /// 0 without a byte budget.
+        package var bytes: Int = 0
+        /// Whether pages that it has begun are still in flight.
+        package var isActive: Bool = false
+
+        /// Of a shard in which the run has no rows.
+        package static let none: Spending = Spending(pages: .init(used: 0, ceiling: 0))
+    }
+
+    private struct Live {
+        let coordinator: RunCoordinator
+        let outbox: ShardOutbox
+        let allowance: PageAllowance?
+        let bytesMax: Int?
+    }
+
+    package let shards: ShardMap
+    package let run: String
+    let store: any Store
+    /// The number of shards that share the node's memory and connections.
+    let sharers: Int
+    let limits: DividedLimits
+    let leaseBoardPath: String
+    private let live: Mutex<Live?> = Mutex(nil)
+
+    package init(
+        run: String, _ shards: ShardMap, store: any Store, sharers: Int, limits: DividedLimits,
+        leaseBoardPath: String
+    ) {
+        (self.run, self.shards, self.store) = (run, shards, store)
+        (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
+    }
+
+    /// Nil until the engine has resumed the part's work.
+    package var outbox: ShardOutbox? { live.withLock { $0?.outbox } }
+
+    /// Nil as above. It stays readable after the engine has ended.
+    package var activity: Activity? {
+        guard let live = live.withLock({ $0 }) else { return nil }
+        // In this order: a page counts its outgoing links before it stops being outstanding.
+        let (outstanding, arrivals) = live.coordinator.load
+        return Activity(isIdle: outstanding == 1 && live.outbox.inTransit == 0, arrivals: arrivals)
+    }
+
+    /// Nil as above.
+    package var spending: Spending? {
+        guard let live = live.withLock({ $0 }) else { return nil }
+        return Spending(
+            pages: live.allowance?.usage,
+            bytes: live.bytesMax.map { $0 - live.coordinator.remainingBytes } ?? 0,
+            isActive: live.coordinator.isActive)
+    }
+
+    /// Takes over the unit of outstanding work that stood for the resume, which keeps the engine open.
+    func resumed(_ context: RunContext, _ outbox: ShardOutbox, bytesMax: Int?) {
+        let state = Live(
+            coordinator: context.coordinator, outbox: outbox, allowance: context.allowance, bytesMax: bytesMax
+        )
+        live.withLock { $0 = state }
+    }
+
+    /// The connections that this part may keep busy, of the `poolSize` that its loop has.
+    func share(ofPool poolSize: Int, loops: Int) -> Int {
+        min(poolSize, max(64, poolSize / ((sharers + loops - 1) / loops)))
+    }
+}

@@ -1,0 +1,84 @@
+import MocraCluster
+import MocraEngine
+import MocraRaft
+import Synchronization
+
+/// Carries the outboxes of this node's shards to the owners of their receivers. One request per node is in
+/// flight, with the rows of all shards and runs, so a slow node holds up only its own links, on disk.
+final class LinkCourier: Sendable {
+    private struct State {
+        var parts: [ObjectIdentifier: RunPart] = [:]
+        var busy: Set<MemberID> = []
+        var sentLinks: Int = 0
+    }
+
+    private static let requestBytes: Int = 2 << 20
+    /// Above this many links per round, rounds are longer, so that each commit of a receiver carries more.
+    private static let busyLinks: Int = 200
+
+    private let client: ControlClient
+    private let state: Mutex<State> = Mutex(State())
+
+    init(_ client: ControlClient) { self.client = client }
+
+    func add(_ part: RunPart) { state.withLock { $0.parts[ObjectIdentifier(part)] = part } }
+
+    func remove(_ part: RunPart) { state.withLock { $0.parts[ObjectIdentifier(part)] = nil } }
+
+    /// The runs that have work in this node's shards.
+    var busyRuns: Set<String> {
+        Set(state.withLock { Array($0.parts.values) }.filter { $0.activity?.isIdle != true }.map(\.run))
+    }
+
+    /// Sends until the task is cancelled.
+    func run() async {
+        await withDiscardingTaskGroup { group in
+            while true {
+                let (isBusy, hasParts) = state.withLock { state in
+                    (exchange(&state.sentLinks, with: 0) > Self.busyLinks, !state.parts.isEmpty)
+                }
+                for (member, shards) in hasParts ? shardsByOwner() : [:] {
+                    guard state.withLock({ $0.busy.insert(member).inserted }) else { continue }
+                    group.addTask {
+                        while await self.send(to: member, shards) {}
+                        self.state.withLock { _ = $0.busy.remove(member) }
+                    }
+                }
+                // The sleep fails only when the task is cancelled.
+                guard (try? await Task.sleep(for: .milliseconds(isBusy ? 500 : 50))) != nil else { return }
+            }
+        }
+    }
+
+    private func shardsByOwner() -> [MemberID: [Int]] {
+        var owned: [MemberID: [Int]] = [:]
+        for (index, shard) in (client.replica.read(\.shards)?.shards ?? []).enumerated()
+        where shard.epoch != nil {
+            if let owner = shard.owner { owned[owner, default: []].append(index) }
+        }
+        return owned
+    }
+
+    /// Returns whether more should follow at once.
+    private func send(to member: MemberID, _ shards: [Int]) async -> Bool {
+        var taken: [(outbox: ShardOutbox, batch: LinkBatch)] = []
+        var bytes = 0
+        // Shuffled, so that the rows which do not fit are not always the same.
+        let outboxes = state.withLock { Array($0.parts.values) }.compactMap(\.outbox).shuffled()
+        for outbox in outboxes where outbox.inTransit > 0 {
+            for shard in shards.shuffled() where bytes < Self.requestBytes {
+                // A store that cannot be read is closed, or fails its engine too.
+                guard let batch = try? outbox.take(for: shard) else { continue }
+                taken.append((outbox, batch))
+                bytes += batch.byteCount
+            }
+        }
+        guard !taken.isEmpty else { return false }
+        state.withLock { state in state.sentLinks += taken.reduce(0) { $0 + $1.batch.linkCount } }
+        let receipts = await ShardPeers(client: client).send(taken.map(\.batch), to: member)
+        for ((outbox, batch), isApplied) in zip(taken, receipts) {
+            outbox.finish(batch, isApplied: isApplied)
+        }
+        return bytes >= Self.requestBytes && !receipts.contains(false)
+    }
+}

@@ -1,0 +1,266 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// A shard in one epoch of this node. It runs an engine for each active run that has rows here.
+actor OpenShard {
+    private struct Part {
+        var session: (value: PartSession, task: Task<Void, Never>)?
+        var starts: Int = 0
+        /// The run's coordinator wants the engine to deliver its items and stop.
+        var shouldClose: Bool = false
+        var isClosed: Bool = false
+        /// Operators' changes in progress, which keep the engine open.
+        var holds: Int = 0
+        /// Both are of the latest engine.
+        var activity: RunPart.Activity?
+        var totals: PartTotals?
+        /// The latest request that set its page ceiling.
+        var budget: ShardPoll.Budget?
+        var end: PartEnd?
+        var problem: String?
+        /// Why links are refused, by their sender.
+        var refusals: [Int: String] = [:]
+        var retryAt: LoopInstant = LoopInstant(nanoseconds: 0)
+
+        var engine: Engine? { session?.value.engine }
+    }
+
+    private static let retryMs: Int = 2_000
+    /// How long an operator's change waits for the engine.
+    private static let startMs: Int = 10_000
+
+    nonisolated let index: Int
+    nonisolated let epoch: FencingToken
+    nonisolated let journal: ShardJournal
+    nonisolated let store: ShardStore
+    nonisolated let lease: LeaseDeadline = LeaseDeadline()
+    private let context: ShardContext
+    private let hosts: SharedHosts
+    private var parts: [String: Part] = [:]
+    private var isClosing: Bool = false
+
+    init(_ index: Int, epoch: FencingToken, _ journal: ShardJournal, _ context: ShardContext)
+        throws(StoreError)
+    {
+        (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
+        store = try ShardStore(journal)
+        hosts = try store.makeSharedHosts()
+    }
+
+    /// The engines that are running, by run.
+    var engines: [String: Engine] { parts.compactMapValues(\.engine) }
+
+    var inTransit: Int { parts.values.reduce(0) { $0 + ($1.session?.value.part.outbox?.inTransit ?? 0) } }
+
+    /// Lets fetches in flight finish for `grace`, aborts the rest, and closes the store.
+    func close(grace: Duration) async {
+        isClosing = true
+        let sessions = parts.values.compactMap(\.session)
+        for session in sessions { session.value.stop(.pause) }
+        let limit = Task {
+            // Cancelled if all engines end in time.
+            guard (try? await Task.sleep(for: grace)) != nil else { return }
+            for session in sessions { session.value.stop(.cancel) }
+        }
+        for session in sessions { await session.task.value }
+        limit.cancel()
+        await store.close()
+    }
+
+    // MARK: Following the control state
+
+    func align(activeRuns: [String]) {
+        for id in Set(activeRuns.filter(store.contains)).union(parts.keys) { align(id) }
+    }
+
+    /// Deletes the rows of runs that the cluster has forgotten.
+    func removeForgottenRuns() async {
+        let replica = context.client.replica
+        let forgotten = store.runs.filter { id in replica.read { $0.runs[id] == nil } }
+        // Without a quorum the replica may be behind the journal. The next call tries again.
+        guard !forgotten.isEmpty, (try? await context.client.raft.readBarrier()) != nil else { return }
+        for id in forgotten where parts[id] == nil && replica.read({ $0.runs[id] == nil }) {
+            // A failed commit closes the shard, whose next owner tries again.
+            try? await store.remove(run: id)
+        }
+    }
+
+    private func align(_ id: String) {
+        let (run, paused) = context.client.replica.read { ($0.runs[id], $0.paused) }
+        var part = parts[id] ?? Part()
+        let isActive = run?.phase == .active && run?.cancellation == nil
+        guard let run, isActive else {
+            part.session?.value.stop(run?.phase == .queued ? .pause : .cancel)
+            parts[id] = part.session != nil || part.holds > 0 || run?.phase == .active ? part : nil
+            return
+        }
+        let isPaused =
+            ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
+        let closes = part.shouldClose && part.holds == 0
+        if let session = part.session?.value {
+            if isPaused { session.stop(.pause) }
+            // An engine that has not resumed its work yet would leave its items undelivered.
+            if closes, session.engine != nil { session.stop(.close) }
+        } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(closes && part.isClosed),
+            part.retryAt <= .now()
+        {
+            start(run, &part)
+        }
+        parts[id] = part
+    }
+
+    private func start(_ run: ControlRun, _ part: inout Part) {
+        if let problem = context.client.replica.read({ context.office.missingModule(for: run, in: $0) }) {
+            return postpone(run.id, problem, &part)
+        }
+        guard let record = RunRecord(run), let view = store.view(of: run.id) else {
+            return postpone(run.id, "its record cannot be decoded: upgrade this node", &part)
+        }
+        let owners = Set(context.table?.shards.compactMap { $0.successor ?? $0.owner } ?? [])
+        let share = RunPart(
+            run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view,
+            sharers: max(1, context.count / max(1, owners.count)),
+            limits: context.shares.limits, leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index))
+        let session = PartSession(record, share, context)
+        let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
+            ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
+        }
+        (part.session, part.isClosed, part.activity) = ((session, task), false, nil)
+        part.starts += 1
+    }
+
+    private func ended(_ session: PartSession, of id: String, _ result: PartSession.Result) {
+        guard var part = parts[id] else { return }
+        defer { parts[id] = part }
+        (part.session, part.activity) = (nil, session.part.activity)
+        part.totals = result.totals ?? part.totals
+        switch result.end {
+        case .outcome(.limited(let limit)):
+            (part.end, part.isClosed) = (PartEnd(state: .limited, reason: limit.rawValue), true)
+        case .outcome(.stopped) where session.stop == nil:
+            (part.end, part.isClosed) = (PartEnd(state: .stopped), true)
+        case .outcome(let outcome): part.isClosed = outcome == .stopped && session.stop == .close
+        case .failed(let reason):
+            (part.end, part.isClosed) = (PartEnd(state: .failed, reason: "shard \(index): \(reason)"), true)
+        // The shard reports the failure of its journal itself.
+        case .waits(let reason): if journal.failure == nil { postpone(id, reason, &part) }
+        }
+    }
+
+    private func postpone(_ id: String, _ problem: String, _ part: inout Part) {
+        if part.problem != problem { context.log.error("run \(id), shard \(index): \(problem)") }
+        (part.problem, part.retryAt) = (problem, LoopInstant.now().advanced(byMs: Self.retryMs))
+    }
+
+    /// Makes a run a part of this shard, if it is active. Returns whether it is one.
+    func include(_ id: String) -> Bool {
+        if store.contains(run: id) { return true }
+        let run = context.client.replica.read { $0.runs[id] }
+        guard !isClosing, run?.isSharded == true, run?.phase == .active else { return false }
+        do throws(StoreError) {
+            try store.add(run: id)
+        } catch {
+            context.fail(.store(error))
+            return false
+        }
+        parts[id, default: Part()].totals = PartTotals()
+        align(id)
+        return true
+    }
+
+    // MARK: Requests from other shards and from coordinators
+
+    /// Returns whether the links are committed.
+    func receive(_ batch: LinkBatch) async -> Bool {
+        guard include(batch.run), let engine = parts[batch.run]?.engine else { return false }
+        do throws(StoreError) {
+            let isApplied = try await engine.receive(batch)
+            parts[batch.run]?.refusals[batch.sender] = nil
+            return isApplied
+        } catch {
+            if parts[batch.run]?.refusals.updateValue("\(error)", forKey: batch.sender) == nil {
+                context.log.error("run \(batch.run): \(error)")
+            }
+            return false
+        }
+    }
+
+    func report(on id: String, _ poll: ShardPoll) async -> ShardReport.Part {
+        let step = poll.step
+        let isHome = ShardMap.home(ofRun: id, count: context.count) == index
+        guard isHome ? include(id) : store.contains(run: id) else {
+            let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
+            // A home shard that has no rows has not started the run yet.
+            let observation = PartObservation(version: version, isIdle: !isHome, isClosed: true)
+            return ShardReport.Part(
+                observation: observation, totals: PartTotals(), spending: RunPart.Spending.none)
+        }
+        parts[id, default: Part()].shouldClose = step == .close
+        align(id)
+        if isHome, case .startRemainingSteps(let version) = step, let part = parts[id],
+            observe(part).version == version
+        {
+            await part.engine?.startRemainingSteps()
+        }
+        if parts[id]?.engine != nil { parts[id]?.problem = nil }
+        if let budget = poll.budget { setCeiling(budget, of: id) }
+        let part = parts[id] ?? Part()
+        return ShardReport.Part(
+            observation: observe(part), isRunning: part.session != nil,
+            totals: part.session?.value.totals ?? part.totals, spending: part.session?.value.part.spending,
+            end: part.end,
+            problem: part.problem ?? part.refusals.values.min())
+    }
+
+    private func setCeiling(_ budget: ShardPoll.Budget, of id: String) {
+        let last = parts[id]?.budget ?? budget
+        guard (last.epoch, last.round) <= (budget.epoch, budget.round),
+            budget.ceilings.indices.contains(index)
+        else { return }
+        parts[id]?.budget = budget
+        parts[id]?.engine?.setPageCeiling(budget.ceilings[index])
+    }
+
+    /// Only an engine that runs, or that was closed on request, vouches for being idle.
+    private func observe(_ part: Part) -> PartObservation {
+        let session = part.session?.value
+        let activity = session == nil ? part.activity : session?.part.activity
+        let isReliable =
+            session.map { $0.stop == nil || $0.stop == .close } ?? (part.isClosed && part.shouldClose)
+        return PartObservation(
+            version: .init(epoch: epoch, starts: part.starts, arrivals: activity?.arrivals ?? 0),
+            isIdle: isReliable && part.holds == 0 && activity?.isIdle == true, isClosed: part.isClosed)
+    }
+
+    // MARK: Operators' changes
+
+    /// Lets `change` add work through the run's engine. A run that has ended, or is ending, is reopened.
+    ///
+    /// - Parameter change: Returns nil if the engine has stopped meanwhile.
+    func addWork<Value: Sendable>(
+        to id: String, _ change: @Sendable (Engine) async throws -> Value?
+    ) async throws -> Value {
+        guard let run = context.client.replica.read({ $0.runs[id] }), store.contains(run: id) else {
+            throw NodeError.noRun(id)
+        }
+        guard run.cancellation == nil, RunRecord(run)?.state != .cancelled else {
+            throw NodeError.state("run \(id) was cancelled and cannot be resumed")
+        }
+        parts[id, default: Part()].holds += 1
+        defer { parts[id]?.holds -= 1 }
+        if !run.isUnfinished || parts[id]?.shouldClose == true {
+            try await context.client.send(.reopen(run: id))
+            parts[id]?.end = nil
+        }
+        let deadline = LoopInstant.now().advanced(byMs: Self.startMs)
+        while .now() < deadline, !isClosing {
+            align(id)
+            if let engine = parts[id]?.engine, let value = try await change(engine) { return value }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        throw NodeError.state("run \(id) is paused or waiting in shard \(index): try again once it runs")
+    }
+}

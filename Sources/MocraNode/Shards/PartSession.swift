@@ -1,0 +1,114 @@
+import Glibc
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// One engine for one shard of a run, from its start to its end.
+final class PartSession: Sendable {
+    /// Why the node ends the engine. A later case overrides an earlier one.
+    enum Stop: Comparable {
+        case pause
+        case close
+        case cancel
+    }
+
+    struct Result: Sendable {
+        var end: RunTableMachine.End
+        var totals: PartTotals?
+    }
+
+    let part: RunPart
+    private let record: RunRecord
+    private let context: ShardContext
+    /// Names this engine in the node's metrics.
+    private let key: String
+    private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
+
+    init(_ record: RunRecord, _ part: RunPart, _ context: ShardContext) {
+        (self.record, self.part, self.context) = (record, part, context)
+        key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: record.id)
+    }
+
+    var stop: Stop? { state.withLock { $0.stop } }
+
+    /// Nil while the engine starts or stops.
+    var engine: Engine? { part.activity == nil ? nil : state.withLock { $0.stop == nil ? $0.engine : nil } }
+
+    /// As of the node's last sample.
+    var totals: PartTotals? {
+        guard let run = context.office.pulse.sample(key), run.progress.elapsedMs > 0 else { return nil }
+        return totals(run.progress, deadLetters: run.deadLetters)
+    }
+
+    func stop(_ reason: Stop) {
+        let engine = state.withLock { state -> Engine? in
+            guard state.stop.map({ $0 < reason }) ?? true else { return nil }
+            state.stop = reason
+            return state.engine
+        }
+        if reason == .cancel { engine?.cancel() } else { engine?.stop() }
+    }
+
+    @concurrent func run(in store: ShardStore, lease: LeaseDeadline, hosts: SharedHosts, isNew: Bool) async
+        -> Result
+    {
+        let office = context.office
+        let outputs = await context.outputs.acquire(record)
+        var (end, progress): (RunTableMachine.End, RunProgress?)
+        var hasSinkFailed = true
+        do {
+            let sinks = try await outputs.value.makeShares()
+            hasSinkFailed = false
+            context.copyOverrides()
+            let engine = try await office.engine(for: record, sinks: sinks)
+            var options = await office.options(for: record)
+            (options.part, options.lease, options.sharedHosts) = (part, lease, hosts)
+            options.needsOwnLoops = false
+            let reason = state.withLock { state in
+                state.engine = engine
+                return state.stop
+            }
+            if reason != nil { engine.cancel() }
+            office.pulse.began(record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew)
+            context.courier.add(part)
+            let summary = try await engine.run(options)
+            (end, progress) = (.outcome(summary.outcome), summary.progress)
+        } catch {
+            end = RunOffice.end(error)
+            // A cancelled engine stops waiting for its shared sinks, which it sees as closed.
+            if case .sink(.closed)? = error as? EngineError, stop == .cancel { end = .outcome(.cancelled) }
+            // An engine that has not resumed its work knows no totals.
+            progress = part.activity == nil ? nil : await state.withLock { $0.engine }?.progress()
+            if case .sink? = error as? EngineError { hasSinkFailed = true }
+            if case .stuck? = error as? EngineError { context.fail(.stuck("run \(record.id): \(error)")) }
+        }
+        context.courier.remove(part)
+        office.pulse.ended(key, progress)
+        // No page is in module code any more.
+        if case .outcome = end {
+            unsafe unlink(context.leaseBoardPath(run: record.id, shard: part.shards.own))
+        }
+        let closing = await context.outputs.release(outputs, of: record.id, hasFailed: hasSinkFailed)
+        if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
+            end = .waits("\(error)")
+        }
+        var result = Result(
+            end: end, totals: progress.map { totals($0, deadLetters: letterCount(in: store)) })
+        result.totals?.add(closing.warnings)
+        return result
+    }
+
+    private func totals(_ progress: RunProgress, deadLetters: Int) -> PartTotals {
+        var figures = RunFigures(progress)
+        figures.ledger.inTransit = part.outbox?.inTransit
+        return PartTotals(figures: figures, deadLetters: deadLetters)
+    }
+
+    private func letterCount(in store: ShardStore) -> Int {
+        // The dead-letter routes report a store that cannot be read.
+        let counts = try? store.view(of: record.id).map { try DeadLetterStore($0).counts() }
+        return counts?.values.reduce(0, +) ?? 0
+    }
+}

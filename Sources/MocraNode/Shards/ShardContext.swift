@@ -1,0 +1,87 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraRaft
+import Synchronization
+
+/// The parts of a node that all its shards use.
+final class ShardContext: Sendable {
+    let count: Int
+    let client: ControlClient
+    let office: RunOffice
+    let lease: NodeLease
+    /// The node's copies of shards.
+    let cache: any Store
+    let broker: JournalBroker
+    let outputs: ShardOutputs
+    let courier: LinkCourier
+    let shares: LimitShares
+    /// Ends the node.
+    let fail: @Sendable (NodeError) -> Void
+    /// Whether an operator has paused this node.
+    let isPaused: Atomic<Bool> = Atomic(false)
+    /// The hosts whose override has changed since the running engines were last told.
+    private let changedHosts: Mutex<Set<String>> = Mutex([])
+    private let hasWarned: Atomic<Bool> = Atomic(false)
+
+    /// Nil without `raft.shards`.
+    init?(
+        name: String, _ client: ControlClient, _ office: RunOffice, _ lease: NodeLease,
+        onFailure: @escaping @Sendable (NodeError) -> Void
+    ) throws(NodeError) {
+        let configuration = office.setup.configuration
+        do throws(BrokerError) {
+            guard configuration.raft.shards > 0, let broker = try JournalBroker(configuration, name: name)
+            else { return nil }
+            self.broker = broker
+        } catch {
+            throw .configuration("\(error)")
+        }
+        do throws(StoreError) {
+            cache = try ShardStore.openCache(configuration)
+            try OwnedFile.makeDirectory(Self.leaseBoards(office.files))
+        } catch {
+            throw .store(error)
+        }
+        (count, self.client, self.office, self.lease) = (configuration.raft.shards, client, office, lease)
+        outputs = ShardOutputs(office)
+        courier = LinkCourier(client)
+        shares = LimitShares(client)
+        fail = onFailure
+    }
+
+    var log: Logger { office.log }
+
+    /// Nil until the cluster has this node's number of shards.
+    var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
+
+    /// Gives this node the cluster's host overrides, which engines read when they start.
+    func copyOverrides() {
+        changedHosts.withLock { changed in
+            guard let wanted = table?.overrides, case let own = office.orders.all, own != wanted else {
+                return
+            }
+            for host in Set(own.keys).union(wanted.keys) where own[host] != wanted[host] {
+                office.orders.set(host, wanted[host])
+                changed.insert(host)
+            }
+        }
+    }
+
+    func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
+
+    /// The file that marks the pages in module code, of one shard of a run.
+    func leaseBoardPath(run: String, shard: Int) -> String {
+        "\(Self.leaseBoards(office.files))/\(run)-\(shard)"
+    }
+
+    static func leaseBoards(_ files: NodeFiles) -> String {
+        "\(files.path)/\(ShardStore.cacheDirectoryName)/leases"
+    }
+
+    /// All journals are set up alike, so only the first one's warnings are logged.
+    func warnOnce(_ warnings: [String]) {
+        guard !warnings.isEmpty, !hasWarned.exchange(true, ordering: .relaxed) else { return }
+        for warning in warnings { log.warning("\(warning)") }
+    }
+}

@@ -1,0 +1,142 @@
+// The data of sharded runs in this node's shards, for the API.
+
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+extension ShardHost {
+    /// Whether a run is a sharded one.
+    nonisolated func has(run id: String) -> Bool {
+        context.client.replica.read { $0.runs[id]?.isSharded == true }
+    }
+
+    /// The sharded runs that have rows in this node's shards.
+    nonisolated var records: [RunRecord] {
+        get async {
+            let ids = Set(await openShards.flatMap(\.store.runs))
+            return context.client.replica.read { state in ids.compactMap { state.runs[$0] } }.compactMap(
+                RunRecord.init)
+        }
+    }
+
+    /// The running engines, each with its run's id.
+    nonisolated var engines: [(run: String, engine: Engine)] {
+        get async {
+            var found: [(run: String, engine: Engine)] = []
+            for shard in await openShards { found += await shard.engines.map { ($0.key, $0.value) } }
+            return found
+        }
+    }
+
+    /// Returns whether the input was waiting for a decision.
+    nonisolated func decide(_ number: Suspension.ID, _ decision: Decision, in id: String) async throws -> Bool
+    {
+        guard let home = await home(of: id) else {
+            throw ClusterError.unavailable("the shard with the approvals of run \(id) is unavailable")
+        }
+        @Sendable func isWaiting() async throws -> Bool {
+            try await home.reading(id) { run in try run.suspensions().contains { $0.id == number } } == true
+        }
+        guard try await isWaiting() else { return false }
+        return try await home.addWork(to: id) { engine in
+            if await engine.decide(number, decision) { return true }
+            return try await isWaiting() ? nil : false
+        }
+    }
+
+    /// Adds those of the URLs that belong to this node's shards. Nil as for `Engine.add`.
+    nonisolated func add(_ request: AddedRequest, to id: String) async throws -> AddedURLs? {
+        guard context.client.replica.read({ $0.runs[id]?.phase }) == .active else { return nil }
+        var total = AddedURLs()
+        let groups = Dictionary(grouping: request.urls) {
+            ShardMap.shard(ofHost: $0.host, count: context.count)
+        }
+        for (index, urls) in groups {
+            guard let shard = await shard(index), await shard.include(id) else { continue }
+            var part = request
+            part.urls = urls
+            let result = try await shard.addWork(to: id) { [part] engine -> AddedURLs?? in
+                .some(try await engine.add(part))
+            }
+            guard let added = result else { return nil }
+            total.queued += added.queued
+            total.known += added.known
+            total.refused += added.refused
+        }
+        return total
+    }
+
+    nonisolated func home(of id: String) async -> OpenShard? {
+        await shard(ShardMap.home(ofRun: id, count: context.count))
+    }
+
+    nonisolated func shard(of url: WebURL) async -> OpenShard? {
+        await shard(ShardMap.shard(ofHost: url.host, count: context.count))
+    }
+
+    /// Reads a run's rows in each of this node's shards that has some.
+    nonisolated func reading<Value: Sendable>(
+        _ id: String, _ body: @Sendable (KeptRun) async throws -> [Value]
+    ) async throws -> [Value] {
+        var values: [Value] = []
+        for shard in await openShards { values += try await shard.reading(id, body) ?? [] }
+        return values
+    }
+
+    /// Requeues or removes the dead letters that are in this node's shards.
+    nonisolated func change(letters ids: [UUIDv7], of id: String, requeues: Bool) async throws
+        -> DeadLetterChange
+    {
+        var done: [UUIDv7] = []
+        for shard in await openShards {
+            let own = try await shard.reading(id) { run in
+                try ids.filter { try run.letters.letter($0) != nil }
+            }
+            guard let own, !own.isEmpty else { continue }
+            if requeues {
+                done += try await shard.addWork(to: id) { try await $0.requeue(own) }.done
+            } else if let change = try await shard.engines[id]?.removeLetters(own) {
+                done += change.done
+            } else {
+                done += try await shard.reading(id) { try await $0.remove(own).done } ?? []
+            }
+        }
+        var change = DeadLetterChange()
+        let found = Set(done)
+        (change.done, change.gone) = (done, ids.filter { !found.contains($0) })
+        return change
+    }
+}
+
+extension OpenShard {
+    /// Nil if the run has no rows here yet.
+    @concurrent nonisolated func reading<Value: Sendable>(
+        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
+    ) async throws -> Value? {
+        guard let view = store.view(of: id) else { return nil }
+        return try await KeptRun.with({ () throws(StoreError) in try KeptRun(shard: view) }, body)
+    }
+}
+
+extension KeptRun {
+    /// Opens a run for `body`, and closes it. Nil if it has not started.
+    static func with<Value: Sendable>(
+        _ open: () throws(StoreError) -> KeptRun, _ body: @Sendable (KeptRun) async throws -> Value
+    ) async throws -> Value? {
+        let run: KeptRun
+        do throws(StoreError) {
+            run = try open()
+        } catch {
+            if case .foreign = error { return nil }
+            throw error
+        }
+        do {
+            let value = try await body(run)
+            await run.close()
+            return value
+        } catch {
+            await run.close()
+            throw error
+        }
+    }
+}

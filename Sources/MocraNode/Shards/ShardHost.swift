@@ -1,0 +1,204 @@
+import Foundation
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+import Synchronization
+
+/// A node's share of sharded crawling: the shards that it owns, and the runs that it coordinates.
+actor ShardHost {
+    /// How long a stopping node waits for others to take its shards.
+    private static let handoverMs: Int = 20_000
+    private static let cleanupMs: Int = 600_000
+
+    nonisolated let context: ShardContext
+    private let runners: [ShardRunner]
+    private var coordinators: [String: (epoch: FencingToken, task: Task<Void, Never>)] = [:]
+    private var loops: [Task<Void, Never>] = []
+    private var cleanupAt: LoopInstant = .now()
+
+    init(_ context: ShardContext) {
+        self.context = context
+        runners = (0..<context.count).map { ShardRunner($0, context) }
+    }
+
+    // MARK: Life cycle
+
+    func start() {
+        loops = [
+            ClusterMember.repeating { await self.tick() }, Task.detached { await self.context.courier.run() },
+        ]
+        let local = context.office.setup.usedSinks.filter { ["jsonl", "csv", "warc"].contains($0.sink.type) }
+        guard !local.isEmpty else { return }
+        let names = local.map(\.name).joined(separator: ", ")
+        context.log.warning(
+            "each node writes its own files for \(names), and they are lost with its disk: use a network sink"
+        )
+    }
+
+    /// Waits until other nodes have taken this node's shards, as long as any can. The node must have stopped
+    /// accepting runs.
+    func handOver() async {
+        let deadline = LoopInstant.now().advanced(byMs: Self.handoverMs)
+        while .now() < deadline, context.lease.isValid, let member = context.client.raft.status.memberID {
+            let isLeaving = context.client.replica.read { $0.nodes[member]?.acceptsRuns == false }
+            let isWaiting = context.table?.shards.contains {
+                $0.owner == member && (!isLeaving || $0.successor != nil)
+            }
+            guard isWaiting == true, (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return }
+        }
+    }
+
+    func stop() async {
+        let tasks = loops + coordinators.values.map(\.task)
+        loops.first?.cancel()
+        await loops.first?.value
+        for (_, task) in coordinators.values { task.cancel() }
+        await withDiscardingTaskGroup { group in
+            for runner in runners { group.addTask { await runner.stop() } }
+        }
+        for task in tasks { task.cancel() }
+        for task in tasks { await task.value }
+        await BlockingCall.complete { [context] in context.broker.close() }
+        context.cache.close()
+    }
+
+    private func tick() async {
+        guard context.lease.wasAcquired, let member = context.client.raft.status.memberID, await hasTable()
+        else { return }
+        await applyOverrides()
+        context.isPaused.store(await context.office.ownPauses.contains(.node), ordering: .relaxed)
+        let active = context.client.replica.read {
+            $0.runs.open.filter { $0.isSharded == true && $0.phase == .active }
+        }
+        coordinate(active.filter { $0.owner == member })
+        let ids = active.map(\.id)
+        for runner in runners { await runner.tick(as: member, activeRuns: ids) }
+        await context.shares.update(as: member, active: active, busy: context.courier.busyRuns)
+        guard cleanupAt <= .now() else { return }
+        cleanupAt = LoopInstant.now().advanced(byMs: Self.cleanupMs)
+        Task { [context] in
+            await context.outputs.removeExpired { id in context.client.replica.read { $0.runs[id] != nil } }
+        }
+    }
+
+    /// Creates the cluster's shards if it has none, and ends the node if their number is another.
+    private func hasTable() async -> Bool {
+        guard let count = context.client.replica.read({ $0.shards?.shards.count }) else {
+            let key = (0..<32).map { _ in UInt8.random(in: 0...255) }
+            let own = context.office.orders.all
+            // The next tick tries again.
+            guard (try? await context.client.send(.shards(.create(count: context.count, key: key)))) == .done
+            else { return false }
+            for (host, order) in own {
+                do {
+                    try await setOverride(order, for: host)
+                } catch {
+                    context.log.error("the override for host \(host) is lost, so set it again: \(error)")
+                }
+            }
+            return false
+        }
+        guard count != context.count else { return true }
+        context.fail(
+            .configuration(
+                "raft.shards is \(context.count), but the cluster has \(count) shards, and their number"
+                    + " cannot be changed: set raft.shards = \(count)"))
+        return false
+    }
+
+    private func coordinate(_ runs: [ControlRun]) {
+        let epochs = Dictionary(uniqueKeysWithValues: runs.map { ($0.id, $0.epoch) })
+        for (id, coordinator) in coordinators where epochs[id] != coordinator.epoch {
+            coordinator.task.cancel()
+            coordinators[id] = nil
+        }
+        for run in runs where coordinators[run.id] == nil {
+            guard let epoch = run.epoch else { continue }
+            let task = Task.detached { [context] in
+                guard var sharded = ShardedRun(run, context) else {
+                    return context.log.error(
+                        "the record of run \(run.id) cannot be decoded: upgrade this node")
+                }
+                await sharded.coordinate()
+            }
+            coordinators[run.id] = (epoch, task)
+        }
+    }
+
+    // MARK: Host overrides
+
+    /// Returns once the cluster has stored the override. Other nodes apply it at their next tick.
+    func setOverride(_ order: HostOrder, for host: String) async throws {
+        let command = ShardCommand.override(host: host, order: order.isEmpty(at: .now()) ? nil : order)
+        switch try await context.client.send(.shards(command)) {
+        case .done: await applyOverrides()
+        case .queueFull:
+            throw NodeError.state(
+                "the cluster has \(ShardTable.overridesMax) host overrides: reset some first")
+        default: throw ClusterError.unavailable("the cluster has not created its shards yet")
+        }
+    }
+
+    private func applyOverrides() async {
+        context.copyOverrides()
+        let hosts = context.takeChangedHosts()
+        guard !hosts.isEmpty else { return }
+        for engine in await engines.map(\.engine) + context.office.engines.values {
+            for host in hosts { await engine.order(changed: host, in: context.office.orders) }
+        }
+    }
+
+    // MARK: Queries
+
+    /// Nil unless this node can work in the shard now.
+    nonisolated func shard(_ index: Int) async -> OpenShard? {
+        runners.indices.contains(index) ? await runners[index].open : nil
+    }
+
+    nonisolated var openShards: [OpenShard] {
+        get async {
+            var shards: [OpenShard] = []
+            for runner in runners { if let shard = await runner.open { shards.append(shard) } }
+            return shards
+        }
+    }
+
+    /// Whether the cluster has a sharded run that is not over.
+    nonisolated var hasWork: Bool {
+        context.client.replica.read { $0.runs.open.contains { $0.isSharded == true && $0.isUnfinished } }
+    }
+
+    // MARK: Calls from other nodes
+
+    /// An empty response stands for a request that cannot be decoded.
+    nonisolated func respond(to call: ShardPeers.Call, _ payload: [UInt8]) async -> [UInt8] {
+        switch call {
+        case .links: return await receive(LinkBatch.decode(payload) ?? [])
+        case .poll:
+            do {
+                let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))
+                var reports: [ShardReport] = []
+                for runner in runners { reports.append(await runner.report(poll)) }
+                return Array(try JSONEncoder().encode(reports))
+            } catch {
+                context.log.error(
+                    "a request from another node cannot be decoded: upgrade all nodes (\(error))")
+                return []
+            }
+        }
+    }
+
+    /// Concurrently, so that the batches of one shard share a commit.
+    private nonisolated func receive(_ batches: [LinkBatch]) async -> [UInt8] {
+        await withTaskGroup(of: Int?.self) { group in
+            for (index, batch) in batches.enumerated() {
+                group.addTask { await self.shard(batch.receiver)?.receive(batch) == true ? index : nil }
+            }
+            var receipts = [UInt8](repeating: 0, count: batches.count)
+            for await case let index? in group { receipts[index] = 1 }
+            return receipts
+        }
+    }
+}

@@ -1,0 +1,58 @@
+import Foundation
+import MocraCluster
+import MocraEngine
+import MocraRaft
+
+/// The calls between the owners of shards, over the Raft transport. A payload's first byte names the call.
+struct ShardPeers: Sendable {
+    enum Call: UInt8 {
+        /// `LinkBatch`es. The response has one byte for each: 1 if it was committed.
+        case links = 1
+        /// A `ShardPoll`, to which the response is a list of `ShardReport`s. Both are JSON.
+        case poll = 2
+    }
+
+    private static let linksTimeoutMs: Int = 5_000
+    private static let pollTimeoutMs: Int = 2_000
+
+    let client: ControlClient
+
+    /// Returns for each batch whether its receiver is known to have committed it.
+    func send(_ batches: [LinkBatch], to member: MemberID) async -> [Bool] {
+        let payload = [Call.links.rawValue] + LinkBatch.encode(batches)
+        // The sender keeps the rows, and tries again.
+        let receipts = try? await client.raft.call(member, payload, timeoutMs: Self.linksTimeoutMs)
+        guard let receipts, receipts.count == batches.count else { return batches.map { _ in false } }
+        return receipts.map { $0 == 1 }
+    }
+
+    /// Returns a report for every shard. One whose owner does not respond is not open.
+    func poll(_ request: ShardPoll) async -> [ShardReport] {
+        let (table, nodes) = client.replica.read { ($0.shards, $0.nodes) }
+        let owners = table?.shards.map(\.owner) ?? []
+        var reports = owners.enumerated().map { shard, owner in
+            let node = owner.flatMap { nodes[$0]?.profile.name }
+            return ShardReport(
+                shard: shard, problem: node.map { "node \($0) does not respond" } ?? "it has no node")
+        }
+        await withTaskGroup(of: [ShardReport].self) { group in
+            for member in Set(owners.compactMap(\.self)) {
+                group.addTask {
+                    // The reports above say that the node did not respond.
+                    let found = try? await ask(request, of: member)
+                    return (found ?? []).filter {
+                        owners.indices.contains($0.shard) && owners[$0.shard] == member
+                    }
+                }
+            }
+            for await found in group { for report in found { reports[report.shard] = report } }
+        }
+        return reports
+    }
+
+    private func ask(_ request: ShardPoll, of member: MemberID) async throws -> [ShardReport] {
+        let payload = [Call.poll.rawValue] + (try JSONEncoder().encode(request))
+        let response = try await client.raft.call(member, payload, timeoutMs: Self.pollTimeoutMs)
+        return try JSONDecoder().decode([ShardReport].self, from: Data(response))
+    }
+}

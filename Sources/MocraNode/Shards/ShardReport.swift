@@ -1,0 +1,77 @@
+import MocraCluster
+import MocraEngine
+
+/// A request to the owners of all shards.
+struct ShardPoll: Codable, Sendable {
+    /// Nil asks only for the state of the shards.
+    var run: String?
+    var step: RunTerminationMachine.Step = .crawl
+    /// Set if the run has a page budget.
+    var budget: Budget?
+
+    struct Budget: Codable, Sendable {
+        /// The coordinator's epoch and its round, by which a shard ignores a request that was overtaken.
+        var epoch: FencingToken
+        var round: Int
+        /// By shard.
+        var ceilings: [Int]
+    }
+}
+
+/// An owner's response to a `ShardPoll`, for one shard.
+struct ShardReport: Codable, Sendable {
+    /// The shard's part of the run.
+    struct Part: Codable, Sendable {
+        var observation: PartObservation
+        var isRunning: Bool = false
+        /// Nil until its engine has reported.
+        var totals: PartTotals?
+        /// Nil unless its engine runs, or it has no rows.
+        var spending: RunPart.Spending?
+        var end: PartEnd?
+        var problem: String?
+    }
+
+    let shard: Int
+    /// Whether the owner can work in it now.
+    var isOpen: Bool = false
+    var problem: String?
+    var sequence: UInt64?
+    /// Links and step inputs of all runs that other shards have not acknowledged.
+    var inTransit: Int = 0
+    var part: Part?
+}
+
+/// Why one shard ends its whole run.
+struct PartEnd: Codable, Sendable, Equatable {
+    var state: RunRecord.State
+    var reason: String?
+}
+
+/// What a run has done in one or more shards.
+struct PartTotals: Codable, Sendable, Equatable {
+    private static let noticesMax: Int = 40
+
+    var figures: RunFigures = RunFigures()
+    var deadLetters: Int = 0
+
+    mutating func add(_ other: PartTotals) {
+        let counters: [WritableKeyPath<RunFigures, Int>] = [
+            \.pages, \.requests, \.retries, \.items, \.bytes, \.suspended, \.ledger.discovered, \.ledger.done,
+            \.ledger.queued, \.ledger.leased, \.ledger.filtered, \.ledger.dead,
+        ]
+        for counter in counters { figures[keyPath: counter] += other.figures[keyPath: counter] }
+        figures.ledger.inTransit = (figures.ledger.inTransit ?? 0) + (other.figures.ledger.inTransit ?? 0)
+        figures.statusClasses.merge(other.figures.statusClasses, uniquingKeysWith: +)
+        figures.errors.merge(other.figures.errors, uniquingKeysWith: +)
+        figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)
+        figures.notices = Array((figures.notices + other.figures.notices).prefix(Self.noticesMax))
+        add(other.figures.warnings ?? [])
+        deadLetters += other.deadLetters
+    }
+
+    mutating func add(_ warnings: [CrawlWarning]) {
+        guard !warnings.isEmpty else { return }
+        figures.warnings = CrawlWarning.totals(of: (figures.warnings ?? []) + warnings)
+    }
+}

@@ -1,0 +1,204 @@
+import Glibc
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+
+/// Does for one shard what the control state asks of this node: catch up, acquire, serve or release.
+actor ShardRunner {
+    /// How long fetches in flight may finish before a handover.
+    private static let handoverGrace: Duration = .seconds(1)
+    private static let backoffMs: ClosedRange<Int> = 250...4_000
+    /// How often the owner reports the journal's length and deletes forgotten runs.
+    private static let upkeepMs: Int = 30_000
+    /// How long the copy of a shard that moved away is kept, in case the shard returns.
+    private static let cacheMs: Int = 600_000
+
+    private let index: Int
+    private let context: ShardContext
+    private var shard: OpenShard?
+    private var isClosing: Bool = false
+    /// Catches up, acquires, closes or releases. There is one at a time.
+    private var transition: Task<Void, Never>?
+    /// The journal that `transition` reads.
+    private var reading: ShardJournal?
+    private var upkeep: Task<Void, Never>?
+    private var upkeepAt: LoopInstant = .now()
+    private var retryAt: LoopInstant = .now()
+    private var retryMs: Int = ShardRunner.backoffMs.lowerBound
+    private var wasOwner: Bool = false
+    /// Nil once the copy has been discarded.
+    private var usedAt: LoopInstant? = .now()
+    private var problem: String?
+    private var isStopped: Bool = false
+
+    init(_ index: Int, _ context: ShardContext) { (self.index, self.context) = (index, context) }
+
+    /// Nil unless this node can work in the shard now.
+    var open: OpenShard? {
+        !isClosing && shard?.lease.isValid == true && shard?.journal.failure == nil ? shard : nil
+    }
+
+    func report(_ poll: ShardPoll) async -> ShardReport {
+        guard let open else {
+            return ShardReport(
+                shard: index, problem: context.lease.isValid ? problem : "its node has no lease")
+        }
+        var report = ShardReport(
+            shard: index, sequence: open.journal.sequence, inTransit: await open.inTransit)
+        if let run = poll.run { report.part = await open.report(on: run, poll) }
+        report.isOpen = self.open === open
+        return report
+    }
+
+    /// Never waits for the broker or for other nodes.
+    func tick(as member: MemberID, activeRuns: [String]) async {
+        // In this order: the replica then has everything up to the renewal behind the deadline.
+        let deadline = context.lease.validUntil
+        guard !isStopped, let table = context.table else { return }
+        let state = table.shards[index]
+        let isOwner = state.owner == member
+        if isOwner || state.successor == member { usedAt = .now() } else { reading?.cancel() }
+        if exchange(&wasOwner, with: isOwner) != isOwner { retryAt = .now() }
+        if let shard {
+            let isCurrent = isOwner && state.epoch == shard.epoch
+            if isCurrent { shard.lease.extend(to: deadline) } else { shard.journal.cancel() }
+            guard transition == nil else { return }
+            if !isCurrent || shard.journal.failure != nil {
+                begin { await $0.close(grace: .zero) }
+            } else if state.isSuccessorReady {
+                begin { runner in
+                    await runner.close(grace: Self.handoverGrace)
+                    try await runner.release(as: member, epoch: shard.epoch)
+                }
+            } else {
+                keepUp(shard)
+                await shard.align(activeRuns: activeRuns)
+            }
+        } else if transition == nil, retryAt <= .now(), context.lease.isValid {
+            if isOwner, state.isSuccessorReady {
+                begin { try await $0.release(as: member, epoch: state.epoch) }
+            } else if isOwner {
+                begin { try await $0.acquire(as: member, table) }
+            } else if state.successor == member {
+                begin { try await $0.follow(as: member, table) }
+            } else {
+                discardUnusedCopy()
+            }
+        }
+    }
+
+    /// Closes the shard without handing it over.
+    func stop() async {
+        isStopped = true
+        reading?.cancel()
+        // A broker that does not respond must not hold up the node.
+        let limit = Task { [journal = shard?.journal] in
+            if (try? await Task.sleep(for: .seconds(3))) != nil { journal?.cancel() }
+        }
+        await transition?.value
+        await close(grace: Self.handoverGrace)
+        limit.cancel()
+    }
+
+    // MARK: Transitions
+
+    private func begin(_ body: @escaping @Sendable (isolated ShardRunner) async throws -> Void) {
+        transition = Task {
+            do {
+                try await body(self)
+            } catch {
+                failed(error)
+            }
+            (transition, reading) = (nil, nil)
+        }
+    }
+
+    private func failed(_ error: any Error) {
+        if case .store(let cause)? = error as? JournalError { context.fail(.store(cause)) }
+        if problem != "\(error)", !isStopped { context.log.error("shard \(index) is unavailable: \(error)") }
+        (problem, retryAt) = ("\(error)", LoopInstant.now().advanced(byMs: retryMs))
+        retryMs = min(2 * retryMs, Self.backoffMs.upperBound)
+    }
+
+    private func catchUp(_ table: ShardTable) async throws(JournalError) -> ShardJournal {
+        let (journal, warnings) = try await BlockingCall.complete {
+            [index, context] () throws(JournalError) in
+            try context.broker.open(
+                shard: index, in: table, local: context.cache, options: .init { usleep(250_000) })
+        }
+        context.warnOnce(warnings)
+        reading = journal
+        if isStopped { journal.cancel() }
+        try await BlockingCall.complete { [sequence = table.shards[index].sequence] () throws(JournalError) in
+            try journal.catchUp(toAtLeast: sequence)
+        }
+        return journal
+    }
+
+    private func follow(as member: MemberID, _ table: ShardTable) async throws {
+        _ = try await catchUp(table)
+        retryAt = LoopInstant.now().advanced(byMs: 1_000)
+        guard !table.shards[index].isSuccessorReady else { return }
+        try await context.client.send(.shards(.ready(shard: index, member: member)))
+    }
+
+    private func acquire(as member: MemberID, _ table: ShardTable) async throws {
+        let journal = try await catchUp(table)
+        let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
+        guard case .acquired(let epoch) = result else { return }
+        try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
+        // From here on, an empty journal is known to have lost its records.
+        try await context.client.send(.shards(.progress(shard: index, sequence: journal.sequence)))
+        shard = try OpenShard(index, epoch: epoch, journal, context)
+        if problem != nil { context.log.info("shard \(index) is available again") }
+        (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
+        upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
+    }
+
+    private func close(grace: Duration) async {
+        guard let shard else { return }
+        isClosing = true
+        if let failure = shard.journal.failure, failure != .fenced { failed(failure) }
+        await shard.close(grace: grace)
+        await upkeep?.value
+        (self.shard, isClosing) = (nil, false)
+    }
+
+    private func release(as member: MemberID, epoch: FencingToken?) async throws {
+        try await context.client.send(.shards(.release(shard: index, member: member, epoch: epoch)))
+    }
+
+    // MARK: Upkeep
+
+    private func keepUp(_ shard: OpenShard) {
+        guard upkeep == nil, shard.journal.wantsSnapshot || upkeepAt <= .now() else { return }
+        upkeep = Task {
+            if let error = await shard.store.snapshotStep(), shard.journal.failure == nil {
+                context.log.warning(
+                    "cannot trim the journal of shard \(index), so it keeps growing: \(error)")
+            }
+            if upkeepAt <= .now() {
+                upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
+                await shard.removeForgottenRuns()
+                let sequence = shard.journal.sequence
+                if sequence != context.table?.shards[index].sequence {
+                    // The next report makes up for a lost one.
+                    _ = try? await context.client.send(.shards(.progress(shard: index, sequence: sequence)))
+                }
+            }
+            upkeep = nil
+        }
+    }
+
+    private func discardUnusedCopy() {
+        guard let since = usedAt, since.milliseconds(to: .now()) > Self.cacheMs else { return }
+        usedAt = nil
+        do throws(StoreError) {
+            try ShardJournal.discard(shard: index, in: context.cache)
+        } catch {
+            context.fail(.store(error))
+        }
+    }
+}

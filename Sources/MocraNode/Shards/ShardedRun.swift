@@ -1,0 +1,144 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+
+/// Coordinates a sharded run on the node that the control state has given it to: it polls the shards, reports
+/// their totals and detects the end. It holds no state that another node could not gather again.
+struct ShardedRun {
+    /// How often the totals go to the control state.
+    private static let reportMs: Int = 2_000
+    /// How long a cancelled run waits for its engines, so that its locks are held until they have stopped.
+    private static let cancelMs: Int = 5_000
+
+    private let context: ShardContext
+    private let member: MemberID
+    private let epoch: FencingToken
+    private var record: RunRecord
+    private var termination: RunTerminationMachine
+    /// The latest of each shard.
+    private var totals: [PartTotals?]
+    private var pages: PageBudgetMachine?
+    private let bytesMax: Int?
+    private var rounds: Int = 0
+    private var end: PartEnd?
+    private var cancelledAt: LoopInstant?
+    private let startedAt: LoopInstant = .now()
+    private let earlierMs: Int
+
+    /// Nil if the run's record cannot be decoded.
+    init?(_ run: ControlRun, _ context: ShardContext) {
+        guard var record = RunRecord(run), let owner = run.owner, let epoch = run.epoch else { return nil }
+        (record.state, record.endedAt, record.reason) = (.running, nil, nil)
+        (record.node, record.epoch) = (context.office.setup.nodeID, epoch)
+        record.startedAt = record.startedAt ?? WallClockInstant.now().description
+        record.starts += 1
+        (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
+        termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
+        totals = Array(repeating: nil, count: context.count)
+        earlierMs = record.figures.durationMs
+        let frontier = context.office.configuration(of: record).frontier
+        pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
+        bytesMax = frontier.maxBytes
+    }
+
+    /// Returns when the run has ended or the task is cancelled.
+    mutating func coordinate() async {
+        let (id, log) = (record.id, context.office.log(of: record))
+        log.info("run \(id) \(record.starts > 1 ? "resumed" : "started") on \(context.count) shards")
+        await report(.active)
+        var reportedAt = LoopInstant.now()
+        var endingSince: LoopInstant?
+        while await !isOver() {
+            if reportedAt.milliseconds(to: .now()) >= Self.reportMs {
+                await report(.active)
+                reportedAt = .now()
+            }
+            // A short run should end promptly, and a long one needs few rounds.
+            endingSince =
+                termination.isEnding || end != nil || pages?.isAwaited == true ? endingSince ?? .now() : nil
+            let waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
+            guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
+        }
+        let end = end ?? completion
+        (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
+        record.endedAt = WallClockInstant.now().description
+        while await !report(ControlRun.Phase(end.state)) {
+            guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return }
+        }
+        let figures = record.figures
+        let reason = end.reason.map { " (\($0))" } ?? ""
+        log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
+    }
+
+    /// Idle shards have queued URLs only for a module that reached its error limit.
+    private var completion: PartEnd {
+        if record.figures.ledger.queued > 0 {
+            return PartEnd(state: .limited, reason: RunOutcome.Limit.moduleMaxErrors.rawValue)
+        }
+        return PartEnd(state: record.figures.suspended > 0 ? .suspended : .completed)
+    }
+
+    /// One round.
+    private mutating func isOver() async -> Bool {
+        let (run, paused) = context.client.replica.read { [id = record.id] in ($0.runs[id], $0.paused) }
+        if let cancellation = run?.cancellation, cancelledAt == nil {
+            (end, cancelledAt) = (PartEnd(state: .cancelled, reason: cancellation.reason), .now())
+        }
+        record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
+        let step = end == nil ? termination.step : .close
+        rounds += 1
+        let budget = pages.map { ShardPoll.Budget(epoch: epoch, round: rounds, ceilings: $0.ceilings) }
+        let reports = await ShardPeers(client: context.client).poll(
+            ShardPoll(run: record.id, step: step, budget: budget))
+        guard reports.count == context.count else { return false }
+        let parts = reports.map { $0.isOpen ? $0.part : nil }
+        update(from: reports)
+        if let cancelledAt {
+            return !parts.contains { $0?.isRunning == true }
+                || cancelledAt.milliseconds(to: .now()) > Self.cancelMs
+        }
+        guard end == nil else { return parts.allSatisfy { $0?.observation.isClosed == true } }
+        end = parts.lazy.compactMap { $0?.end }.first ?? usedBudget(parts.map { $0?.spending })
+        return end == nil && termination.observe(parts.map { $0?.observation })
+    }
+
+    private mutating func usedBudget(_ round: [RunPart.Spending?]) -> PartEnd? {
+        pages?.observe(round.map { $0?.pages })
+        if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
+            return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
+        }
+        guard let bytesMax, round.reduce(0, { $0 + ($1?.bytes ?? 0) }) >= bytesMax else { return nil }
+        return PartEnd(state: .limited, reason: RunOutcome.Limit.maxBytes.rawValue)
+    }
+
+    private mutating func update(from reports: [ShardReport]) {
+        for report in reports { totals[report.shard] = report.part?.totals ?? totals[report.shard] }
+        // A sum without some shards would go backwards.
+        if !totals.contains(nil) {
+            let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
+            (record.figures, record.deadLetters) = (sum.figures, sum.deadLetters)
+        }
+        record.figures.durationMs = earlierMs + startedAt.milliseconds(to: .now())
+        let problems = reports.compactMap { report -> String? in
+            if report.isOpen { return report.part?.problem.map { "shard \(report.shard) is waiting: \($0)" } }
+            let cause = report.problem ?? "it is being opened or handed over"
+            return "shard \(report.shard) is unavailable: \(cause)"
+        }
+        record.reason = problems.first.map {
+            problems.count > 1 ? "\($0) (and \(problems.count - 1) more)" : $0
+        }
+    }
+
+    /// Returns whether the control state has decided on the report.
+    @discardableResult
+    private func report(_ phase: ControlRun.Phase) async -> Bool {
+        let report = ControlRun.Report(record, phase: phase, waitsFor: nil)
+        // The caller reports again.
+        return
+            (try? await context.client.send(
+                .report(member: member, run: record.id, epoch: epoch, report: report)))
+            != nil
+    }
+}

@@ -1,0 +1,70 @@
+internal import FoundationEssentials
+internal import MocraFastPath
+
+/// A client for the API of a node that a benchmark has started.
+struct NodeAPI: Sendable {
+    private struct Dispatched: Decodable {
+        var runId: String
+    }
+
+    /// The network is private, so a fixed key is safe.
+    static let key: String = String(repeating: "bench", count: 8)
+
+    let fetcher: Fetcher
+    /// The network is private, so this port is free.
+    var port: Int = 8_080
+
+    /// Runs `body` with a client that has this many connections to each node.
+    static func with<Value>(connections: Int, _ body: (NodeAPI) async throws -> Value) async throws -> Value {
+        var client = FetchConfiguration()
+        client.addressPolicy = .any
+        (client.poolSize, client.poolPerHost) = (connections, connections)
+        (client.timeoutMs, client.firstByteTimeoutMs) = (300_000, 300_000)
+        let fetcher = try Fetcher(client)
+        do {
+            let value = try await body(NodeAPI(fetcher: fetcher))
+            await fetcher.shutdown()
+            return value
+        } catch {
+            await fetcher.shutdown()
+            throw error
+        }
+    }
+
+    var isReady: Bool {
+        // A node that is starting refuses the connection.
+        get async { (try? await call("/ready")) != nil }
+    }
+
+    /// Returns the id of the run.
+    func dispatch(_ module: String) async throws -> String {
+        let body = try await call("/tasks/dispatch", json: "{\"module\":\"\(module)\"}")
+        return try Self.decode(Dispatched.self, body).runId
+    }
+
+    func get<Value: Decodable>(_ path: String, as type: Value.Type) async throws -> Value {
+        try Self.decode(type, await call(path))
+    }
+
+    private static func decode<Value: Decodable>(_ type: Value.Type, _ body: Data) throws -> Value {
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        return try decoder.decode(type, from: body)
+    }
+
+    private func call(_ path: String, json: String? = nil) async throws -> Data {
+        var request = FetchRequest(try WebURL("http://127.0.0.1:\(port)\(path)"))
+        request.headers = [HeaderField("Authorization", "Bearer \(Self.key)")]
+        if let json {
+            request.method = "POST"
+            request.headers.append(HeaderField("Content-Type", "application/json"))
+            request.body = Array(json.utf8)
+        }
+        let response = try await fetcher.fetch(request)
+        let (status, body) = (response.status, response.bodyCopy())
+        guard (200..<300).contains(status) else {
+            throw BenchFailure("\(path) returned \(status): \(String(decoding: body, as: UTF8.self))")
+        }
+        return Data(body)
+    }
+}

@@ -1,0 +1,120 @@
+#!/usr/bin/env python3
+"""A sharded cluster stops the affected work when its journals or its configuration are wrong.
+
+usage: shard_bad_input.py MOCRA
+"""
+
+import shutil
+
+from harness import Cluster, Config, Lab, Node, main, wait_until
+from sharding import NATS, NATSClient, check_exact, sharded, wait_balanced
+from web import Web
+
+SHARDS = 4
+
+
+def start(lab: Lab, size: int = 1, config: Config | None = None) -> tuple[Cluster, NATS, Web]:
+    web, broker = Web(lab, hosts=20, pages=7), NATS(lab)
+    cluster = lab.cluster(size, sharded(broker, SHARDS, {"modules": [web.module()]}, config or {}))
+    wait_balanced(cluster)
+    return cluster, broker, web
+
+
+def wait_for_error(node: Node, shard: int, text: str) -> None:
+    def has_error() -> bool:
+        shards = node.get("/cluster/shards")["shards"]
+        assert shards, "the cluster has not created its shards yet"
+        state = shards[shard]
+        assert state["state"] == "unavailable" and text in state.get("error", ""), state
+        return True
+
+    wait_until(f"shard {shard} to fail", has_error)
+
+
+def test_shards_need_a_broker(lab: Lab) -> None:
+    node = Cluster(lab, {"raft": {"shards": 4}, "modules": [Web(lab, 1, 1).module()]}).add().start(wait=False)
+    assert node.wait_exit() != 0 and "raft.shards" in node.log and "channel_config.nats" in node.log, node.log
+
+
+def test_a_changed_shard_count_ends_the_node(lab: Lab) -> None:
+    [node] = start(lab)[0].nodes
+    node.stop()
+    node.configure({"raft": {"shards": 8}})
+    assert node.start(wait=False).wait_exit() != 0 and "set raft.shards = 4" in node.log, node.log
+    node.configure({"raft": {"shards": SHARDS}})
+    node.start().wait_for_run(node.dispatch("pages"))
+
+
+def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
+    cluster, broker, _ = start(lab)
+    [node] = cluster.nodes
+    node.wait_for_run(node.dispatch("pages"))
+    node.stop()
+    broker.delete("journal.0")
+    with NATSClient(broker.port) as client:
+        client.request(f"$JS.API.STREAM.PURGE.{client.stream('test.journal.1')}", {"seq": 3})
+        client.request("test.journal.2", b"not a record")
+        client.request(f"$JS.API.STREAM.MSG.DELETE.{client.stream('test.journal.3')}", {"seq": 2})
+    shutil.rmtree(node.data / "shard-cache")
+    node.start()
+    for shard, text in enumerate(["was deleted", "was truncated", "is corrupt", "lacks the record"]):
+        wait_for_error(node, shard, text)
+    run = node.dispatch("pages")
+    wait_until("the run's reason", lambda: "shard 0 is unavailable" in node.run(run).get("reason", ""))
+    assert node.run(run)["state"] == "running"
+    node.post(f"/runs/{run}/cancel")
+    node.wait_for_run(run, "cancelled")
+
+
+def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
+    web, broker = Web(lab, 1, 1), NATS(lab)
+    with NATSClient(broker.port) as client:
+        client.request(
+            "$JS.API.STREAM.CREATE.j", {"name": "j", "subjects": ["test.journal.0"], "max_msgs": 99}
+        )
+    [node] = lab.cluster(1, sharded(broker, 1, {"modules": [web.module()]})).nodes
+    wait_for_error(node, 0, "could lose parts of a journal")
+
+
+def test_a_second_cluster_with_the_same_name_is_refused(lab: Lab) -> None:
+    cluster, broker, web = start(lab)
+    [intruder] = lab.cluster(1, sharded(broker, SHARDS, {"modules": [web.module()]})).nodes
+    wait_for_error(intruder, 0, "another cluster with the same name")
+    cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
+
+
+def test_a_node_with_another_module_version_waits(lab: Lab) -> None:
+    postgres = lab.postgres()
+    cluster, _, web = start(lab, 3, {"sinks": [postgres.sink()]})
+    first, _, third = cluster.nodes
+
+    def restart(version: int) -> None:
+        third.stop()
+        third.configure({"modules": [web.module(version=version)]})
+        third.start()
+
+    restart(2)
+    wait_balanced(cluster)
+    run = first.dispatch("pages")
+    wait_until(
+        "the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", "")
+    )
+    restart(1)
+    check_exact(first.wait_for_run(run), web, postgres)
+
+
+def test_a_crawl_waits_for_its_broker(lab: Lab) -> None:
+    postgres = lab.postgres()
+    cluster, broker, web = start(lab, 1, {"sinks": [postgres.sink()], "politeness": {"delay_ms": 500}})
+    [node] = cluster.nodes
+    run = node.dispatch("pages")
+    wait_until("the first fetches", lambda: len(web.log) > 10)
+    broker.stop()
+    wait_until("the run's reason", lambda: "NATS" in node.run(run).get("reason", ""))
+    broker.start()
+    check_exact(node.wait_for_run(run), web, postgres)
+    assert not web.early_requests(500)
+
+
+if __name__ == "__main__":
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""One sharded crawl through many faults, while the cluster grows from 1 node to 5 and shrinks to 2.
+
+usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 100] [--faults 20] [--seed N]
+
+With NATS there are three servers, and each node has its own network namespace. Kafka is the broker at
+MOCRA_TEST_KAFKA, which the nodes reach over loopback, so that variant has no partitions.
+"""
+
+import argparse
+import collections
+import random
+import signal
+import time
+
+from harness import Cluster, Lab, Node, main, wait_until
+from namespaces import Network
+from sharding import STOPPED, Kafka, NATSCluster, check_exact, sharded, wait_balanced
+from web import Hit, Web
+
+LEASE_SECONDS = 3
+# A process that was frozen after its lease check sends the request as soon as it continues.
+THAW_SECONDS = 1
+
+
+class Faults:
+    def __init__(self, lab: Lab) -> None:
+        self.options, self.chance = lab.options, random.Random(lab.options.seed)
+        self.network = Network(lab) if lab.options.broker == "nats" else None
+        self.broker = NATSCluster(lab, f"{Network.SUBNET}.101") if self.network else Kafka(lab)
+        self.web = Web(lab, lab.options.hosts, lab.options.pages, Network.WEB if self.network else "127.1")
+        self.postgres = lab.postgres()
+        config = {
+            "modules": [self.web.module()],
+            "sinks": [self.postgres.sink()],
+            "politeness": {"delay_ms": lab.options.delay_ms},
+            "raft": {"lease_ms": LEASE_SECONDS * 1000},
+        }
+        self.cluster = Cluster(lab, sharded(self.broker, lab.options.shards, config), tls=True)
+        self.counts: collections.Counter[str] = collections.Counter()
+        self.thaws: list[tuple[float, Node]] = []
+
+    def add_node(self) -> Node:
+        node = self.cluster.add("", *(self.network.add_host() if self.network else ())).start()
+        self.cluster.wait_healthy()
+        self.cluster.link_peers()
+        return node
+
+    def remove_node(self) -> None:
+        node = self.chance.choice(self.cluster.nodes)
+        assert node.stop() == STOPPED
+        self.cluster.nodes.remove(node)
+        wait_until("the removal", lambda: self.cluster.leader().cli("cluster", "remove", node.name))
+        self.cluster.wait_healthy()
+
+    def inject(self, fault: str) -> None:
+        node = self.chance.choice(self.cluster.nodes)
+        outage = LEASE_SECONDS + self.chance.uniform(0.5, 1.5)
+        if fault == "kill":
+            node.kill()
+            time.sleep(self.chance.uniform(0, outage))
+        elif fault == "kill and wipe":
+            node.wipe()
+        elif fault == "stop":
+            assert node.stop() == STOPPED
+        elif fault == "freeze":
+            node.signal(signal.SIGSTOP)
+            time.sleep(outage)
+            self.thaws.append((time.time(), node))
+            node.signal(signal.SIGCONT)
+        elif fault == "partition" and self.network:
+            self.network.split([node], self.cluster.others(node))
+            time.sleep(outage)
+            self.network.heal()
+        else:
+            self.broker.stop()
+            time.sleep(self.chance.uniform(0, 2))
+            self.broker.start()
+        if not node.is_running and fault in ("kill", "kill and wipe", "stop"):
+            node.start()
+        for member in self.cluster.nodes:
+            assert member.is_running, f"{member} exited by itself:\n{member.log[-2000:]}"
+        self.cluster.wait_healthy()
+        self.counts[fault] += 1
+
+    def is_after_thaw(self, hit: Hit) -> bool:
+        return any(
+            0 <= hit.time - at < THAW_SECONDS and hit.client in (node.host, "127.0.0.1")
+            for at, node in self.thaws
+        )
+
+
+def test_crawl_through_faults(lab: Lab) -> None:
+    test, options = Faults(lab), lab.options
+    print(f"  seed {options.seed}", flush=True)
+    cluster, web, total = test.cluster, test.web, options.hosts * options.pages
+    run = test.add_node().dispatch("pages")
+    wait_until("the first fetches", lambda: web.log)
+    for _ in range(2):
+        test.add_node()
+    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart"] + ["partition"] * bool(
+        test.network
+    )
+    for number in range(options.faults):
+        if number in (options.faults // 4, options.faults // 4 + 1):
+            test.add_node()
+        before = len(web.log)
+        wait_until(f"fetches before fault {number}", lambda n=before: len(web.log) > n + 10, timeout=120)
+        test.inject(faults[number] if number < len(faults) else test.chance.choice(faults))
+        if number % 10 == 9:
+            print(f"  {number + 1} faults, {len(web.log)} requests", flush=True)
+    while len(cluster.nodes) > 2:
+        test.remove_node()
+    assert len({hit[1:3] for hit in web.log}) < total, "the crawl ended before the faults: raise --delay-ms"
+    wait_balanced(cluster)
+    finished = cluster.nodes[0].wait_for_run(run, timeout=300 + options.pages * options.delay_ms / 1000)
+    check_exact(finished, web, test.postgres)
+    early = web.early_requests(options.delay_ms)
+    unexplained = [pair for pair in early if not any(map(test.is_after_thaw, pair))]
+    assert not unexplained, f"{len(unexplained)} early requests: {unexplained[:5]}"
+    print(f"  faults: {dict(test.counts)}; {cluster.nodes[0].status()['handovers']} handovers")
+    print(f"  {total} pages, {len(web.log)} requests, {len(early)} early ones from a frozen process")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--broker", choices=["nats", "kafka"], default="nats")
+    for name, default in {"hosts": 100, "pages": 100, "faults": 20, "shards": 8, "delay-ms": 2000}.items():
+        parser.add_argument(f"--{name}", type=int, default=default)
+    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    main([test_crawl_through_faults], parser)

@@ -1,0 +1,31 @@
+import Testing
+
+@testable import MocraCluster
+@testable import MocraEngine
+
+@Suite struct PageBudgetTests {
+    @Test(arguments: 1...50 as ClosedRange<UInt64>)
+    func shardsBeginExactlyTheBudgetThroughLostMessagesAndRestarts(seed: UInt64) {
+        var random = RandomSource(seed: seed)
+        func chance(_ share: Double) -> Bool { Double.random(in: 0..<1, using: &random) < share }
+        let limit = Int.random(in: 1...300, using: &random)
+        var machine = PageBudgetMachine(limit: limit, shards: 5)
+        var shards = (0..<5).map { _ in PageAllowance(used: 0) }
+        // Only the last shard has pages without end.
+        var queued = (0..<4).map { _ in Int.random(in: 0...40, using: &random) } + [Int.max]
+        for _ in 0..<2_000 where !machine.isUsed {
+            if chance(0.02) { machine = PageBudgetMachine(limit: limit, shards: 5) }
+            let round = shards.indices.map { index -> PageAllowance.Usage? in
+                if chance(0.05) { shards[index] = PageAllowance(used: shards[index].usage.used) }
+                if chance(0.1) { return nil }
+                _ = shards[index].setCeiling(machine.ceilings[index])
+                return chance(0.1) ? nil : shards[index].usage
+            }
+            machine.observe(round)
+            for index in shards.indices {
+                while queued[index] > 0, chance(0.8), shards[index].take() { queued[index] -= 1 }
+            }
+        }
+        #expect(machine.isUsed && shards.reduce(0) { $0 + $1.usage.used } == limit)
+    }
+}

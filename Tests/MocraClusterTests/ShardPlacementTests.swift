@@ -1,0 +1,72 @@
+import MocraRaft
+import Testing
+
+@testable import MocraCluster
+@testable import MocraEngine
+
+@Suite struct ShardPlacementTests {
+    /// Completes all handovers, and returns the number of shards that changed their owner.
+    private func settle(_ table: inout ShardTable, live: Set<MemberID>, accepting: Set<MemberID>) -> Int {
+        let before = table.shards.map(\.owner)
+        table.rebalance(live: live, accepting: accepting)
+        for (index, shard) in table.shards.enumerated() {
+            guard let owner = shard.owner, let successor = shard.successor else { continue }
+            _ = table.apply(.ready(shard: index, member: successor), epoch: epoch(0))
+            _ = table.apply(.release(shard: index, member: owner, epoch: shard.epoch), epoch: epoch(0))
+            table.rebalance(live: live, accepting: accepting)
+        }
+        return zip(before, table.shards).count { $0 != $1.owner }
+    }
+
+    @Test func shardsAreBalancedWithTheFewestMoves() {
+        var (table, random) = (ShardTable(count: 64, key: []), RandomSource(seed: 1))
+        var members: Set<MemberID> = [0]
+        _ = settle(&table, live: members, accepting: members)
+        for _ in 0..<300 {
+            let member = MemberID.random(in: 1...12, using: &random)
+            let (owned, live) = (table.shards.count { $0.owner == member }, members.union([member]))
+            members.formSymmetricDifference([member])
+            let moved = settle(&table, live: Bool.random(using: &random) ? live : members, accepting: members)
+            let counts = members.map { member in table.shards.count { $0.owner == member } }
+            #expect(counts.reduce(0, +) == 64 && counts.max()! - counts.min()! <= 1)
+            #expect(moved == (members.contains(member) ? 64 / members.count : owned))
+        }
+    }
+
+    @Test func aLiveOwnerKeepsItsShardUntilItReleasesTheCurrentEpoch() {
+        var table = ShardTable(count: 1, key: [])
+        table.rebalance(live: [1], accepting: [1])
+        #expect(table.apply(.acquire(shard: 0, member: 2), epoch: epoch(1)) == .stale)
+        #expect(table.apply(.acquire(shard: 0, member: 1), epoch: epoch(2)) == .acquired(epoch: epoch(2)))
+        table.rebalance(live: [1, 2], accepting: [2])
+        #expect(table.apply(.release(shard: 0, member: 1, epoch: epoch(2)), epoch: epoch(3)) == .stale)
+        #expect(table.apply(.ready(shard: 0, member: 2), epoch: epoch(4)) == .done)
+        #expect(table.apply(.release(shard: 0, member: 1, epoch: epoch(1)), epoch: epoch(5)) == .stale)
+        #expect(table.shards[0].owner == 1)
+        #expect(table.apply(.release(shard: 0, member: 1, epoch: epoch(2)), epoch: epoch(6)) == .done)
+        #expect(table.shards[0].owner == 2 && table.shards[0].epoch == nil && table.handovers == 1)
+    }
+
+    @Test func aRunEndsAfterEqualIdleRoundsAndOnceAllShardsAreClosed() {
+        func round(arrivals: Int = 0, isClosed: Bool = false) -> [PartObservation?] {
+            [0, arrivals].map {
+                PartObservation(
+                    version: .init(epoch: epoch(1), starts: 1, arrivals: $0), isIdle: true, isClosed: isClosed
+                )
+            }
+        }
+        var machine = RunTerminationMachine(home: 0)
+        let ending = RunTerminationMachine.Step.startRemainingSteps(round()[0]!.version)
+        let script: [([PartObservation?], RunTerminationMachine.Step)] = [
+            (round(), .crawl), (round(arrivals: 1), .crawl), (round(arrivals: 1), ending),
+            ([round()[0], nil], .crawl), (round(), .crawl), (round(), ending), (round(), .close),
+            (round(), .close),
+        ]
+        for (observed, step) in script {
+            let isOver = machine.observe(observed)
+            #expect(!isOver && machine.step == step)
+        }
+        let isOver = machine.observe(round(isClosed: true))
+        #expect(isOver)
+    }
+}

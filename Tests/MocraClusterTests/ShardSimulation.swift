@@ -1,0 +1,243 @@
+import MocraFastPath
+import MocraRaft
+
+@testable import MocraCluster
+@testable import MocraEngine
+
+/// One crawl on simulated nodes, with the real control state, journals, frontier, outbox and termination
+/// detection. Other nodes take steps in the middle of an append.
+///
+/// A zombie is a node whose lease has expired. It keeps its old view of the control state, and keeps
+/// committing and sending links.
+final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a whole simulation.
+    private final class Node {
+        var member: MemberID
+        var disk = MemoryStore()
+        var shards: [Int: (epoch: FencingToken, shard: SimulatedShard)] = [:]
+        var zombieView: ShardTable?
+        var isAccepting = true
+        /// In a call, during which it takes no other step.
+        var isBusy = false
+
+        init(_ member: MemberID) { self.member = member }
+    }
+
+    struct Violation: Error, CustomStringConvertible {
+        let description: String
+    }
+
+    /// Set to end the run after one idle round, which is wrong.
+    var trustsOneRound = false
+    private(set) var counts: [String: Int] = [:]
+    private let web: SimulatedWeb
+    private var random: RandomSource
+    private var control = ControlMachine()
+    private var nodes: [Node]
+    private var logs: [MemoryLog] = []
+    private var lastMember: MemberID
+    /// Requests that timed out, and that their receivers have yet to get.
+    private var delayed: [(receiver: Int, bytes: [UInt8])] = []
+    private var termination: RunTerminationMachine
+    private var round: [PartObservation?] = []
+    private var faultSteps: Int
+    private var isNested = false
+    private var violation: (any Error)?
+
+    init(seed: UInt64, nodes count: Int, shards: Int, pages: Int) {
+        (web, random, faultSteps) = (SimulatedWeb(pages: pages), RandomSource(seed: seed), pages * 8)
+        (nodes, lastMember) = ((1...MemberID(count)).map(Node.init), MemberID(count))
+        termination = RunTerminationMachine(home: ShardMap.home(ofRun: "run", count: shards))
+        logs = (0..<shards).map { _ in MemoryLog { [unowned self] in beforeAppend() } }
+        _ = control.apply(.shards(.create(count: shards, key: [])))
+        for node in nodes { renew(node) }
+    }
+
+    /// Runs until the coordinator declares the end, and checks the result.
+    func run() throws {
+        for _ in 0..<web.pages * 2_000 {
+            faultSteps -= 1
+            if faultSteps > 0, chance(0.06) { injectFault() }
+            if faultSteps == 0 { for node in nodes { recover(node) } }
+            step(pick(nodes))
+            if chance(0.2) { pick(logs).storeDelayedRecord() }
+            if chance(0.1), let (receiver, bytes) = delayed.popLast() { _ = deliver(bytes, to: receiver) }
+            if let violation { throw violation }
+            if chance(0.5), observeNextShard() { return try verify() }
+        }
+        throw Violation(description: "the run did not end")
+    }
+
+    /// Reads the journals as a new node would. Each page and each link must have counted exactly once.
+    private func verify() throws {
+        var ledger = LedgerCounts()
+        for (index, log) in logs.enumerated() {
+            let journal = ShardJournal(log, shard: index)
+            try journal.catchUp(toAtLeast: table.shards[index].sequence)
+            ledger = try ledger + SimulatedShard(journal, map(index), web).frontier.counts.ledger
+            if let own = owner(of: index)?.shard.journal, own.sequence == journal.sequence,
+                try own.contents() != journal.contents()
+            {
+                throw Violation(description: "the owner's copy of shard \(index) differs from the journal")
+            }
+            if log.offsets().lowerBound > 0 { counts["trimmed", default: 0] += 1 }
+        }
+        counts["handovers"] = table.handovers
+        guard ledger.done == web.pages, ledger.discovered == web.pages, ledger.duplicates == web.duplicates
+        else { throw Violation(description: "\(ledger); expected \(web.duplicates) duplicates") }
+    }
+
+    // MARK: Nodes
+
+    private func step(_ node: Node) {
+        guard !node.isBusy else { return }
+        node.isBusy = true
+        defer { node.isBusy = false }
+        let view = node.zombieView ?? table
+        node.shards = node.shards.filter {
+            view.shards[$0].epoch == $1.epoch && $1.shard.journal.failure == nil
+        }
+        let own = view.shards.indices.filter {
+            [view.shards[$0].owner, view.shards[$0].successor].contains(node.member)
+        }
+        guard let index = own.randomElement(using: &random) else { return }
+        do {
+            try step(node, index, view.shards[index])
+        } catch {
+            let failure =
+                node.shards.removeValue(forKey: index)?.shard.journal.failure ?? error as? JournalError
+            switch failure {
+            case .fenced: counts["fenced", default: 0] += 1
+            case .unavailable: break
+            case .damaged, .store, nil: violation = error
+            }
+        }
+    }
+
+    private func step(_ node: Node, _ index: Int, _ state: ControlShard) throws {
+        if state.owner == node.member, state.isSuccessorReady, node.zombieView == nil {
+            node.shards[index] = nil
+            _ = control.apply(.shards(.release(shard: index, member: node.member, epoch: state.epoch)))
+        } else if let shard = node.shards[index]?.shard {
+            if chance(0.3) { try shard.journal.snapshotStep() }
+            try chance(0.4) ? shard.crawlPage() : send(from: shard, on: node)
+        } else if node.zombieView == nil {
+            let journal = ShardJournal(logs[index], shard: index, local: node.disk)
+            try journal.catchUp(toAtLeast: state.sequence)
+            _ = control.apply(.shards(.ready(shard: index, member: node.member)))
+            guard
+                case .acquired(let epoch) = control.apply(
+                    .shards(.acquire(shard: index, member: node.member)))
+            else { return }
+            try journal.acquire(epoch)
+            _ = control.apply(.shards(.progress(shard: index, sequence: journal.sequence)))
+            let shard = try SimulatedShard(journal, map(index), web)
+            node.shards[index] = (epoch, shard)
+            try shard.seed()
+        }
+    }
+
+    private func send(from shard: SimulatedShard, on node: Node) throws {
+        for receiver in logs.indices.shuffled(using: &random) {
+            guard let batch = try shard.outbox.take(for: receiver) else { continue }
+            let bytes = LinkBatch.encode([batch])
+            if isFaulty(0.15) { delayed.append((receiver, bytes)) }
+            let isApplied = !isFaulty(0.1) && deliver(bytes, to: receiver, from: node) && !isFaulty(0.15)
+            return shard.outbox.finish(batch, isApplied: isApplied)
+        }
+    }
+
+    /// Any node that believes to own the shard may get it.
+    private func deliver(_ bytes: [UInt8], to index: Int, from sender: Node? = nil) -> Bool {
+        let believers = nodes.filter { $0.shards[index] != nil && (!$0.isBusy || $0 === sender) }
+        guard let node = believers.randomElement(using: &random), let shard = node.shards[index]?.shard else {
+            return false
+        }
+        let wasBusy = exchange(&node.isBusy, with: true)
+        defer { node.isBusy = wasBusy }
+        do {
+            try shard.receive(bytes)
+            return true
+        } catch {
+            if shard.journal.failure == .fenced { counts["fenced", default: 0] += 1 }
+            if shard.journal.failure == nil { violation = error }
+            node.shards[index] = nil
+            return false
+        }
+    }
+
+    /// Returns whether the run is over.
+    private func observeNextShard() -> Bool {
+        round.append(
+            owner(of: round.count).map { epoch, shard in
+                let version = PartObservation.Version(epoch: epoch, starts: 1, arrivals: shard.arrivals)
+                return PartObservation(version: version, isIdle: shard.isIdle, isClosed: true)
+            })
+        guard round.count == logs.count else { return false }
+        defer { round = [] }
+        return trustsOneRound ? round.allSatisfy { $0?.isIdle == true } : termination.observe(round)
+    }
+
+    // MARK: Faults
+
+    private func beforeAppend() -> MemoryLog.Fault? {
+        if !isNested, chance(0.3) {
+            isNested = true
+            if isFaulty(0.1) { expire(pick(nodes)) }
+            for _ in 0..<3 { step(pick(nodes)) }
+            isNested = false
+        }
+        return isFaulty(0.15) ? pick(MemoryLog.Fault.allCases) : nil
+    }
+
+    private func injectFault() {
+        let node = pick(nodes)
+        switch Int.random(in: 0..<7, using: &random) {
+        case 0: expire(node)
+        case 1: node.shards = [:]
+        case 2:
+            expire(node)
+            lastMember += 1
+            (node.member, node.disk, node.shards) = (lastMember, MemoryStore(), [:])
+            recover(node)
+        case 3 where node.zombieView == nil:
+            node.isAccepting = false
+            renew(node)
+        default: recover(node)
+        }
+    }
+
+    private func expire(_ node: Node) {
+        node.zombieView = node.zombieView ?? table
+        _ = control.apply(.expire(member: node.member, renewals: control.nodes[node.member]?.renewals ?? 0))
+    }
+
+    private func recover(_ node: Node) {
+        (node.zombieView, node.isAccepting) = (nil, true)
+        renew(node)
+    }
+
+    private func renew(_ node: Node) {
+        var profile = ControlNode.Profile(name: "n\(node.member)")
+        profile.shards = logs.count
+        _ = control.apply(
+            .renew(member: node.member, profile: profile, acceptsRuns: node.isAccepting, wallClockMs: 0))
+    }
+
+    // MARK: Helpers
+
+    private var table: ShardTable { control.shards! }
+
+    private func owner(of index: Int) -> (epoch: FencingToken, shard: SimulatedShard)? {
+        let state = table.shards[index]
+        let open = nodes.first { $0.member == state.owner }?.shards[index]
+        return open?.epoch == state.epoch && open?.shard.journal.failure == nil ? open : nil
+    }
+
+    private func map(_ index: Int) -> ShardMap { ShardMap(count: logs.count, own: index, run: "run") }
+
+    private func chance(_ share: Double) -> Bool { Double.random(in: 0..<1, using: &random) < share }
+
+    private func isFaulty(_ share: Double) -> Bool { faultSteps > 0 && chance(share) }
+
+    private func pick<Element>(_ elements: [Element]) -> Element { elements.randomElement(using: &random)! }
+}
