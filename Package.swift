@@ -238,6 +238,10 @@ let package = Package(
             name: "MocraClusterTests",
             dependencies: ["MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "TestSupport"],
             swiftSettings: swiftSettings),
+        // A node with compiled modules, for the cluster tests.
+        .executableTarget(
+            name: "ModuleNode", dependencies: ["MocraEngine", "MocraFastPath", "MocraNode"],
+            path: "Tests/ModuleNode", swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
             dependencies: ["MocraNode", "MocraCluster", "MocraEngine", "MocraFastPath", "TestSupport"],

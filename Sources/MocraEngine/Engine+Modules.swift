@@ -3,54 +3,46 @@
 import MocraFastPath
 
 extension Engine {
-    /// Lets each module prepare itself, one after the other.
+    /// Lets each module prepare itself.
     ///
-    /// Errors: `moduleStep`, the first that fails, or takes longer than a module may.
+    /// Errors: `moduleStep`, for the first that fails or takes longer than a module may.
     func preProcess(_ context: RunContext) async throws(EngineError) {
-        for module in context.modules {
-            guard let preProcess = module.preProcess else { continue }
-            let place = Self.place(of: module, context)
-            let failure = await Self.failure(context) { try await preProcess(place) }
-            if let failure { throw .moduleStep(module: module.name, step: "preProcess", reason: failure) }
-        }
+        let hooks = Self.hooks(context)
+        let error =
+            if let part = context.part { await part.node.preparation.preProcess(hooks) } else {
+                await hooks.preProcess()
+            }
+        if let error { throw error }
     }
 
-    /// Tells each module how the run ended. What fails is noted: the run is over.
+    /// Tells each module how the run ended. The end of one shard's engine is not the end of its run.
     func postProcess(_ context: RunContext, _ summary: inout RunSummary) async {
-        for module in context.modules {
-            guard let postProcess = module.postProcess else { continue }
-            let (place, ended) = (Self.place(of: module, context), summary)
-            guard let failure = await Self.failure(context, { try await postProcess(place, ended) }) else {
-                continue
-            }
-            summary.progress.notices.append(
-                RunNotice(
-                    url: "", kind: "module",
-                    message: "module \"\(module.name)\": postProcess failed: \(failure)"))
-        }
+        guard context.part == nil else { return }
+        summary.progress.notices += await Self.hooks(context).postProcess(summary)
     }
 
-    /// What went wrong; nil: nothing.
-    private static func failure(
-        _ context: RunContext, _ body: @escaping @Sendable () async throws -> Void
-    ) async -> String? {
-        let reason = await LaneWatch.result(withinMs: context.limits.moduleTimeoutMs) { () -> String in
-            do {
-                try await body()
-                return ""
-            } catch {
-                return "\(error)"
-            }
-        }
-        guard let reason else {
-            return "it did not return within \(HumanText.duration(ms: context.limits.moduleTimeoutMs))"
-        }
-        return reason.isEmpty ? nil : reason
+    /// Tells each module how a sharded run ended, in place of `run`. Returns the failures.
+    ///
+    /// - Parameter preparation: The node's. If it has had no shard of the run, the modules are prepared first.
+    package func postProcess(
+        _ summary: RunSummary, warnings: [CrawlWarning], _ options: RunOptions,
+        after preparation: RunPreparation
+    ) async throws(EngineError) -> [RunNotice] {
+        let cache = moduleCache(options)
+        let hooks = ModuleHooks(
+            modules: try begin(options, cache).0, run: summary.run, isResumed: true, cache: cache,
+            timeoutMs: configuration.crawler.moduleTurnMs)
+        if let error = await preparation.preProcess(hooks) { throw error }
+        var summary = summary
+        summary.progress.counters.warnings.add(contentsOf: warnings)
+        return await hooks.postProcess(summary)
     }
 
-    private static func place(of module: CompiledModule, _ context: RunContext) -> ModuleContext {
-        ModuleContext(
-            run: context.run, module: module.name, isResumed: context.politeness.restartedAt != nil,
-            moduleCache: context.cache)
+    /// A sharded run begins in its home shard.
+    private static func hooks(_ context: RunContext) -> ModuleHooks {
+        ModuleHooks(
+            modules: context.modules, run: context.run,
+            isResumed: context.politeness.restartedAt != nil || context.part?.shards.isHome == false,
+            cache: context.cache, timeoutMs: context.limits.moduleTimeoutMs)
     }
 }

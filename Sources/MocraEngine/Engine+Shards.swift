@@ -5,6 +5,7 @@ struct PartDesk: Sendable {
     let receive: @Sendable (LinkBatch) async throws(StoreError) -> Bool
     let startRemainingSteps: @Sendable () async -> Void
     let setPageCeiling: @Sendable (Int) -> Void
+    let respond: @Sendable ([UInt8]) async -> [UInt8]?
 }
 
 extension Engine {
@@ -28,6 +29,11 @@ extension Engine {
     /// Lets the shard begin pages until its total reaches `ceiling`.
     package func setPageCeiling(_ ceiling: Int) { currentDesk?.part?.setPageCeiling(ceiling) }
 
+    /// Serves another shard's `RunPart.Call`. Nil if the engine cannot now.
+    package func respond(to request: [UInt8]) async -> [UInt8]? {
+        await withDesk { await $0.part?.respond(request) } ?? nil
+    }
+
     static func partDesk<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> PartDesk? {
         guard context.part != nil, let durable = context.durable else { return nil }
         return PartDesk(
@@ -35,6 +41,11 @@ extension Engine {
             startRemainingSteps: { await startRemainingSteps(durable, lanes, context) },
             setPageCeiling: { ceiling in
                 if context.allowance?.setCeiling(ceiling) == true { for lane in lanes { lane.resume() } }
+            },
+            respond: { request in
+                await context.sessions.shardLogins?.respond(to: request) {
+                    await lanes[0].fetchForOtherShard($0)
+                }
             })
     }
 

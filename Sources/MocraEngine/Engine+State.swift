@@ -16,6 +16,8 @@ struct RunState: Sendable {
     let fetched: Int
     /// Nil for a store that is no directory.
     let board: LeaseBoard?
+    /// Set for a shard of a run with module code.
+    let crashWatch: CrashWatch?
     /// So long no host was asked by this run, at least. Units: milliseconds.
     let restedMs: Int
     /// As above.
@@ -48,6 +50,7 @@ struct RunState: Sendable {
         intake?.stop()
         retention?.cancel()
         await retention?.value
+        crashWatch?.close()
         // Partition 0 last, since the others write cookies through it.
         for partition in partitions.reversed() { await partition.writer.stop() }
         store.close()
@@ -57,6 +60,15 @@ struct RunState: Sendable {
 extension Engine {
     /// Connections per loop.
     func poolSize(loops: Int) -> Int { configuration.download.poolSize ?? PoolSize.automatic(loops: loops) }
+
+    /// The connections and workers of each lane. The shards on one loop divide that loop's.
+    func capacity(laneCount: Int, _ part: RunPart?) -> (poolSize: Int, workersMax: Int) {
+        let loops = part == nil ? laneCount : loopCount
+        let connections = poolSize(loops: loops)
+        let workers = min(connections, RunContext.workersLimit)
+        guard let part else { return (connections, workers) }
+        return (part.share(of: connections, loops: loops), part.share(of: workers, loops: loops))
+    }
 
     var loopCount: Int {
         guard configuration.node.ioThreads <= 0 else { return configuration.node.ioThreads }
@@ -165,7 +177,10 @@ extension Engine {
                 try await DeferredURLs(frontier: frontier).requeue(writer)
             }
             try await LostNodes(frontier)?.bury(writer)
-            let (board, restedMs) = try await board(opening, writer, frontier, laneCount, options.part)
+            let (board, restedMs, counted) = try await board(
+                opening, writer, frontier, laneCount, options.part)
+            let watchesCrashes = options.part != nil && options.needsOwnLoops
+            let crashWatch = watchesCrashes ? try await CrashWatch(writer, frontier, except: counted) : nil
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
             let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
@@ -181,7 +196,7 @@ extension Engine {
             return RunState(
                 store: store, names: names, opening: opening, partitions: partitions,
                 ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
-                restedMs: restedMs,
+                crashWatch: crashWatch, restedMs: restedMs,
                 intake: intake,
                 retention: Retention.begin(writer, frontier, configuration.store), sessions: sessions,
                 seedScope: seedScope)
@@ -195,13 +210,13 @@ extension Engine {
     private static let aliveMs: Int64 = 5_000
 
     /// Counts what the marks of the process before say, then begins a board of its own. With it, for how long
-    /// that process has been gone.
+    /// that process has been gone, and the marks that were counted.
     private func board(
         _ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore, _ laneCount: Int,
         _ part: RunPart?
-    ) async throws(StoreError) -> (LeaseBoard?, restedMs: Int) {
-        guard configuration.channel.backend == .rocksdb else { return (nil, 0) }
-        let path = part?.leaseBoardPath ?? configuration.node.dataDirectory + "/leases"
+    ) async throws(StoreError) -> (LeaseBoard?, restedMs: Int, counted: [[UInt8]]) {
+        guard configuration.channel.backend == .rocksdb else { return (nil, 0, []) }
+        let path = part?.node.leaseBoardPath ?? configuration.node.dataDirectory + "/leases"
         let remains = try LeaseBoard.remains(path)
         try await opening.countDeaths(remains, writer, frontier)
         let board = try LeaseBoard(
@@ -210,8 +225,9 @@ extension Engine {
         let now = WallClockInstant.now()
         board.beat(at: now)
         let goneMs = remains.aliveAt.map { now.milliseconds - $0.milliseconds - Self.aliveMs } ?? 0
-        // Another node may have had the shard until just now.
-        return (board, part == nil ? Int(max(0, goneMs)) : 0)
+        // Another node may have had the shard since this board was used.
+        let restedMs = part?.node.idleSince.milliseconds(to: .now()) ?? Int(max(0, goneMs))
+        return (board, restedMs, remains.epoch == opening.countedEpoch ? [] : remains.marks)
     }
 
     /// Starts to give the sinks what is committed.

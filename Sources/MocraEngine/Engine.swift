@@ -178,7 +178,7 @@ public final class Engine: Sendable {
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
             let downloader = try pool.downloader(
-                for: settings, isExclusive: options.needsOwnLoops, shard: options.part?.shards.own)
+                for: settings, isExclusive: options.needsOwnLoops, part: options.part)
             state.withLock { state in
                 (state.sharedParsers, state.loopSettings) = (downloader.parsers, settings)
                 state.fetchSlots = downloader.slots
@@ -371,7 +371,7 @@ public final class Engine: Sendable {
 
     // MARK: Wiring
 
-    private func begin(_ options: RunOptions, _ cache: ModuleCache) throws(EngineError) -> (
+    func begin(_ options: RunOptions, _ cache: ModuleCache) throws(EngineError) -> (
         [CompiledModule], [any Sink]
     ) {
         try state.withLock { state throws(EngineError) in
@@ -413,10 +413,7 @@ public final class Engine: Sendable {
             configuration, modules, options,
             robotsCache: archive == nil ? robotsCache(options, fetchRouter) : nil,
             restartedAt: state?.hostsLeftAt)
-        let poolSize =
-            options.part?.share(ofPool: poolSize(loops: loopCount), loops: loopCount)
-            ?? poolSize(loops: laneCount)
-        let workersMax = min(poolSize, RunContext.workersLimit)
+        let (poolSize, workersMax) = capacity(laneCount: laneCount, options.part)
         let frontierLimits = frontierLimits(
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots), workersMax: workersMax,
             poolSize: poolSize)
@@ -430,14 +427,16 @@ public final class Engine: Sendable {
                 ?? .inMemory(WorkflowKeeper()),
             limits: RunLimits(
                 configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits,
-                sharers: options.part?.sharers ?? 1),
+                sharers: options.part?.node.sharers ?? 1),
             politeness: politeness,
             urlRules: URLRules(
                 canonicalization: frontier.canonicalization,
                 seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
                 review: PageReview(
                     configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)),
-            sessions: RunSessions(modules, cookies: cookies),
+            sessions: RunSessions(
+                modules, cookies: cookies, part: options.part,
+                moduleTimeoutMs: configuration.crawler.moduleTurnMs),
             fetchRouter: fetchRouter, fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
                 events: bus, fieldWatch: FieldWatch(bus), isMetered: configuration.telemetry.metricsEnabled),
@@ -449,7 +448,9 @@ public final class Engine: Sendable {
             parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
             waitsForDecisions: options.waitsForDecisions, part: options.part,
-            allowance: options.part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
+            allowance: options.part == nil || pagesMax == nil
+                ? nil : PageAllowance(used: state?.fetched ?? 0),
+            crashWatch: state?.crashWatch
         )
     }
 

@@ -45,7 +45,7 @@ def test_a_crawl_survives_a_lost_disk_and_a_handover(lab: Lab) -> None:
 
 
 def check_dead_letters(nodes: list[Node], web: Web) -> None:
-    first, second, third = nodes
+    first, second, third = (nodes * 3)[:3]
     web.broken = {(host, 2) for host in range(web.hosts)}
     run = first.dispatch("pages")
     assert second.wait_for_run(run)["dead_letters"] == web.hosts
@@ -163,7 +163,10 @@ def test_runs_and_their_data_are_served_by_any_node(lab: Lab) -> None:
     check_limits(cluster.nodes, web)
     items = workflow_items(cluster.nodes)
     assert len(items) == 4 * web.hosts + 2
-    assert items == workflow_items([lab.node("alone", config).start()])
+
+    alone = [lab.node("alone", config).start()]
+    check_dead_letters(alone, web)
+    assert items == workflow_items(alone)
 
 
 if __name__ == "__main__":

@@ -311,8 +311,10 @@ typealias DeclaredNodes = [NodeKey: DeclaredNode]
 extension DeclaredNode {
     /// The node for a workflow; `nodes` are all of its module.
     func erased(_ nodes: DeclaredNodes) -> ErasedNode {
-        let parse = {
-            @Sendable (page: borrowing Response, context: ParseContext) async throws -> NodeOutput in
+        // With an inferred type, the closure would run on the global executor. Pages would then queue there
+        // ahead of the node's API and lease renewals.
+        let parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput = {
+            page, context in
             try self.parse(page, nodes, context)
         }
         let type = ObjectIdentifier(DeclaredNode.self)

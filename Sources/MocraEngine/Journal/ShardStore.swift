@@ -1,4 +1,4 @@
-import MocraFastPath
+package import MocraFastPath
 import Synchronization
 
 /// The rows of all runs in a shard that this node owns. One thread commits them, so the shard has one record
@@ -72,9 +72,9 @@ package final class ShardStore: RunStoreHost {
     // MARK: Hosts
 
     /// The politeness state that the shard's runs share. Its blocks are journalled, so that they also hold
-    /// for other runs on the next owner. Every host first waits its delay, since the last owner may just
-    /// have sent a request.
-    package func makeSharedHosts() throws(StoreError) -> SharedHosts {
+    /// for other runs on the next owner. Every host first waits its delay from `idleSince`, until when the
+    /// last owner may have sent requests.
+    package func makeSharedHosts(idleSince: LoopInstant) throws(StoreError) -> SharedHosts {
         let start = journal.keys.lowerBound + Array("block/".utf8)
         let (now, nowMs) = (LoopInstant.now(), WallClockInstant.now().milliseconds)
         var blocks: [String: LoopInstant] = [:]
@@ -97,7 +97,7 @@ package final class ShardStore: RunStoreHost {
             } then: { _ in
             }
         }
-        return SharedHosts(restartedAt: now, graceMs: SharedHostMachine.graceMs, blocks: blocks) {
+        return SharedHosts(restartedAt: idleSince, graceMs: SharedHostMachine.graceMs, blocks: blocks) {
             [writer] host, instant in
             let untilMs =
                 WallClockInstant.now().milliseconds + Int64(LoopInstant.now().milliseconds(to: instant)) + 1

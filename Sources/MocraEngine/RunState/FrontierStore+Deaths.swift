@@ -4,6 +4,15 @@
 import MocraFastPath
 
 extension FrontierStore {
+    func countDeath(of mark: LeaseMark, at moment: WallClockInstant, _ batch: inout StoreBatch)
+        throws(StoreError)
+    {
+        switch mark {
+        case .request(let key): try countDeath(of: key, at: moment, &batch)
+        case .task(let sequence): try countDeath(ofTask: sequence, at: moment, &batch)
+        }
+    }
+
     /// One more process ended while a module had this page. After `RunOpening.deathsMax` it is a dead letter.
     func countDeath(
         of key: FrontierKey, at moment: WallClockInstant, _ batch: inout StoreBatch

@@ -8,12 +8,15 @@ struct RemoteShards {
     var unwritten: [(receiver: Int, count: Int)] = []
     /// The sequence of the last row applied from each sender, as far as it has been read.
     var applied: [Int: UInt64] = [:]
+    /// The "key/" rows in the batch that is not written yet.
+    var unwrittenKeys: [URLFingerprint: Int] = [:]
 }
 
 /// Sends work to the shard that owns it, and applies what other shards send.
 ///
 /// ```
 /// meta row "applied/" sender: the sequence of its last row that was applied (8 bytes)
+/// meta row "key/" fingerprint (16 bytes): the shard that has the request with this idempotency key (1 byte)
 /// ```
 extension FrontierStore {
     /// Bounds the size of a row.
@@ -22,28 +25,60 @@ extension FrontierStore {
     // MARK: Sending
 
     /// Sends the URLs of other shards, and leaves this shard's with their keys.
+    ///
+    /// An idempotency key names the same request on every host. Such a request therefore goes to the shard of
+    /// its key first, which passes it on only if no other shard has one with that key.
+    ///
+    /// - Parameter areKeysChecked: The URLs come from the shards of their idempotency keys.
     func routeToShards(
-        _ found: inout [Found], _ keys: inout [Keys], parentLog: UInt64, _ batch: inout StoreBatch
-    ) {
-        guard let map = remote?.map else { return }
+        _ found: inout [Found], _ keys: inout [Keys], areKeysChecked: Bool, parentLog: UInt64,
+        _ batch: inout StoreBatch
+    ) throws(StoreError) {
+        guard let map = remote?.map, !areKeysChecked else { return }
+        // By shard, and then by shard again for those whose keys were checked here.
         var outgoing: [Int: [Found]] = [:]
         var localCount = 0
         for index in keys.indices {
-            let shard = map.shard(ofHostKey: keys[index].host)
+            var shard = map.shard(ofHostKey: keys[index].host)
+            var isChecked = false
+            // A refused request does not use up its key.
+            if let seen = keys[index].seen, seen.host != keys[index].host, found[index].refusal == nil {
+                isChecked = map.shard(ofHostKey: seen.host) == map.own
+                if !isChecked {
+                    shard = map.shard(ofHostKey: seen.host)
+                } else if try assign(key: seen.identity, to: shard, &batch) != shard {
+                    counts.ledger.duplicates += 1
+                    continue
+                }
+            }
             guard shard == map.own else {
-                outgoing[shard, default: []].append(found[index])
+                outgoing[isChecked ? map.count + shard : shard, default: []].append(found[index])
                 continue
             }
             if localCount < index { (found[localCount], keys[localCount]) = (found[index], keys[index]) }
             localCount += 1
         }
         keys.removeLast(keys.count - localCount)
-        for (shard, links) in outgoing {
+        for (line, links) in outgoing {
             for start in stride(from: 0, to: links.count, by: Self.linksPerRowMax) {
                 let row = Array(links[start...].prefix(Self.linksPerRowMax))
-                send(.links(row), count: row.count, to: shard, parentLog: parentLog, &batch)
+                send(
+                    .links(row), count: row.count, to: line % map.count, areKeysChecked: line >= map.count,
+                    parentLog: parentLog, &batch)
             }
         }
+    }
+
+    /// Gives an idempotency key to a shard, unless one has it already. Returns the one that has it.
+    private func assign(key: URLFingerprint, to shard: Int, _ batch: inout StoreBatch) throws(StoreError)
+        -> Int
+    {
+        let name = Array("key/".utf8) + LogRow.key(key.high) + LogRow.key(key.low)
+        if let holder = remote?.unwrittenKeys[key] { return holder }
+        if let holder = try store.value(.meta, name)?.first { return Int(holder) }
+        batch.put(.meta, name, [UInt8(shard)])
+        remote?.unwrittenKeys[key] = shard
+        return shard
     }
 
     /// False if this is the home shard, or the run has no shards.
@@ -68,14 +103,16 @@ extension FrontierStore {
     }
 
     private func send(
-        _ content: Transfer.Content, count: Int, to shard: Int, parentLog: UInt64, _ batch: inout StoreBatch
+        _ content: Transfer.Content, count: Int, to shard: Int, areKeysChecked: Bool = false,
+        parentLog: UInt64, _ batch: inout StoreBatch
     ) {
         var parentLog = parentLog
         if 1..<ShardMessage.remoteLogMin ~= parentLog, let own = remote?.map.own {
             parentLog += UInt64(own + 1) * ShardMessage.remoteLogMin
         }
+        let transfer = row(of: content, parentLog: parentLog)
         put(
-            ShardMessage.value(transfer: row(of: content, parentLog: parentLog)), count: count, to: shard,
+            ShardMessage.value(transfer: transfer, areKeysChecked: areKeysChecked), count: count, to: shard,
             &batch)
     }
 
@@ -99,8 +136,8 @@ extension FrontierStore {
             last = sequence
             switch message {
             case .origins(let origins, let module): putOrigins(origins, module: module, &batch)
-            case .work(let links, let steps, let parentLog):
-                let admission = try admit(links, parentLog: parentLog, &batch)
+            case .work(let links, let steps, let parentLog, let areKeysChecked):
+                let admission = try admit(links, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)
                 total.queued += admission.queued
                 total.newCount += admission.newCount
                 try accept(steps, parentLog: parentLog, &batch, &total)

@@ -5,6 +5,7 @@ extension FrontierStore {
     /// Call it after each batch is written.
     func batchWasWritten() {
         router.releaseClaims()
+        if remote?.unwrittenKeys.isEmpty == false { remote?.unwrittenKeys = [:] }
         guard let rows = remote?.unwritten, !rows.isEmpty else { return }
         remote?.outbox.committed(rows)
         remote?.unwritten = []

@@ -126,14 +126,15 @@ final class FrontierStore: @unchecked Sendable {
     ///
     /// Complexity: one batched read of the seen set.
     func admit(
-        _ found: [Found], known: Int = 0, parentLog: UInt64, _ batch: inout StoreBatch
+        _ found: [Found], known: Int = 0, areKeysChecked: Bool = false, parentLog: UInt64,
+        _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission {
         counts.ledger.duplicates += known
         var admission = Admission()
         guard !found.isEmpty else { return admission }
         defer { flush(&batch) }
         var (candidates, keys) = (found, found.map { Keys($0.candidate, layout) })
-        routeToShards(&candidates, &keys, parentLog: parentLog, &batch)
+        try routeToShards(&candidates, &keys, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)
         if !router.ownsEverything { route(&candidates, &keys, parentLog: parentLog, &batch, &admission) }
         seen.forgetWrittenRows(batch)
         var written = try seen.writtenRows(keys.compactMap(\.seen)).makeIterator()

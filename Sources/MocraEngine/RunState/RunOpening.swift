@@ -135,10 +135,7 @@ struct RunOpening {
         guard remains.epoch != 0, remains.epoch != countedEpoch else { return }
         try await writer.commit { batch throws(StoreError) in
             for mark in remains.marks.compactMap(LeaseMark.init) {
-                switch mark {
-                case .request(let key): try frontier.countDeath(of: key, at: .now(), &batch)
-                case .task(let sequence): try frontier.countDeath(ofTask: sequence, at: .now(), &batch)
-                }
+                try frontier.countDeath(of: mark, at: .now(), &batch)
             }
             var row = RowWriter()
             row.sortable(remains.epoch)

@@ -5,16 +5,19 @@ import MocraFastPath
 /// ```
 /// 1 (1 byte) | a `TransferRow`
 /// 2 (1 byte) | the module's first step | origins, each as text
+/// 3 (1 byte) | a `TransferRow` of links from the shard of their idempotency keys
 /// ```
 enum ShardMessage: Sendable {
-    case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64)
+    case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64, areKeysChecked: Bool)
     /// Origins of seed URLs, which receive a module's credentials.
     case origins([String], module: Int)
 
     /// A parent's log row from this number on is in another shard, which the bits above name.
     static let remoteLogMin: UInt64 = 1 << 48
 
-    static func value(transfer: [UInt8]) -> [UInt8] { [1] + transfer }
+    static func value(transfer: [UInt8], areKeysChecked: Bool) -> [UInt8] {
+        [areKeysChecked ? 3 : 1] + transfer
+    }
 
     static func value(origins: [String], firstStep: Int) -> [UInt8] {
         var writer = RowWriter()
@@ -28,12 +31,14 @@ enum ShardMessage: Sendable {
     init(_ value: [UInt8], for frontier: FrontierStore) throws(RowError) {
         var reader = unsafe RowReader(value.span.bytes)
         switch try reader.byte() {
-        case 1:
+        case 1, 3:
             let transfer = try TransferRow(try reader.part(value.count - 1))
             let links = try transfer.links.map { row, refusal throws(RowError) in
                 (try frontier.link(row), refusal)
             }
-            self = .work(links: links, steps: transfer.steps, parentLog: transfer.parentLog)
+            self = .work(
+                links: links, steps: transfer.steps, parentLog: transfer.parentLog,
+                areKeysChecked: value[0] == 3)
         case 2:
             let module = try frontier.modules.position(try reader.count()).module
             var origins: [String] = []

@@ -86,7 +86,7 @@ extension CrawlLane {
     /// The last pages of a page budget are still fetched.
     private var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
 
-    private static var cancellation: FetchError {
+    static var cancellation: FetchError {
         FetchError(
             kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled", isRetryable: false)
     }

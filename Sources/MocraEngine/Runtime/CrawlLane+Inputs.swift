@@ -9,7 +9,7 @@ extension CrawlLane {
         let module = context.modules[input.moduleIndex]
         let node = module.nodes[input.nodeIndex]
         context.telemetry.events.tell(.node(node.key, module: module.name))
-        deadlines.begin(.input(input, mark: mark(input)))
+        await beginCall(input)
         defer { if node.stream != nil, !workers.isAbandoned(LaneWorker.number) { streamEnded(input) } }
         do {
             let place = GenerateContext(
@@ -63,18 +63,23 @@ extension CrawlLane {
     {
         // What the engine takes is not the module's time.
         guard endCall() else { throw CancellationError() }
+        let wantsMore = await take(requests, of: input, lineages)
         // Whatever the module makes of an error, it does it in a turn.
-        defer { deadlines.begin(.input(input, mark: mark(input))) }
-        if isStopping || context.errorWatch.isHeld(input.moduleIndex) { throw CancellationError() }
-        guard await enqueue(requests, of: input, lineages, isLast: false) else {
-            throw CancellationError()
-        }
+        await beginCall(input)
+        if !wantsMore { throw CancellationError() }
+    }
+
+    /// Returns whether more requests are wanted.
+    private func take(_ requests: [Request], of input: StepInput, _ lineages: RequestLineages) async -> Bool {
+        guard !isStopping, !context.errorWatch.isHeld(input.moduleIndex),
+            await enqueue(requests, of: input, lineages, isLast: false)
+        else { return false }
         // Others fetch meanwhile, however few workers there may be.
         workers.streamingCount += 1
         pump()
         await context.coordinator.waitForRoom(outstandingMax: context.limits.bufferedURLsMax * peers.count)
         workers.streamingCount -= 1
-        if isStopping || !isWanted(input) { throw CancellationError() }
+        return !isStopping && isWanted(input)
     }
 
     /// Whether requests of an input may still be fetched in this process.
@@ -146,7 +151,12 @@ extension CrawlLane {
         }
     }
 
-    private func mark(_ input: StepInput) -> Int? {
-        input.task.flatMap { commitPath.mark(.task($0.sequence)) }
+    /// The calling worker hands an input to its module.
+    private func beginCall(_ input: StepInput) async {
+        var slot: Int?
+        if let task = input.task {
+            slot = await commitPath.mark(.task(task.sequence), deaths: input.deaths, on: self)
+        }
+        deadlines.begin(.input(input, mark: slot))
     }
 }

@@ -22,6 +22,7 @@ extension CrawlLane {
             switch await context.sessions.logins.turn(module) {
             case .signedIn(let number): return LoginTurn(number: number, isOwn: isOwn)
             case .yours:
+                guard await maySignIn(module: module) else { continue }
                 isOwn = await signIn(id, module)
                 if !isOwn { return nil }
             case .failed:
@@ -51,6 +52,7 @@ extension CrawlLane {
             do {
                 let headers = try await login.signIn(client)
                 guard endCall() else { return false }
+                await share(login: headers, module: module)
                 context.sessions.logins.ended(module, headers)
                 return true
             } catch {
@@ -70,7 +72,8 @@ extension CrawlLane {
     /// Nobody can sign in: the run ends, and what is queued stays for the next.
     func loginFailed(_ id: RequestID, _ reason: String) {
         let module = frontier.entry(id).payload.moduleIndex
-        if !isClosing {
+        // A shard that is handed over stops waiting for other shards, which is not the login's fault.
+        if !isClosing, !(isStopping && context.part != nil) {
             let name = context.modules[module].name
             context.coordinator.end(.failed(.moduleStep(module: name, step: "login", reason: reason)))
             stopRun()
@@ -87,22 +90,34 @@ extension CrawlLane {
         request.headers.append(HeaderField("Cache-Control", "no-store"))
         var pending = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
         while true {
-            statistics.counters.requests += 1
-            let begunAt = LoopInstant.now()
-            let download = try await self.fetch(
-                requestBuilder.request(for: pending, isPaced: false, isLogin: true), of: module,
-                requested: nil)
-            let response = Response(
-                download, pending: pending, depth: 0, fetchMs: begunAt.milliseconds(to: .now()),
-                fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
-            if let changes = context.sessions.takeCookies(response, module: module) {
-                commitPath.save(changes)
-            }
+            let response = try await send(loginRequest: pending)
             guard let target = response.redirectTarget, pending.redirectChain.count < answers.maxRedirects
             else { return response }
             pending = reviewer.redirect(
                 pending, sent: pending.request, status: response.status, to: target, &statistics)
         }
+    }
+
+    /// Sends one request of a login, through the shard of its host.
+    func send(loginRequest pending: PendingRequest) async throws(FetchError) -> Response {
+        let (module, begunAt) = (pending.moduleIndex, LoopInstant.now())
+        let shard = otherShard(for: pending.request.url)
+        let download: Download
+        if let shard {
+            download = try await fetch(pending, in: shard)
+        } else {
+            statistics.counters.requests += 1
+            download = try await fetch(
+                requestBuilder.request(for: pending, isPaced: false, isLogin: true), of: module,
+                requested: nil)
+        }
+        let response = Response(
+            download, pending: pending, depth: 0, fetchMs: begunAt.milliseconds(to: .now()),
+            fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
+        if shard == nil, let changes = context.sessions.takeCookies(response, module: module) {
+            commitPath.save(changes)
+        }
+        return response
     }
 
     /// How often a page is refused under logins of others before it counts as forbidden.

@@ -45,7 +45,7 @@ extension CrawlLane {
         var request = requestBuilder.request(for: pending, isPaced: frontier.isPaced(id))
         module.middleware?.send(&request, module.nodes[entry.payload.nodeIndex].key)
         // The author's code, which may end the process.
-        let slot = pending.request.downloader == nil ? nil : mark(pending)
+        let slot = pending.request.downloader == nil ? nil : await mark(pending)
         do throws(FetchError) {
             defer {
                 module.places?.leave()
@@ -363,7 +363,8 @@ extension CrawlLane {
         let parseContext = parseContext(id, at: response.fetchedAt, fetchMs: response.fetchMs)
         let output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
-        deadlines.begin(.page(id, record, mark: mark(pending), turn: turn))
+        let slot = await mark(pending)
+        deadlines.begin(.page(id, record, mark: slot, turn: turn))
         let begunAt = statistics.meter.parseStart()
         do {
             output = try await run(pending, work, response, parseContext, turn)
@@ -415,7 +416,8 @@ extension CrawlLane {
             statistics.note(url: pending.request.url.href, kind: failure.kind.rawValue, failure.message)
         }
         let node = context.modules[pending.moduleIndex].nodes[pending.nodeIndex]
-        deadlines.begin(.failure(id, record, mark: mark(pending)))
+        let slot = await mark(pending)
+        deadlines.begin(.failure(id, record, mark: slot))
         do {
             let output = try await node.handleFailure(
                 failure, pending.request, parseContext(id, at: record.at, fetchMs: record.fetchMs))

@@ -324,7 +324,10 @@ actor CrawlLane<Lane: DownloadLane> {
     // MARK: Module calls
 
     /// Marks a page as inside module code, until `endCall` or `CommitPath.clearMark`.
-    func mark(_ page: PendingRequest) -> Int? { page.place.flatMap { commitPath.mark(.request($0.key)) } }
+    func mark(_ page: PendingRequest) async -> Int? {
+        guard let place = page.place else { return nil }
+        return await commitPath.mark(.request(place.key), deaths: place.deaths, on: self)
+    }
 
     /// The calling worker's module has returned. False if it was too late, and its work was reassigned.
     func endCall() -> Bool {

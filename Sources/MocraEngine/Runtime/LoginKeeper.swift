@@ -38,8 +38,6 @@ final class LoginKeeper: Sendable {
     private let entries: Mutex<[Entry]>
     /// After so many that did not help none comes for a minute.
     private static let vainMax = 3
-    /// Sites lock accounts that sign in too often.
-    private static let loginsAMinute = 10
     private static let minuteMs = 60_000
 
     init(moduleCount: Int) { entries = Mutex(Array(repeating: Entry(), count: moduleCount)) }
@@ -92,7 +90,7 @@ final class LoginKeeper: Sendable {
             guard case .signedIn = entries[module].step, entries[module].number == number else { return true }
             let recent = entries[module].moments.filter { $0.milliseconds(to: now) < Self.minuteMs }
             let isVain = entries[module].vainCount >= Self.vainMax && !recent.isEmpty
-            guard !isVain, recent.count < Self.loginsAMinute else { return false }
+            guard !isVain, recent.count < LoginGrantMachine.loginsPerMinuteMax else { return false }
             entries[module].moments = recent
             entries[module].step = .out
             return true

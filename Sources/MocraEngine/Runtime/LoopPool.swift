@@ -37,6 +37,8 @@ package final class LoopPool: Sendable {
         let settings: Settings
         let set: LoopSet
         var isExclusive = false
+        /// The sharded run whose parts may all use an exclusive set.
+        var run: String?
         var runCount = 0
         /// No further run gets it.
         var isRetired = false
@@ -57,16 +59,20 @@ package final class LoopPool: Sendable {
     ///
     /// - Parameters:
     ///   - isExclusive: No other run uses the loops meanwhile.
-    ///   - shard: If set, the downloader has only the loop of this shard.
-    func downloader(for settings: Settings, isExclusive: Bool, shard: Int? = nil) throws(FetchError)
+    ///   - part: If set, the downloader has only the loop of this shard.
+    func downloader(for settings: Settings, isExclusive: Bool, part: RunPart? = nil) throws(FetchError)
         -> PooledDownloader
     {
         let entry = try state.withLock { state throws(FetchError) in
             let matches = state.entries.indices.filter { index in
                 !state.entries[index].isRetired && state.entries[index].settings == settings
             }
-            let busy = matches.last { state.entries[$0].runCount > 0 && !state.entries[$0].isExclusive }
-            let found = (isExclusive ? nil : busy) ?? matches.last { state.entries[$0].runCount == 0 }
+            let busy = matches.last { index in
+                let entry = state.entries[index]
+                guard entry.runCount > 0, entry.isExclusive == isExclusive else { return false }
+                return !isExclusive || part != nil && entry.run == part?.run
+            }
+            let found = busy ?? matches.last { state.entries[$0].runCount == 0 }
             if found == nil {
                 state.lastID += 1
                 state.entries.append(Entry(id: state.lastID, settings: settings, set: try LoopSet(settings)))
@@ -74,9 +80,10 @@ package final class LoopPool: Sendable {
             let index = found ?? state.entries.count - 1
             state.entries[index].runCount += 1
             state.entries[index].isExclusive = isExclusive
+            state.entries[index].run = part?.run
             return state.entries[index]
         }
-        return PooledDownloader(entry.set, shard: shard) { await self.release(entry.id) }
+        return PooledDownloader(entry.set, shard: part?.shards.own) { await self.release(entry.id) }
     }
 
     /// Stops the idle loops now, and the others when their last run ends. Later runs get new loops.

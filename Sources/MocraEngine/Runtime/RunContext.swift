@@ -37,6 +37,8 @@ struct RunContext: Sendable {
     let part: RunPart?
     /// Set for a shard of a run that has a page budget.
     let allowance: PageAllowance?
+    /// Set for a shard of a run with module code.
+    let crashWatch: CrashWatch?
 
     /// Whether lanes must start no new work for now.
     var isPaused: Bool { storage.isPaused || allowance?.usage.isBlocked == true }

@@ -48,7 +48,7 @@ public struct RunOptions: Sendable, Equatable {
     /// A module with the limits that it shares with other engines.
     func paced(_ module: CompiledModule, by download: DownloadConfiguration) -> CompiledModule {
         guard let part else { return module.paced(by: download, paces) }
-        return module.paced(by: download, part.limits, run: part.run)
+        return module.paced(by: download, part.node.limits, run: part.run)
     }
 
     public static func == (left: RunOptions, right: RunOptions) -> Bool {

@@ -1,3 +1,4 @@
+package import MocraFastPath
 import Synchronization
 
 /// Makes an engine crawl one shard of a run. It has one lane, sends the links of other shards to its outbox,
@@ -26,6 +27,29 @@ package final class RunPart: Sendable {
         package static let none: Spending = Spending(pages: .init(used: 0, ceiling: 0))
     }
 
+    /// Passes a request to `Engine.respond` in another shard of the run. Nil if no response came.
+    package typealias Call = @Sendable (_ shard: Int, _ request: [UInt8], _ timeoutMs: Int) async -> [UInt8]?
+
+    /// What the node provides.
+    package struct Node: Sendable {
+        /// The number of shards that share the node's memory and connections.
+        let sharers: Int
+        let limits: DividedLimits
+        let leaseBoardPath: String
+        /// No engine has sent a request for this part since then.
+        let idleSince: LoopInstant
+        let preparation: RunPreparation
+        let call: Call
+
+        package init(
+            sharers: Int, limits: DividedLimits, leaseBoardPath: String, idleSince: LoopInstant,
+            preparation: RunPreparation, call: @escaping Call
+        ) {
+            (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
+            (self.idleSince, self.preparation, self.call) = (idleSince, preparation, call)
+        }
+    }
+
     private struct Live {
         let coordinator: RunCoordinator
         let outbox: ShardOutbox
@@ -36,18 +60,11 @@ package final class RunPart: Sendable {
     package let shards: ShardMap
     package let run: String
     let store: any Store
-    /// The number of shards that share the node's memory and connections.
-    let sharers: Int
-    let limits: DividedLimits
-    let leaseBoardPath: String
+    let node: Node
     private let live: Mutex<Live?> = Mutex(nil)
 
-    package init(
-        run: String, _ shards: ShardMap, store: any Store, sharers: Int, limits: DividedLimits,
-        leaseBoardPath: String
-    ) {
-        (self.run, self.shards, self.store) = (run, shards, store)
-        (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
+    package init(run: String, _ shards: ShardMap, store: any Store, node: Node) {
+        (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
     }
 
     /// Nil until the engine has resumed the part's work.
@@ -78,8 +95,8 @@ package final class RunPart: Sendable {
         live.withLock { $0 = state }
     }
 
-    /// The connections that this part may keep busy, of the `poolSize` that its loop has.
-    func share(ofPool poolSize: Int, loops: Int) -> Int {
-        min(poolSize, max(64, poolSize / ((sharers + loops - 1) / loops)))
+    /// This part's share of its loop's connections or workers.
+    func share(of total: Int, loops: Int) -> Int {
+        min(total, max(64, total / ((node.sharers + loops - 1) / loops)))
     }
 }

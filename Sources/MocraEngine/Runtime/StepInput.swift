@@ -15,6 +15,8 @@ struct StepInput: Sendable {
     var origin: (page: PendingRequest, depth: Int, at: LoopInstant)?
     /// Its row, in a persistent run.
     var task: StoredTask.Place?
+    /// How often a process died while the step had it.
+    var deaths = 0
 }
 
 extension StepInput {
@@ -26,7 +28,7 @@ extension StepInput {
         self.init(
             moduleIndex: module, nodeIndex: node,
             value: try context.modules[module].nodes[node].decode(task.input), depth: task.depth,
-            parent: task.parent, laps: task.laps, task: place)
+            parent: task.parent, laps: task.laps, task: place, deaths: task.deaths)
         if let lineage = task.lineage {
             self.lineage = lineage
         } else if let place, task.laps > 0 || !(value is NoInput) {

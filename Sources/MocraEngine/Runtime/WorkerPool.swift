@@ -35,6 +35,11 @@ struct WorkerPool {
             hasMissedWake = true
             return
         }
+        add(start)
+    }
+
+    /// Starts a worker, whatever the limit.
+    mutating func add(_ start: (_ number: Int) -> Task<Void, Never>) {
         // It counts as running from now on, so that one event makes one worker.
         runningCount += 1
         tasks[nextNumber] = start(nextNumber)

@@ -92,16 +92,11 @@ struct ClusterControl: RunDispatcher {
         return ControlRun(sharded(RunRecord(order, id: Self.identifiers.next())), office)
     }
 
-    /// Spreads a new run over the shards, if there are any and it can be.
+    /// Spreads a new run over the shards, if there are any.
     private func sharded(_ new: RunRecord) -> RunRecord {
         var record = new
         let count = client.replica.read { $0.shards?.shards.count } ?? office.setup.configuration.raft.shards
-        guard count > 0 else { return record }
-        if let reason = office.reasonNotToShard(record) {
-            office.log(of: record).info("run \(record.id) will execute on one node, because \(reason)")
-        } else {
-            record.shards = count
-        }
+        if count > 0 { record.shards = count }
         return record
     }
 

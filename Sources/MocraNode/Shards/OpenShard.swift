@@ -21,6 +21,8 @@ actor OpenShard {
         var budget: ShardPoll.Budget?
         var end: PartEnd?
         var problem: String?
+        /// The shards whose links are being committed.
+        var senders: Set<Int> = []
         /// Why links are refused, by their sender.
         var refusals: [Int: String] = [:]
         var retryAt: LoopInstant = LoopInstant(nanoseconds: 0)
@@ -39,15 +41,22 @@ actor OpenShard {
     nonisolated let lease: LeaseDeadline = LeaseDeadline()
     private let context: ShardContext
     private let hosts: SharedHosts
+    /// A run without an engine has sent no request since then.
+    private var idleSince: LoopInstant
     private var parts: [String: Part] = [:]
     private var isClosing: Bool = false
 
-    init(_ index: Int, epoch: FencingToken, _ journal: ShardJournal, _ context: ShardContext)
+    /// - Parameter idleSince: No earlier owner has sent a request since then.
+    init(
+        _ index: Int, epoch: FencingToken, idleSince: LoopInstant, _ journal: ShardJournal,
+        _ context: ShardContext
+    )
         throws(StoreError)
     {
         (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
         store = try ShardStore(journal)
-        hosts = try store.makeSharedHosts()
+        hosts = try store.makeSharedHosts(idleSince: idleSince)
+        self.idleSince = idleSince
     }
 
     /// The engines that are running, by run.
@@ -120,10 +129,15 @@ actor OpenShard {
             return postpone(run.id, "its record cannot be decoded: upgrade this node", &part)
         }
         let owners = Set(context.table?.shards.compactMap { $0.successor ?? $0.owner } ?? [])
+        let node = RunPart.Node(
+            sharers: max(1, context.count / max(1, owners.count)), limits: context.shares.limits,
+            leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index),
+            idleSince: idleSince, preparation: context.preparation(of: run.id)
+        ) { [peers = ShardPeers(client: context.client), id = run.id] shard, request, timeoutMs in
+            await peers.send(EngineCall(run: id, shard: shard, request: request), timeoutMs: timeoutMs)
+        }
         let share = RunPart(
-            run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view,
-            sharers: max(1, context.count / max(1, owners.count)),
-            limits: context.shares.limits, leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index))
+            run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node)
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
@@ -133,6 +147,7 @@ actor OpenShard {
     }
 
     private func ended(_ session: PartSession, of id: String, _ result: PartSession.Result) {
+        idleSince = .now()
         guard var part = parts[id] else { return }
         defer { parts[id] = part }
         (part.session, part.activity) = (nil, session.part.activity)
@@ -173,9 +188,16 @@ actor OpenShard {
 
     // MARK: Requests from other shards and from coordinators
 
+    /// Nil until the run's engine has started here.
+    func engine(of id: String) -> Engine? { include(id) ? parts[id]?.engine : nil }
+
     /// Returns whether the links are committed.
     func receive(_ batch: LinkBatch) async -> Bool {
-        guard include(batch.run), let engine = parts[batch.run]?.engine else { return false }
+        // A sender repeats its batch after a timeout, and a slow shard must not collect the copies.
+        guard let engine = engine(of: batch.run),
+            parts[batch.run]?.senders.insert(batch.sender).inserted == true
+        else { return false }
+        defer { parts[batch.run]?.senders.remove(batch.sender) }
         do throws(StoreError) {
             let isApplied = try await engine.receive(batch)
             parts[batch.run]?.refusals[batch.sender] = nil

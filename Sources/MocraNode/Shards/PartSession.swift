@@ -65,7 +65,6 @@ final class PartSession: Sendable {
             let engine = try await office.engine(for: record, sinks: sinks)
             var options = await office.options(for: record)
             (options.part, options.lease, options.sharedHosts) = (part, lease, hosts)
-            options.needsOwnLoops = false
             let reason = state.withLock { state in
                 state.engine = engine
                 return state.stop

@@ -1,21 +1,9 @@
-// Which runs can be sharded, and whether this node can crawl a shard of one.
+// Whether this node can crawl a shard of a run, and how it tells modules that a sharded run has ended.
 
 import MocraCluster
 import MocraEngine
 
 extension RunOffice {
-    /// Why a run must execute on one node. Nil if it can be spread over the shards.
-    nonisolated func reasonNotToShard(_ record: RunRecord) -> String? {
-        guard middleware.isEmpty else { return "the node has middleware" }
-        for name in record.modules {
-            guard let module = setup.modules.first(where: { $0.name == name }) else {
-                return "the node that accepted it lacks module \(name)"
-            }
-            guard module.isDeclared else { return "module \(name) is written in Swift" }
-        }
-        return nil
-    }
-
     /// Why this node cannot crawl a shard of a run. As for placement, another version of a module counts
     /// once no live node has the run's own.
     nonisolated func missingModule(for run: ControlRun, in state: ControlMachine) -> String? {
@@ -29,5 +17,55 @@ extension RunOffice {
                 + " \(own.map { "version \($0)" } ?? "none"): give all nodes the same modules"
         }
         return nil
+    }
+
+    /// Calls the modules' `postProcess` with the totals of a run that has ended. Returns the failures.
+    func postProcess(_ record: RunRecord, after preparation: RunPreparation) async -> [String] {
+        let options = options(for: record)
+        guard options.needsOwnLoops, let run = record.identifier else { return [] }
+        let summary = RunSummary(run: run, outcome: record.outcome, progress: RunProgress(record.figures))
+        do {
+            return try await engine(for: record, sinks: [])
+                .postProcess(summary, warnings: record.figures.warnings ?? [], options, after: preparation)
+                .map { "\($0.kind): \($0.message)" }
+        } catch {
+            return ["module: postProcess was not called: \(error)"]
+        }
+    }
+}
+
+extension RunRecord {
+    /// As an engine reports it, to which a failed run is a cancelled one.
+    fileprivate var outcome: RunOutcome {
+        switch state {
+        case .completed: .completed
+        case .suspended: .suspended
+        case .limited: reason.flatMap(RunOutcome.Limit.init).map(RunOutcome.limited) ?? .stopped
+        case .cancelled, .failed: .cancelled
+        default: .stopped
+        }
+    }
+}
+
+extension RunProgress {
+    fileprivate init(_ figures: RunFigures) {
+        self.init()
+        (elapsedMs, suspended) = (figures.durationMs, figures.suspended)
+        (counters.pages, counters.requests, counters.retries) = (
+            figures.pages, figures.requests, figures.retries
+        )
+        (counters.items, counters.bytes) = (figures.items, figures.bytes)
+        for index in 0...5 {
+            counters.statusClasses[index] = figures.statusClasses[index == 0 ? "other" : "\(index)xx"] ?? 0
+        }
+        for (name, count) in figures.errors {
+            if let kind = ErrorKind(rawValue: name) { counters.errors[kind] = count }
+        }
+        for (name, count) in figures.skipped {
+            if let reason = SkipReason(rawValue: name) { skips[reason] = count }
+        }
+        let counts = figures.ledger
+        (ledger.discovered, ledger.done, ledger.queued) = (counts.discovered, counts.done, counts.queued)
+        (ledger.leased, ledger.filtered, ledger.dead) = (counts.leased, counts.filtered, counts.dead)
     }
 }

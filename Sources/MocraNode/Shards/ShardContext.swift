@@ -22,6 +22,8 @@ final class ShardContext: Sendable {
     let isPaused: Atomic<Bool> = Atomic(false)
     /// The hosts whose override has changed since the running engines were last told.
     private let changedHosts: Mutex<Set<String>> = Mutex([])
+    /// By run.
+    private let preparations: Mutex<[String: RunPreparation]> = Mutex([:])
     private let hasWarned: Atomic<Bool> = Atomic(false)
 
     /// Nil without `raft.shards`.
@@ -69,6 +71,19 @@ final class ShardContext: Sendable {
     }
 
     func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
+
+    func preparation(of run: String) -> RunPreparation {
+        preparations.withLock { all in
+            let preparation = all[run] ?? RunPreparation()
+            all[run] = preparation
+            return preparation
+        }
+    }
+
+    /// The modules of these runs are prepared again if the runs resume.
+    func forgetPreparations(where isOver: (String) -> Bool) {
+        preparations.withLock { $0 = $0.filter { !isOver($0.key) } }
+    }
 
     /// The file that marks the pages in module code, of one shard of a run.
     func leaseBoardPath(run: String, shard: Int) -> String {

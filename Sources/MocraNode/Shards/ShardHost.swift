@@ -29,7 +29,13 @@ actor ShardHost {
         loops = [
             ClusterMember.repeating { await self.tick() }, Task.detached { await self.context.courier.run() },
         ]
-        let local = context.office.setup.usedSinks.filter { ["jsonl", "csv", "warc"].contains($0.sink.type) }
+        let setup = context.office.setup
+        if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {
+            context.log.warning(
+                "a sharded run sees a different context.cache on each node: set cache.backend = \"raft_rocksdb\""
+            )
+        }
+        let local = setup.usedSinks.filter { ["jsonl", "csv", "warc"].contains($0.sink.type) }
         guard !local.isEmpty else { return }
         let names = local.map(\.name).joined(separator: ", ")
         context.log.warning(
@@ -74,6 +80,7 @@ actor ShardHost {
         }
         coordinate(active.filter { $0.owner == member })
         let ids = active.map(\.id)
+        context.forgetPreparations { id in context.client.replica.read { $0.runs[id]?.phase != .active } }
         for runner in runners { await runner.tick(as: member, activeRuns: ids) }
         await context.shares.update(as: member, active: active, busy: context.courier.busyRuns)
         guard cleanupAt <= .now() else { return }
@@ -172,10 +179,13 @@ actor ShardHost {
 
     // MARK: Calls from other nodes
 
-    /// An empty response stands for a request that cannot be decoded.
+    /// An empty response stands for a request that cannot be decoded or served.
     nonisolated func respond(to call: ShardPeers.Call, _ payload: [UInt8]) async -> [UInt8] {
         switch call {
         case .links: return await receive(LinkBatch.decode(payload) ?? [])
+        case .engine:
+            guard let call = EngineCall(payload), let shard = await shard(call.shard) else { return [] }
+            return await shard.engine(of: call.run)?.respond(to: call.request) ?? []
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))

@@ -10,6 +10,8 @@ struct ShardPeers: Sendable {
         case links = 1
         /// A `ShardPoll`, to which the response is a list of `ShardReport`s. Both are JSON.
         case poll = 2
+        /// An `EngineCall`.
+        case engine = 3
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -24,6 +26,15 @@ struct ShardPeers: Sendable {
         let receipts = try? await client.raft.call(member, payload, timeoutMs: Self.linksTimeoutMs)
         guard let receipts, receipts.count == batches.count else { return batches.map { _ in false } }
         return receipts.map { $0 == 1 }
+    }
+
+    /// Nil if the shard's engine did not respond.
+    func send(_ call: EngineCall, timeoutMs: Int) async -> [UInt8]? {
+        guard let owner = client.replica.read({ $0.shards?.shards[call.shard].owner }) else { return nil }
+        // The calling engine tries again.
+        let response = try? await client.raft.call(
+            owner, [Call.engine.rawValue] + call.bytes, timeoutMs: timeoutMs)
+        return response?.isEmpty == false ? response : nil
     }
 
     /// Returns a report for every shard. One whose owner does not respond is not open.
@@ -54,5 +65,27 @@ struct ShardPeers: Sendable {
         let payload = [Call.poll.rawValue] + (try JSONEncoder().encode(request))
         let response = try await client.raft.call(member, payload, timeoutMs: Self.pollTimeoutMs)
         return try JSONDecoder().decode([ShardReport].self, from: Data(response))
+    }
+}
+
+/// A request from one engine of a run to that of another shard.
+///
+/// ```
+/// shard (1 byte) | the run's id | 0 | request
+/// ```
+struct EngineCall: Sendable {
+    let run: String
+    let shard: Int
+    let request: [UInt8]
+
+    var bytes: [UInt8] { [UInt8(shard)] + run.utf8 + [0] + request }
+}
+
+extension EngineCall {
+    init?(_ bytes: [UInt8]) {
+        guard let shard = bytes.first, let end = bytes.dropFirst().firstIndex(of: 0) else { return nil }
+        self.init(
+            run: String(decoding: bytes[1..<end], as: UTF8.self), shard: Int(shard),
+            request: Array(bytes[(end + 1)...]))
     }
 }

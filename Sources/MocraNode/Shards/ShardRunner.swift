@@ -145,14 +145,18 @@ actor ShardRunner {
     }
 
     private func acquire(as member: MemberID, _ table: ShardTable) async throws {
+        // The last owner has released the shard or lost its lease, so hosts rest while this one catches up.
+        let startedAt = LoopInstant.now()
         let journal = try await catchUp(table)
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
         // From here on, an empty journal is known to have lost its records.
         try await context.client.send(.shards(.progress(shard: index, sequence: journal.sequence)))
-        shard = try OpenShard(index, epoch: epoch, journal, context)
-        if problem != nil { context.log.info("shard \(index) is available again") }
+        shard = try OpenShard(index, epoch: epoch, idleSince: startedAt, journal, context)
+        let again = problem == nil ? "" : " again"
+        context.log.info(
+            "shard \(index) is available\(again), after \(startedAt.milliseconds(to: .now())) ms")
         (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
         upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
     }

@@ -63,6 +63,8 @@ struct ShardedRun {
         }
         let end = end ?? completion
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
+        record.figures.notices += await context.office.postProcess(record, after: context.preparation(of: id))
+        context.forgetPreparations { $0 == id }
         record.endedAt = WallClockInstant.now().description
         while await !report(ControlRun.Phase(end.state)) {
             guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return }

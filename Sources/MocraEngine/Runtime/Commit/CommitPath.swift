@@ -85,7 +85,9 @@ protocol CommitPath: AnyObject {
 
     /// Marks work as inside module code, so that the next process can attribute a crash to it. Returns the
     /// slot for `clearMark`, or nil if nothing was marked.
-    func mark(_ mark: LeaseMark) -> Int?
+    ///
+    /// - Parameter deaths: The crashes that have been attributed to it so far.
+    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int?
 
     func clearMark(_ slot: Int)
 

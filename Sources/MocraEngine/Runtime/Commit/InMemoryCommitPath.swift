@@ -201,7 +201,7 @@ final class InMemoryCommitPath: CommitPath {
     func hasStoredURLs(host: String) -> Bool { false }
     func expedite(host: String, _ frontier: inout LaneFrontier) {}
     func save(_ cookies: CookieChanges) {}
-    func mark(_ mark: LeaseMark) -> Int? { nil }
+    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int? { nil }
     func clearMark(_ slot: Int) {}
     func stop() {}
 }

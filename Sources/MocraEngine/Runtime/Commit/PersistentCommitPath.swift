@@ -18,6 +18,8 @@ final class PersistentCommitPath: CommitPath {
     private var hosts: HostRecords
     private var submitted: SubmittedURLs
     private var leases: ModuleLeases?
+    /// The marks that are also in a shard's journal, by their slot.
+    private var watched: [Int: CrashWatch.Entry] = [:]
 
     init(_ durable: DurableRun, _ board: LeaseBoard?, lane: Int, _ context: RunContext) {
         self.context = context
@@ -295,9 +297,25 @@ final class PersistentCommitPath: CommitPath {
 
     func save(_ cookies: CookieChanges) { durable.note(cookies) }
 
-    func mark(_ mark: LeaseMark) -> Int? { leases?.take(mark) }
+    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int? {
+        guard let watch = context.crashWatch else { return leases?.take(mark) }
+        var entry: CrashWatch.Entry?
+        do throws(StoreError) {
+            entry = try await watch.add(mark, deaths: deaths, timeoutMs: context.limits.moduleTimeoutMs)
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
+        }
+        let slot = leases?.take(mark)
+        if let entry { if let slot { watched[slot] = entry } else { watch.remove(entry) } }
+        return slot
+    }
 
-    func clearMark(_ slot: Int) { leases?.give(back: slot) }
+    func clearMark(_ slot: Int) {
+        leases?.give(back: slot)
+        if !watched.isEmpty, let entry = watched.removeValue(forKey: slot) {
+            context.crashWatch?.remove(entry)
+        }
+    }
 
     func stop() { durable.outbox.letPass() }
 

@@ -1,0 +1,179 @@
+#!/usr/bin/env python3
+"""Modules written in Swift give the same results on one node and on the shards of three.
+
+usage: shard_modules.py MOCRA
+
+The nodes are the program ModuleNode, which must be beside MOCRA.
+"""
+
+import http.server
+import json
+import re
+import shutil
+import threading
+from pathlib import Path
+
+from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
+from sharding import NATS, sharded, wait_balanced
+
+HOSTS, PAGES = 12, 6
+# The site ends the first login after this many pages.
+LOGIN_PAGES = 20
+
+
+class Shop:
+    """Hosts with pages for the modules in Tests/ModuleNode. The last one also serves logins."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lock, self.port = threading.Lock(), free_port()
+        self.addresses = [f"127.2.0.{host + 1}" for host in range(HOSTS)]
+        self.reset()
+        shop = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+                host = shop.addresses.index(self.server.server_address[0])
+                with shop.lock:
+                    status, cookie, text = shop.respond(host, self.path, self.headers, body)
+                self.send_response(status)
+                if cookie:
+                    self.send_header("Set-Cookie", cookie)
+                self.send_header("Content-Type", "text/html")
+                self.send_header("Content-Length", str(len(text)))
+                self.end_headers()
+                self.wfile.write(text.encode())
+
+            do_POST = do_GET
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        servers = [http.server.ThreadingHTTPServer((address, self.port), Handler) for address in self.addresses]
+        for server in servers:
+            threading.Thread(target=server.serve_forever, args=[0.05]).start()
+            lab.callback(server.server_close)
+            lab.callback(server.shutdown)
+
+    def reset(self) -> None:
+        self.passwords: list[str] = []
+        self.orders: list[str] = []
+        self.token, self.served = "", 0
+
+    def url(self, host: int, path: str = "/") -> str:
+        return f"http://{self.addresses[host % HOSTS]}:{self.port}{path}"
+
+    def respond(self, host: int, path: str, headers: Config, body: str) -> tuple[int, str, str]:
+        """Returns a status, a cookie to set and a body."""
+        cookie = headers.get("Cookie", "")
+        if path == "/login":
+            self.passwords.append(body)
+            self.token = f"token{len(self.passwords)}"
+            return (200, f"sid={self.token}", self.token) if body == "right" else (403, "", "")
+        if path.startswith("/members/"):
+            if headers.get("Authorization") != f"Bearer {self.token}":
+                return 401, "", ""
+            if host == HOSTS - 1 and cookie != f"sid={self.token}":
+                return 401, "", ""
+            self.served += 1
+            self.token = "ended" if self.served == LOGIN_PAGES else self.token
+            return 200, "", self.page(host, path, "draft")
+        if path.startswith("/public/"):
+            return 200, "", self.page(host, path, "poison")
+        if path.startswith("/order/"):
+            self.orders.append(path)
+            return 200, "", f"<h1>{path}</h1>"
+        if path == "/basket":
+            return 200, "", f"<h1>{host} {cookie}</h1>"
+        return 200, f"basket={host}", f'<h1>{host}</h1><a href="/public/0">link</a>'
+
+    def page(self, host: int, path: str, odd_heading: str) -> str:
+        """Links to the next page, on the next host. One page of the site has the odd heading."""
+        folder, _, number = path.rpartition("/")
+        heading = odd_heading if (host, int(number)) == (0, PAGES - 1) else f"{host} {number}"
+        return f'<h1>{heading}</h1><a href="{self.url(host + 1, f"{folder}/{(int(number) + 1) % PAGES}")}">next</a>'
+
+    def launcher(self, lab: Lab) -> list[str]:
+        """Runs ModuleNode in place of the `mocra run FILE` that the harness appends."""
+        program = Path(lab.binary).with_name("ModuleNode")
+        if not program.exists():
+            raise Skip(f"{program} has not been built")
+        seeds = ",".join(self.url(host) for host in range(HOSTS))
+        return ["sh", "-c", 'SWIFT_BACKTRACE=enable=no exec "$0" "$4" "$1"', str(program), seeds]
+
+
+def start_cluster(lab: Lab, shop: Shop, config: Config | None = None) -> Cluster:
+    cluster = Cluster(lab, sharded(NATS(lab), 6, config or {}))
+    for _ in range(3):
+        cluster.add(prefix=shop.launcher(lab))
+    wait_balanced(cluster.start())
+    return cluster
+
+
+def crawl(nodes: list[Node], module: str) -> list[str]:
+    run = nodes[0].dispatch(module)
+    assert nodes[-1].wait_for_run(run).get("shards") == (6 if len(nodes) > 1 else None)
+    paths = [path for node in nodes for path in node.data.glob(f"runs/{run}/items.jsonl")]
+    return sorted(json.loads(line)["text"] for path in paths for line in path.read_text().splitlines())
+
+
+def page_headings() -> list[str]:
+    """Those of a folder, without the odd one."""
+    return [f"{host} {page}" for host in range(HOSTS) for page in range(PAGES) if (host, page) != (0, PAGES - 1)]
+
+
+def check_modules(nodes: list[Node], shop: Shop) -> None:
+    shop.reset()
+    assert crawl(nodes, "members") == sorted(page_headings())
+    assert shop.passwords == ["right"] * 2
+    hooks = [re.findall("^hook (.*)", node.log, re.MULTILINE) for node in nodes]
+    assert all(lines[0].startswith("preProcess") for lines in hooks), hooks
+    assert sorted(line for lines in hooks for line in lines) == [
+        f"postProcess completed items={HOSTS * PAGES - 1}",
+        "preProcess resumed=false",
+        *["preProcess resumed=true"] * (len(nodes) - 1),
+    ], hooks
+
+    shop.reset()
+    assert "login" in nodes[-1].wait_for_run(nodes[0].dispatch("locked-out"), "failed")["reason"]
+    assert shop.passwords == ["wrong"]
+
+    assert crawl(nodes, "pooled") == sorted(f"{host} basket={host}" for host in range(HOSTS))
+    assert crawl(nodes, "keyed") == sorted(shop.orders) == [f"/order/{order}" for order in range(3)]
+
+
+def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
+    shop = Shop(lab)
+    check_modules([lab.node("alone", prefix=shop.launcher(lab)).start()], shop)
+    check_modules(start_cluster(lab, shop).nodes, shop)
+
+
+def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
+    shop, postgres = Shop(lab), lab.postgres()
+    nodes = start_cluster(lab, shop, {"sinks": [postgres.sink()]}).nodes
+    run, crashes = nodes[0].dispatch("poisoned"), []
+
+    def is_over() -> bool:
+        for node in nodes:
+            if not node.is_running:
+                crashes.append(node)
+                # Like any other node that takes the shard, it then knows only what the journal says.
+                shutil.rmtree(node.data / "shard-cache")
+                node.start(wait=False)
+        return len(crashes) > 4 or nodes[0].run(run)["state"] == "completed"
+
+    wait_until("the run to end", is_over, timeout=180)
+    assert len(crashes) == 4
+    [letter] = nodes[1].get("/dlq/messages")["messages"]
+    assert (letter["url"], letter["kind"]) == (shop.url(0, f"/public/{PAGES - 1}"), "poison"), letter
+    expected = page_headings() + [str(host) for host in range(HOSTS)]
+    assert sorted(postgres.query("SELECT item->>'text' FROM items")) == sorted(expected)
+
+
+if __name__ == "__main__":
+    main(
+        [
+            test_modules_work_alike_on_one_node_and_on_three,
+            test_a_page_that_crashes_every_node_becomes_a_dead_letter,
+        ]
+    )
