@@ -20,6 +20,8 @@ struct CrashPlan: Sendable {
     var hasAllOutputs = false
     /// Prints how far it is.
     var tells = false
+    /// Nil for the default, which depends on the machine.
+    var loops = ProcessInfo.processInfo.environment["MOCRA_CRASH_LOOPS"]
 }
 
 /// When the process dies.
@@ -75,7 +77,9 @@ final class CrashHarness: Sendable {
     /// Crawls and kills as planned, lets the crawl complete, and checks everything.
     func run() async throws {
         var random = SeededRandom(seed: plan.seed)
-        print("crash: \(plan.pages) pages, \(plan.kills) kills, seed \(plan.seed)")
+        print(
+            "crash: \(plan.pages) pages, \(plan.kills) kills, seed \(plan.seed), loops \(plan.loops ?? "default")"
+        )
         for number in 0..<plan.kills {
             let moment = moment(number, using: &random)
             let start = monotonicNanoseconds()
@@ -107,7 +111,7 @@ final class CrashHarness: Sendable {
             "-o", crawl.output, "--resume", crawl.state, "--allow-private", "--delay", "\(plan.delayMs)",
             "--concurrency", "8", "--quiet", "--json",
         ] + (plan.hasAllOutputs ? Self.otherOutputs.flatMap { ["-o", crawl.place + "/" + $0] } : [])
-            + (plan.fillsDisk ? ["--disk-reserve", "0"] : [])
+            + (plan.fillsDisk ? ["--disk-reserve", "0"] : []) + (plan.loops.map { ["--loops", $0] } ?? [])
     }
 
     /// The kills are spread over the crawl; of ten, two fall into the start of a process, one follows the

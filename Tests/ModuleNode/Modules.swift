@@ -110,6 +110,6 @@ struct Poisoned: Spider {
 
 struct DropDrafts: Middleware {
     func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict {
-        item["text"]?.string == "draft" ? .drop : .keep
+        item["text"]?.text == "draft" ? .drop : .keep
     }
 }
