@@ -43,7 +43,7 @@ extension Engine {
                 if context.allowance?.setCeiling(ceiling) == true { for lane in lanes { lane.resume() } }
             },
             respond: { request in
-                await context.sessions.shardLogins?.respond(to: request) {
+                await context.shardCalls?.respond(to: request) {
                     await lanes[0].fetchForOtherShard($0)
                 }
             })
@@ -74,6 +74,14 @@ extension Engine {
         for case (_, .origins(let origins, let module)) in messages {
             coordinator.addStartOrigins(Set(origins), module: module)
         }
+        for index in messages.indices {
+            guard case .work(let links, let steps, let log, let areKeysChecked) = messages[index].message,
+                links.contains(where: context.isInExtendedScope)
+            else { continue }
+            messages[index].message = .work(
+                links: await lanes[0].reconsider(links), steps: steps, parentLog: log,
+                areKeysChecked: areKeysChecked)
+        }
         do throws(StoreError) {
             let started = try await durable.receive(messages, from: batch.sender)
             begin(started.map { ($0.task, $0.place) }, lanes, context)
@@ -98,5 +106,25 @@ extension Engine {
             context.coordinator.removeOutstanding(1)
         }
         _ = await durable.counts()
+    }
+}
+
+extension RunContext {
+    /// A seed's redirect extends the scope only in its own shard, so others refuse links to its target.
+    fileprivate func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
+        link.refusal == .scope
+            && urlRules.seedScope?.allows(link.candidate.url, module: link.candidate.payload.moduleIndex)
+                == true
+    }
+}
+
+extension CrawlLane {
+    fileprivate func reconsider(_ links: [FrontierStore.Found]) -> [FrontierStore.Found] {
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        return links.map { link in
+            guard context.isInExtendedScope(link) else { return link }
+            let candidate = builder.candidate(link.candidate.payload, depth: link.candidate.depth)
+            return (candidate, frontier.refusal(of: candidate))
+        }
     }
 }

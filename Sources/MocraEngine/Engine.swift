@@ -434,9 +434,7 @@ public final class Engine: Sendable {
                 seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
                 review: PageReview(
                     configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)),
-            sessions: RunSessions(
-                modules, cookies: cookies, part: options.part,
-                moduleTimeoutMs: configuration.crawler.moduleTurnMs),
+            sessions: RunSessions(modules, cookies: cookies),
             fetchRouter: fetchRouter, fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
                 events: bus, fieldWatch: FieldWatch(bus), isMetered: configuration.telemetry.metricsEnabled),
@@ -450,7 +448,8 @@ public final class Engine: Sendable {
             waitsForDecisions: options.waitsForDecisions, part: options.part,
             allowance: options.part == nil || pagesMax == nil
                 ? nil : PageAllowance(used: state?.fetched ?? 0),
-            crashWatch: state?.crashWatch
+            crashWatch: state?.crashWatch,
+            shardCalls: options.part.map { ShardCalls($0, modules.count, configuration.crawler) }
         )
     }
 

@@ -50,7 +50,7 @@ struct HostAndPort {
         self.port = Int(port)
         if name.hasPrefix("["), name.hasSuffix("]") {
             host = String(name.dropFirst().dropLast())
-            var address = in6_addr()
+            var address = [UInt8](repeating: 0, count: 16)
             guard unsafe inet_pton(AF_INET6, host, &address) == 1 else { return nil }
         } else {
             host = String(name)

@@ -26,7 +26,7 @@ public struct Response: ~Copyable, Sendable {
     /// Why its URL ends with an error although it was answered (`redirect_loop`); nil otherwise.
     public internal(set) var failure: FetchFailure?
 
-    private let download: Download
+    let download: Download
     let facts = FactsMemory()
     private let robotsPolicy: PageRobotsPolicy
 

@@ -8,11 +8,12 @@ extension CrawlLane {
     /// - Parameters:
     ///   - page: Nil for a login or a robots.txt.
     ///   - module: Nil for a robots.txt.
+    ///   - seat: Nil for the run's own.
     func fetch(
-        _ request: FetchRequest, for page: Request? = nil, of module: Int?,
+        _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
-        let seat = context.politeness.sharedHosts
+        let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || !context.fetchSlots.isEmpty else {
             return try await context.fetchRouter.fetch(
                 request, for: page, of: module, on: lane, requested: requested

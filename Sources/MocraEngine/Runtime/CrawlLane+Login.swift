@@ -104,7 +104,8 @@ extension CrawlLane {
         let shard = otherShard(for: pending.request.url)
         let download: Download
         if let shard {
-            download = try await fetch(pending, in: shard)
+            let timeoutMs = pending.request.timeoutMs ?? context.limits.moduleTimeoutMs
+            download = try await fetch(ShardCalls.login(pending), in: shard, timeoutMs: timeoutMs)
         } else {
             statistics.counters.requests += 1
             download = try await fetch(

@@ -47,8 +47,7 @@ extension CrawlLane {
         var found = RobotsAnswer()
         var isShareable = false
         do throws(FetchError) {
-            let download = try await fetch(
-                robotsRequest(ticket), of: nil, requested: departure(of: ticket))
+            let download = try await download(ticket)
             statistics.inFlight -= 1
             context.archive?.add(download, robotsRequest(ticket))
             frontier.robotsFetchEnded(
@@ -84,6 +83,25 @@ extension CrawlLane {
         }
     }
 
+    /// A redirect can lead to a host of another shard.
+    private func download(_ ticket: RobotsTicket) async throws(FetchError) -> Download {
+        guard let shard = otherShard(for: ticket.url) else {
+            return try await fetch(robotsRequest(ticket), of: nil, requested: departure(of: ticket))
+        }
+        return try await fetch(
+            .robots(url: ticket.url.href), in: shard, timeoutMs: context.limits.frontier.robotsTimeoutMs)
+    }
+
+    /// It takes turns at the host as another run would, which keeps the host's delay.
+    func fetchRobotsForOtherShard(_ url: WebURL) async throws(FetchError) -> Download {
+        let seat = context.politeness.sharedHosts.map { SharedHostsSeat($0.hosts) }
+        let download = try await fetch(robotsRequest(url), of: nil, seat: seat, requested: nil)
+        if let waitMs = Self.retryAfterMs(download.status, download.header("retry-after")) {
+            hold(url, forMs: waitMs, from: .now())
+        }
+        return download
+    }
+
     /// Reports a failure of robots.txt that keeps the crawl from an origin.
     private func warn(
         of step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, reason: @autoclosure () -> String
@@ -116,12 +134,16 @@ extension CrawlLane {
     }
 
     private func robotsRequest(_ ticket: RobotsTicket) -> FetchRequest {
-        let url = ticket.url
-        var request = FetchRequest(url)
-        if !ticket.cookies.isEmpty, url.origin == ticket.home.origin {
+        var request = robotsRequest(ticket.url)
+        if !ticket.cookies.isEmpty, ticket.url.origin == ticket.home.origin {
             request.headers.append(
                 HeaderField("Cookie", ticket.cookies.values.sorted().joined(separator: "; ")))
         }
+        return request
+    }
+
+    private func robotsRequest(_ url: WebURL) -> FetchRequest {
+        var request = FetchRequest(url)
         request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         // As for a page: a second request in a row would come without the host's delay.
         request.resendsOverFreshConnection = !frontier.isPaced(hostOf: url)

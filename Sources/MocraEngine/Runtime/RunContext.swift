@@ -39,6 +39,8 @@ struct RunContext: Sendable {
     let allowance: PageAllowance?
     /// Set for a shard of a run with module code.
     let crashWatch: CrashWatch?
+    /// Set with `part`.
+    let shardCalls: ShardCalls?
 
     /// Whether lanes must start no new work for now.
     var isPaused: Bool { storage.isPaused || allowance?.usage.isBlocked == true }

@@ -5,20 +5,15 @@ struct RunSessions: Sendable {
     /// Nil if no module has sessions.
     let cookies: SessionCookies?
     let logins: LoginKeeper
-    /// Nil unless the engine crawls one shard of the run.
-    let shardLogins: ShardLogins?
 
     private let modules: [CompiledModule]
     /// By module. Nil for a module with one session or none.
     private let pools: [SessionPoolKeeper?]
 
-    init(_ modules: [CompiledModule], cookies: SessionCookies?, part: RunPart?, moduleTimeoutMs: Int) {
+    init(_ modules: [CompiledModule], cookies: SessionCookies?) {
         self.modules = modules
         self.cookies = cookies
         logins = LoginKeeper(moduleCount: modules.count)
-        shardLogins = part.map {
-            ShardLogins($0, moduleCount: modules.count, moduleTimeoutMs: moduleTimeoutMs)
-        }
         pools = SessionPoolKeeper.all(of: modules, cookies)
     }
 

@@ -2,18 +2,25 @@ import FoundationEssentials
 import MocraFastPath
 import Synchronization
 
-/// What the shards of a run tell each other about logins. The run's home shard decides who signs in, and each
-/// request of a login is sent by the shard of its host, which also stores its cookies.
+/// The calls between the engines of a run's shards. The home shard decides who signs in for a module. A
+/// request for a login or a redirected robots.txt is sent by the shard of its host.
 ///
 /// Isolation: any thread.
-final class ShardLogins: Sendable {
+final class ShardCalls: Sendable {
     typealias Session = LoginGrantMachine.Session
 
     enum Call: Codable {
         case request(module: Int, shard: Int, expired: UInt64?)
         case signedIn(module: Int, Session)
         /// The request is a `FrontierRow`.
-        case fetch(module: Int, request: Data)
+        case login(module: Int, request: Data)
+        case robots(url: String)
+    }
+
+    /// A request to send for another shard.
+    enum Fetch: Sendable {
+        case login(PendingRequest)
+        case robots(WebURL)
     }
 
     enum Reply: Codable {
@@ -33,10 +40,11 @@ final class ShardLogins: Sendable {
     /// The session that this shard uses, by module.
     private let used: Mutex<[Int: UInt64]> = Mutex([:])
 
-    /// - Parameter moduleTimeoutMs: How long one attempt to sign in may take.
-    init(_ part: RunPart, moduleCount: Int, moduleTimeoutMs: Int) {
+    init(_ part: RunPart, _ moduleCount: Int, _ crawler: CrawlerConfiguration) {
         (shards, send) = (part.shards, part.node.call)
-        grants = Mutex(Array(repeating: LoginGrantMachine(grantMs: 4 * moduleTimeoutMs), count: moduleCount))
+        // A login has three attempts.
+        let machine = LoginGrantMachine(grantMs: 4 * crawler.moduleTurnMs)
+        grants = Mutex(Array(repeating: machine, count: moduleCount))
     }
 
     /// Asks for a session other than the one that this shard has used so far.
@@ -56,7 +64,7 @@ final class ShardLogins: Sendable {
     }
 
     /// Serves another shard's call. Nil if it cannot be served now.
-    func respond(to bytes: [UInt8], fetch: (PendingRequest) async -> Reply?) async -> [UInt8]? {
+    func respond(to bytes: [UInt8], fetch: (Fetch) async -> Reply?) async -> [UInt8]? {
         let modules = grants.withLock { $0.indices }
         var reply: Reply?
         // A call from a node with another version gets no reply, as if this shard were unavailable.
@@ -67,20 +75,23 @@ final class ShardLogins: Sendable {
         case .signedIn(let module, let session) where modules ~= module:
             grants.withLock { $0[module].signedIn(session, at: .now()) }
             reply = .done
-        case .fetch(let module, let row) where modules ~= module:
+        case .login(let module, let row) where modules ~= module:
             guard let request = Self.request(in: Array(row)) else { return nil }
-            reply = await fetch(
-                PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil))
+            let pending = PendingRequest(request: request, moduleIndex: module, nodeIndex: 0, parent: nil)
+            reply = await fetch(.login(pending))
+        case .robots(let href):
+            // The caller has serialized a URL.
+            if let url = try? WebURL(href) { reply = await fetch(.robots(url)) }
         default: break
         }
         // Encoding cannot fail.
         return reply.flatMap { try? Array(JSONEncoder().encode($0)) }
     }
 
-    static func fetch(_ pending: PendingRequest) -> Call {
+    static func login(_ pending: PendingRequest) -> Call {
         var writer = RowWriter()
         FrontierRow(node: 0, depth: 0, priority: 0, request: pending.request).write(to: &writer)
-        return .fetch(module: pending.moduleIndex, request: Data(writer.bytes))
+        return .login(module: pending.moduleIndex, request: Data(writer.bytes))
     }
 
     private static func request(in row: [UInt8]) -> Request? {
@@ -89,15 +100,15 @@ final class ShardLogins: Sendable {
     }
 }
 
-extension ShardLogins.Reply {
-    init(_ response: borrowing Response) {
-        guard response.bodyBytes <= ShardLogins.bodyBytesMax else {
-            let message = "a response for a login exceeds \(HumanText.bytes(ShardLogins.bodyBytesMax))"
+extension ShardCalls.Reply {
+    init(_ response: borrowing Download) {
+        guard response.bodyBytes <= ShardCalls.bodyBytesMax else {
+            let message = "a response for a login exceeds \(HumanText.bytes(ShardCalls.bodyBytesMax))"
             self.init(
                 FetchError(kind: .internal, code: "LOGIN_TOO_LARGE", message: message, isRetryable: false))
             return
         }
-        var headers: [ShardLogins.Session.Field] = []
+        var headers: [ShardCalls.Session.Field] = []
         response.forEachHeader { headers.append(.init(name: $0, value: $1)) }
         let body = response.withBody { unsafe $0.withUnsafeBytes { unsafe Data($0) } }
         self = .response(
@@ -110,7 +121,7 @@ extension ShardLogins.Reply {
             isRetryable: error.isRetryable)
     }
 
-    /// The result of a `fetch` call.
+    /// The result of a `Fetch`.
     func download() throws(FetchError) -> Download {
         switch self {
         case .response(let status, let headers, let body, let isTruncated):
@@ -124,7 +135,7 @@ extension ShardLogins.Reply {
                 isRetryable: isRetryable)
         case .decision, .done:
             throw FetchError(
-                kind: .internal, code: "LOGIN_REPLY", message: "another node sent an invalid reply",
+                kind: .internal, code: "SHARD_REPLY", message: "another node sent an invalid reply",
                 isRetryable: false)
         }
     }

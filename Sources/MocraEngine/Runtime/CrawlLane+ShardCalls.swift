@@ -1,4 +1,4 @@
-// A lane's calls to other shards for a login, and the login requests that it sends for them.
+// A lane's calls to other shards, and the requests that it sends for them.
 
 import MocraFastPath
 
@@ -8,7 +8,7 @@ extension CrawlLane {
     /// Waits until this shard may sign in, and returns true. Otherwise it ends this shard's turn, with
     /// another shard's login, or with none because the lane is stopping.
     func maySignIn(module: Int) async -> Bool {
-        guard let shared = context.sessions.shardLogins else { return true }
+        guard let shared = context.shardCalls else { return true }
         let request = shared.request(module: module)
         while let reply = await call(shared.shards.home, request, timeoutMs: Self.decisionTimeoutMs) {
             switch reply {
@@ -26,8 +26,8 @@ extension CrawlLane {
 
     /// Passes this shard's login to the home shard.
     func share(login headers: [HeaderField], module: Int) async {
-        guard let shared = context.sessions.shardLogins else { return }
-        let session = ShardLogins.Session(
+        guard let shared = context.shardCalls else { return }
+        let session = ShardCalls.Session(
             id: .random(in: 0...UInt64.max), headers: headers.map { .init(name: $0.name, value: $0.value) })
         shared.use(session, module: module)
         _ = await call(
@@ -36,32 +36,34 @@ extension CrawlLane {
 
     /// The shard that must send a request, unless it is this one.
     func otherShard(for url: WebURL) -> Int? {
-        guard let shards = context.sessions.shardLogins?.shards else { return nil }
+        guard let shards = context.shardCalls?.shards else { return nil }
         let shard = ShardMap.shard(ofHost: url.host, count: shards.count)
         return shard == shards.own ? nil : shard
     }
 
-    /// Lets another shard send a request of a login. The wait does not count towards the module's time.
-    func fetch(_ pending: PendingRequest, in shard: Int) async throws(FetchError) -> Download {
+    /// Lets another shard send a request. The wait does not count towards the time of a module's login.
+    ///
+    /// - Parameter timeoutMs: That of the request itself.
+    func fetch(_ request: ShardCalls.Call, in shard: Int, timeoutMs: Int) async throws(FetchError) -> Download
+    {
         let moduleCall = deadlines.end()
         defer { if let moduleCall { deadlines.begin(moduleCall) } }
-        let timeoutMs = SharedHosts.loginMsMax + (pending.request.timeoutMs ?? context.limits.moduleTimeoutMs)
-        guard let reply = await call(shard, ShardLogins.fetch(pending), timeoutMs: timeoutMs) else {
+        guard let reply = await call(shard, request, timeoutMs: SharedHosts.loginMsMax + timeoutMs) else {
             throw Self.cancellation
         }
         return try reply.download()
     }
 
-    /// Sends a request of another shard's login. Nil if this lane stops first.
+    /// Sends a request for another shard. Nil if this lane stops first.
     ///
-    /// It gets a worker beyond the limit, because all the others may be waiting for that login.
-    func fetchForOtherShard(_ pending: PendingRequest) async -> ShardLogins.Reply? {
+    /// It gets a worker beyond the limit, because all the others may be waiting for that shard's login.
+    func fetchForOtherShard(_ request: ShardCalls.Fetch) async -> ShardCalls.Reply? {
         guard !isStopping else { return nil }
         context.coordinator.began()
         return await withCheckedContinuation { continuation in
             workers.add { number in
                 Task {
-                    let reply = await LaneWorker.$number.withValue(number) { await self.reply(to: pending) }
+                    let reply = await LaneWorker.$number.withValue(number) { await self.reply(to: request) }
                     continuation.resume(returning: reply)
                     self.workers.remove(number)
                     self.context.coordinator.ended()
@@ -71,17 +73,22 @@ extension CrawlLane {
         }
     }
 
-    private func reply(to pending: PendingRequest) async -> ShardLogins.Reply? {
+    private func reply(to request: ShardCalls.Fetch) async -> ShardCalls.Reply? {
         do throws(FetchError) {
-            return ShardLogins.Reply(try await send(loginRequest: pending))
+            switch request {
+            case .login(let pending):
+                let response = try await send(loginRequest: pending)
+                return ShardCalls.Reply(response.download)
+            case .robots(let url): return ShardCalls.Reply(try await fetchRobotsForOtherShard(url))
+            }
         } catch {
-            return error.kind == .cancelled ? nil : ShardLogins.Reply(error)
+            return error.kind == .cancelled ? nil : ShardCalls.Reply(error)
         }
     }
 
     /// Repeats a call until the shard responds. Nil if this lane stops first.
-    private func call(_ shard: Int, _ call: ShardLogins.Call, timeoutMs: Int) async -> ShardLogins.Reply? {
-        while !isStopping, let shared = context.sessions.shardLogins {
+    private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int) async -> ShardCalls.Reply? {
+        while !isStopping, let shared = context.shardCalls {
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }
             await pauseBetweenCalls()
         }
