@@ -61,22 +61,14 @@ extension Engine {
     /// Connections per loop.
     func poolSize(loops: Int) -> Int { configuration.download.poolSize ?? PoolSize.automatic(loops: loops) }
 
-    /// The connections and workers of each lane. The shards on one loop divide that loop's.
-    func capacity(laneCount: Int, _ part: RunPart?) -> (poolSize: Int, workersMax: Int) {
-        let loops = part == nil ? laneCount : loopCount
-        let connections = poolSize(loops: loops)
-        let workers = min(connections, RunContext.workersLimit)
-        guard let part else { return (connections, workers) }
-        return (part.share(of: connections, loops: loops), part.share(of: workers, loops: loops))
-    }
-
     var loopCount: Int {
         guard configuration.node.ioThreads <= 0 else { return configuration.node.ioThreads }
         return LoopCount.automatic(cpus: ProcessorCount.available, memoryBytes: UsableMemory.bytes)
     }
 
     /// What the frontiers of a run's lanes go by.
-    func frontierLimits(obeysRobots: Bool, workersMax: Int, poolSize: Int) -> FrontierLimits {
+    func frontierLimits(obeysRobots: Bool, workersMax: Int, poolSize: Int, share: LoopShare) -> FrontierLimits
+    {
         let (frontier, politeness) = (configuration.frontier, configuration.politeness)
         return FrontierLimits(
             maxDepth: frontier.maxDepth, maxPagesPerHost: frontier.maxPagesPerHost,
@@ -88,7 +80,8 @@ extension Engine {
             robotsFetchesMax: max(1, workersMax / 4),
             robotsTimeoutMs: min(RobotsErrandMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             guardsTraps: frontier.trapGuard,
-            filter: URLFilter(include: frontier.include, exclude: frontier.exclude), poolSize: poolSize)
+            filter: URLFilter(include: frontier.include, exclude: frontier.exclude), poolSize: poolSize,
+            loopShare: share)
     }
 
     /// Opens the state that the configuration names, and takes the sinks back to their commit points; nil for

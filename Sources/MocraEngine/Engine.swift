@@ -413,10 +413,12 @@ public final class Engine: Sendable {
             configuration, modules, options,
             robotsCache: archive == nil ? robotsCache(options, fetchRouter) : nil,
             restartedAt: state?.hostsLeftAt)
-        let (poolSize, workersMax) = capacity(laneCount: laneCount, options.part)
+        let poolSize = poolSize(loops: options.part == nil ? laneCount : loopCount)
+        let share = options.part?.share(loops: loopCount) ?? .whole
+        let workersMax = share.of(min(poolSize, RunContext.workersLimit))
         let frontierLimits = frontierLimits(
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots), workersMax: workersMax,
-            poolSize: poolSize)
+            poolSize: poolSize, share: share)
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         let itemSinks = RunArchive.others(sinks)

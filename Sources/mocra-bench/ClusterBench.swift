@@ -130,7 +130,7 @@ struct ClusterBench {
         return sample
     }
 
-    /// Stops one node with SIGTERM, and then kills another one, whose disk is never used again.
+    /// Kills one node, whose disk is never used again, and then stops another one with SIGTERM.
     private func measurePauses(_ turn: Turn) async throws -> CrawlSample {
         let cluster = turn.cluster
         var queuedURLs = 0
@@ -140,7 +140,7 @@ struct ClusterBench {
         }
         var events: [(metric: CrawlMetric, shards: Set<Int>, window: Range<Int>)] = []
         for (metric, node, signal): (CrawlMetric, Int, Int32) in [
-            (.handoverSeconds, 3, SIGTERM), (.failoverSeconds, 2, SIGKILL),
+            (.failoverSeconds, 2, SIGKILL), (.handoverSeconds, 3, SIGTERM),
         ] {
             let owned = try await cluster.shards().enumerated().filter { $0.element.node == "n\(node)" }
             let startMs = Self.nowMs

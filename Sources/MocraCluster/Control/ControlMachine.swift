@@ -193,11 +193,15 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         return shards?.apply(command, epoch: epoch) ?? .stale
     }
 
-    private mutating func placeShards() {
-        guard let count = shards?.shards.count else { return }
-        let live = nodes.filter(\.value.isLive)
-        let accepting = live.filter { $0.value.acceptsRuns && $0.value.profile.shards == count }
-        shards?.rebalance(live: Set(live.keys), accepting: Set(accepting.keys))
+    private mutating func placeShards() { shards = shardPlacement(without: []) }
+
+    /// Where the shards go if the leases of these nodes expire.
+    package func shardPlacement(without lost: Set<MemberID>) -> ShardTable? {
+        guard var table = shards else { return nil }
+        let live = nodes.filter { $0.value.isLive && !lost.contains($0.key) }
+        let accepting = live.filter { $0.value.acceptsRuns && $0.value.profile.shards == table.shards.count }
+        table.rebalance(live: Set(live.keys), accepting: Set(accepting.keys))
+        return table
     }
 
     // MARK: Runs

@@ -22,8 +22,9 @@ struct FrontierLimits: Sendable, Equatable {
     var robotsTimeoutMs = RobotsErrandMachine.timeoutMs
     var guardsTraps = true
     var filter = URLFilter()
-    /// The lane's connections, which size its working set; nil schedules all hosts round robin.
+    /// The loop's connections, which size the working set; nil schedules all hosts round robin.
     var poolSize: Int?
+    var loopShare = LoopShare.whole
 
     /// How long it is believed at first that a robots.txt cannot be had, if that is less than `robotsTtlMs`.
     static let robotsFailureTtlMs = 600_000

@@ -122,7 +122,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.seenElsewhere = seenElsewhere
         self.restartedAt = restartedAt
         errands = RobotsErrandMachine(runningMax: limits.robotsFetchesMax)
-        workingSet = WorkingSetMachine(poolSize: limits.poolSize)
+        workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
         idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)
     }
 

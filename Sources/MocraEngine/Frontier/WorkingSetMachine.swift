@@ -74,11 +74,13 @@ struct WorkingSetMachine: Sendable {
     private var growsAt = LoopInstant(nanoseconds: 0)
     private var sweepAt = LoopInstant(nanoseconds: 0)
 
-    /// - Parameter poolSize: The lane's connections; nil for round robin with any number of hosts.
-    init(poolSize: Int?) {
-        self.poolSize = poolSize ?? 0
-        roundRobinHosts =
-            self.poolSize < Self.poolSizeMin ? .max : min(self.poolSize / 2, Self.roundRobinHostsMax)
+    /// - Parameters:
+    ///   - poolSize: The loop's connections; nil for round robin with any number of hosts.
+    ///   - share: The part of them that is the lane's.
+    init(poolSize: Int?, share: LoopShare = .whole) {
+        let total = poolSize ?? 0
+        self.poolSize = share.of(total)
+        roundRobinHosts = total < Self.poolSizeMin ? .max : share.of(min(total / 2, Self.roundRobinHostsMax))
     }
 
     // MARK: Requests

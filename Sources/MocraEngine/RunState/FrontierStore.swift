@@ -28,6 +28,8 @@ final class FrontierStore: @unchecked Sendable {
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
         var transfers: [Transfer] = []
+        /// When it was written, transfers included.
+        var endedAt: LoopInstant?
     }
 
     /// How a queued URL ends.

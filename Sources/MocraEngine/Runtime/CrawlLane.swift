@@ -46,7 +46,7 @@ actor CrawlLane<Lane: DownloadLane> {
     private(set) var isClosing = false
 
     var deadlines: ModuleDeadlines<Lane>
-    /// For the first host that becomes ready.
+    /// For the first host that becomes ready, or for a higher limit on workers.
     private var hostAlarm: LaneAlarm<Lane>
 
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe lane.executor }
@@ -136,6 +136,7 @@ actor CrawlLane<Lane: DownloadLane> {
         if !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
         guard !isStopping, !context.isPaused, hasWork() else { return }
+        if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
         }
@@ -201,7 +202,7 @@ actor CrawlLane<Lane: DownloadLane> {
 
     /// The next job, which counts as active. Nil if there is none now.
     private func nextJob() -> Job? {
-        guard !isStopping, !context.isPaused else { return nil }
+        guard !isStopping, !context.isPaused, workers.isWithinLoadLimit() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()

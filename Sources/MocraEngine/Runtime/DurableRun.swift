@@ -52,6 +52,7 @@ final class DurableRun: Sendable {
         var tasks: [StoredTask.Place] = []
         /// What `parts` and `followers` started.
         var started: [(task: StoredTask, place: StoredTask.Place)] = []
+        let endedAt: LoopInstant
     }
 
     let outbox: Outbox
@@ -151,7 +152,7 @@ final class DurableRun: Sendable {
         }
         return Commit(
             queued: admission.queued, refusedStarts: admission.refusedStarts, tasks: tasks.value ?? [],
-            started: admission.started)
+            started: admission.started, endedAt: admission.endedAt ?? .now())
     }
 
     /// Commits requests of a node's input, and with the last ones that the input is dealt with. Returns the
@@ -445,7 +446,12 @@ final class DurableRun: Sendable {
             deliver(admission)
             if first.value != nil { first.value.take()?() }
         } completion: { result in
-            end.tell(result)
+            end.tell(
+                result.map { admission in
+                    var admission = admission
+                    admission.endedAt = .now()
+                    return admission
+                })
         }
         // Without a preference the caller would go on by way of the shared pool: one more thread to wake.
         guard let executor else { return try await end.wait().get() }

@@ -95,8 +95,6 @@ package final class RunPart: Sendable {
         live.withLock { $0 = state }
     }
 
-    /// This part's share of its loop's connections or workers.
-    func share(of total: Int, loops: Int) -> Int {
-        min(total, max(64, total / ((node.sharers + loops - 1) / loops)))
-    }
+    /// - Parameter loops: The node's.
+    func share(loops: Int) -> LoopShare { LoopShare(lanes: (node.sharers + loops - 1) / loops) }
 }

@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// The long-lived tasks of one lane. Workers are made on demand, and park when there is no work.
 ///
 /// Isolation: the lane that owns it.
@@ -13,6 +15,7 @@ struct WorkerPool {
     var streamingCount = 0
 
     private let limit: Int
+    private var load: WorkerLimitMachine
     private var tasks: [Int: Task<Void, Never>] = [:]
     private var nextNumber = 0
     private var parked: [Waiter] = []
@@ -24,11 +27,14 @@ struct WorkerPool {
     private var isClosed = false
     /// Work arrived while all workers were running, and no more could be started.
     private var hasMissedWake = false
+    /// The load limit has kept a worker from work.
+    private var hasHeldBackWork = false
 
-    init(limit: Int) { self.limit = limit }
+    init(limit: Int) { (self.limit, load) = (limit, WorkerLimitMachine(limitMax: limit)) }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
     mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
+        guard isWithinLoadLimit(adding: 1) else { return }
         if let worker = parked.popLast() { return worker.resume() }
         guard runningCount == tasks.count else { return }
         guard tasks.count - streamingCount < limit else {
@@ -51,6 +57,7 @@ struct WorkerPool {
     /// A worker suspends on its way here, so it is resumed at once if it may have missed work or the close.
     mutating func park(_ worker: Waiter) {
         runningCount -= 1
+        if hasHeldBackWork, isWithinLoadLimit(adding: 1) { (hasMissedWake, hasHeldBackWork) = (true, false) }
         if isClosed || hasMissedWake { worker.resume() } else { parked.append(worker) }
         hasMissedWake = false
     }
@@ -62,6 +69,26 @@ struct WorkerPool {
         runningCount -= 1
         tasks[number] = nil
         if tasks.isEmpty { closer.take()?.resume() }
+    }
+
+    // MARK: Overload
+
+    /// Whether the loop can take the running workers, and `extra` more.
+    mutating func isWithinLoadLimit(adding extra: Int = 0) -> Bool {
+        guard let limit = load.limit, runningCount - streamingCount + extra > limit else { return true }
+        hasHeldBackWork = true
+        return false
+    }
+
+    mutating func pageEnded(committedAt: LoopInstant) {
+        load.pageEnded(committedAt: committedAt, running: runningCount - streamingCount, at: .now())
+    }
+
+    /// Returns when to call it again. Nil if there is no load limit.
+    mutating func relaxLoadLimit() -> LoopInstant? {
+        guard load.limit != nil else { return nil }
+        load.tick(at: .now())
+        return load.doublesAt
     }
 
     // MARK: Hung modules

@@ -16,6 +16,8 @@ actor ShardHost {
     private let runners: [ShardRunner]
     private var coordinators: [String: (epoch: FencingToken, task: Task<Void, Never>)] = [:]
     private var loops: [Task<Void, Never>] = []
+    /// When each node's latest lease renewal was first seen here.
+    private var renewals: [MemberID: (count: UInt64, seenAt: LoopInstant)] = [:]
     private var cleanupAt: LoopInstant = .now()
 
     init(_ context: ShardContext) {
@@ -81,13 +83,35 @@ actor ShardHost {
         coordinate(active.filter { $0.owner == member })
         let ids = active.map(\.id)
         context.forgetPreparations { id in context.client.replica.read { $0.runs[id]?.phase != .active } }
-        for runner in runners { await runner.tick(as: member, activeRuns: ids) }
+        let inherited = shardsToInherit(as: member)
+        for (index, runner) in runners.enumerated() {
+            await runner.tick(as: member, activeRuns: ids, isHeir: inherited.contains(index))
+        }
         await context.shares.update(as: member, active: active, busy: context.courier.busyRuns)
         guard cleanupAt <= .now() else { return }
         cleanupAt = LoopInstant.now().advanced(byMs: Self.cleanupMs)
         Task { [context] in
             await context.outputs.removeExpired { id in context.client.replica.read { $0.runs[id] != nil } }
         }
+    }
+
+    /// The shards that this node gets if the nodes that have missed a renewal are lost. It replays their
+    /// journals while the leases run out.
+    private func shardsToInherit(as member: MemberID) -> Set<Int> {
+        let (now, live) = (LoopInstant.now(), context.client.replica.read(\.nodes).filter(\.value.isLive))
+        var overdue: Set<MemberID> = []
+        renewals = renewals.filter { live[$0.key]?.renewals == $0.value.count }
+        for (id, node) in live {
+            let seenAt = renewals[id]?.seenAt ?? now
+            renewals[id] = (node.renewals, seenAt)
+            // A node renews after a quarter of its term.
+            if seenAt.milliseconds(to: now) > node.profile.leaseMs * 4 / 10 { overdue.insert(id) }
+        }
+        // If this node's own renewals fail too, the cluster has no leader.
+        guard !overdue.isEmpty, !overdue.contains(member),
+            let shards = context.client.replica.read({ $0.shardPlacement(without: overdue) })?.shards
+        else { return [] }
+        return Set(shards.indices.filter { shards[$0].owner == member })
     }
 
     /// Creates the cluster's shards if it has none, and ends the node if their number is another.

@@ -28,6 +28,8 @@ actor ShardRunner {
     private var retryAt: LoopInstant = .now()
     private var retryMs: Int = ShardRunner.backoffMs.lowerBound
     private var wasOwner: Bool = false
+    /// For an owner: no node has sent a request for the shard since then.
+    private var idleSince: LoopInstant = .now()
     /// Nil once the copy has been discarded.
     private var usedAt: LoopInstant? = .now()
     private var problem: String?
@@ -53,14 +55,17 @@ actor ShardRunner {
     }
 
     /// Never waits for the broker or for other nodes.
-    func tick(as member: MemberID, activeRuns: [String]) async {
+    ///
+    /// - Parameter isHeir: The owner seems lost, and this node would get the shard.
+    func tick(as member: MemberID, activeRuns: [String], isHeir: Bool) async {
         // In this order: the replica then has everything up to the renewal behind the deadline.
         let deadline = context.lease.validUntil
         guard !isStopped, let table = context.table else { return }
         let state = table.shards[index]
         let isOwner = state.owner == member
-        if isOwner || state.successor == member { usedAt = .now() } else { reading?.cancel() }
-        if exchange(&wasOwner, with: isOwner) != isOwner { retryAt = .now() }
+        let isFollower = state.successor == member || isHeir
+        if isOwner || isFollower { usedAt = .now() } else { reading?.cancel() }
+        if exchange(&wasOwner, with: isOwner) != isOwner { (retryAt, idleSince) = (.now(), .now()) }
         if let shard {
             let isCurrent = isOwner && state.epoch == shard.epoch
             if isCurrent { shard.lease.extend(to: deadline) } else { shard.journal.cancel() }
@@ -81,7 +86,7 @@ actor ShardRunner {
                 begin { try await $0.release(as: member, epoch: state.epoch) }
             } else if isOwner {
                 begin { try await $0.acquire(as: member, table) }
-            } else if state.successor == member {
+            } else if isFollower {
                 begin { try await $0.follow(as: member, table) }
             } else {
                 discardUnusedCopy()
@@ -139,24 +144,22 @@ actor ShardRunner {
 
     private func follow(as member: MemberID, _ table: ShardTable) async throws {
         _ = try await catchUp(table)
-        retryAt = LoopInstant.now().advanced(byMs: 1_000)
-        guard !table.shards[index].isSuccessorReady else { return }
+        if !wasOwner { retryAt = LoopInstant.now().advanced(byMs: 1_000) }
+        guard table.shards[index].successor == member, !table.shards[index].isSuccessorReady else { return }
         try await context.client.send(.shards(.ready(shard: index, member: member)))
     }
 
     private func acquire(as member: MemberID, _ table: ShardTable) async throws {
-        // The last owner has released the shard or lost its lease, so hosts rest while this one catches up.
-        let startedAt = LoopInstant.now()
         let journal = try await catchUp(table)
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
         // From here on, an empty journal is known to have lost its records.
         try await context.client.send(.shards(.progress(shard: index, sequence: journal.sequence)))
-        shard = try OpenShard(index, epoch: epoch, idleSince: startedAt, journal, context)
+        shard = try OpenShard(index, epoch: epoch, idleSince: idleSince, journal, context)
         let again = problem == nil ? "" : " again"
         context.log.info(
-            "shard \(index) is available\(again), after \(startedAt.milliseconds(to: .now())) ms")
+            "shard \(index) is available\(again), after \(idleSince.milliseconds(to: .now())) ms")
         (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
         upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
     }
@@ -164,10 +167,12 @@ actor ShardRunner {
     private func close(grace: Duration) async {
         guard let shard else { return }
         isClosing = true
+        let startedAt = LoopInstant.now()
         if let failure = shard.journal.failure, failure != .fenced { failed(failure) }
         await shard.close(grace: grace)
         await upkeep?.value
-        (self.shard, isClosing) = (nil, false)
+        (self.shard, isClosing, idleSince) = (nil, false, .now())
+        context.log.info("shard \(index) is closed, after \(startedAt.milliseconds(to: .now())) ms")
     }
 
     private func release(as member: MemberID, epoch: FencingToken?) async throws {

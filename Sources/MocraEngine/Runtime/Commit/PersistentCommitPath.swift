@@ -49,6 +49,7 @@ final class PersistentCommitPath: CommitPath {
             lane.frontier.putBack(page.id)
             return context.coordinator.end(.failed(.store(error)))
         }
+        lane.workers.pageEnded(committedAt: commit.endedAt)
         if !page.output.items.isEmpty {
             context.telemetry.events.tell(.items(lane.eventPage(page.id), count: page.output.items.count))
         }

@@ -1,0 +1,37 @@
+import MocraFastPath
+
+/// Lowers the number of a lane's pages in flight while its loop cannot keep up.
+///
+/// Pages beyond those that keep the loop busy only wait in its queue. They take memory, and they delay
+/// everything else that the loop has to do, such as a stop.
+struct WorkerLimitMachine {
+    /// A job that waits longer for the loop shows that there are too many pages.
+    private static let lagMsMax: Int = 100
+    private static let limitMin: Int = 32
+    /// The limit doubles if no page ends for this long, because slow hosts may hold all workers.
+    private static let quietMs: Int = 1_000
+
+    /// When to call `tick`.
+    private(set) var doublesAt: LoopInstant = LoopInstant(nanoseconds: 0)
+    private let limitMax: Int
+    /// In halves of a worker.
+    private var halves: Int
+
+    init(limitMax: Int) { (self.limitMax, halves) = (limitMax, 2 * limitMax) }
+
+    /// Nil while the lane may use all its workers.
+    var limit: Int? { halves < 2 * limitMax ? halves / 2 : nil }
+
+    /// A page's worker continues after its commit. While all pages report the same, the limit halves or grows
+    /// by half in the time of one page.
+    mutating func pageEnded(committedAt: LoopInstant, running: Int, at now: LoopInstant) {
+        let isLate = committedAt.milliseconds(to: now) > Self.lagMsMax
+        let wanted = isLate ? max(2 * Self.limitMin, min(halves, 2 * running) - 1) : halves + 1
+        (halves, doublesAt) = (min(2 * limitMax, wanted), now.advanced(byMs: Self.quietMs))
+    }
+
+    mutating func tick(at now: LoopInstant) {
+        guard now >= doublesAt else { return }
+        (halves, doublesAt) = (min(2 * limitMax, 2 * halves), now.advanced(byMs: Self.quietMs))
+    }
+}

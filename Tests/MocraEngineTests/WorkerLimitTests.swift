@@ -1,0 +1,43 @@
+import MocraFastPath
+import Testing
+
+@testable import MocraEngine
+
+struct WorkerLimitTests {
+    private let start = LoopInstant(nanoseconds: 1)
+
+    private func end(_ pages: Int, lagMs: Int, running: Int, _ machine: inout WorkerLimitMachine) {
+        for _ in 0..<pages {
+            machine.pageEnded(committedAt: start, running: running, at: start.advanced(byMs: lagMs))
+        }
+    }
+
+    @Test func followsTheLagOfTheLoop() {
+        var machine = WorkerLimitMachine(limitMax: 1_000)
+        end(10, lagMs: 100, running: 1_000, &machine)
+        #expect(machine.limit == nil)
+        end(400, lagMs: 101, running: 400, &machine)
+        #expect(machine.limit == 200)
+        end(1_000, lagMs: 101, running: 200, &machine)
+        #expect(machine.limit == 32)
+        end(64, lagMs: 0, running: 32, &machine)
+        #expect(machine.limit == 64)
+    }
+
+    @Test func doublesWhileNoPageEnds() {
+        var machine = WorkerLimitMachine(limitMax: 100)
+        end(1, lagMs: 500, running: 1, &machine)
+        machine.tick(at: start.advanced(byMs: 1_499))
+        #expect(machine.limit == 32)
+        machine.tick(at: machine.doublesAt)
+        #expect(machine.limit == 64)
+        machine.tick(at: machine.doublesAt)
+        #expect(machine.limit == nil)
+    }
+
+    @Test func leavesAFewWorkersAlone() {
+        var machine = WorkerLimitMachine(limitMax: 8)
+        end(100, lagMs: 500, running: 8, &machine)
+        #expect(machine.limit == nil)
+    }
+}
