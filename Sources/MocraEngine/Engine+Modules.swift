@@ -23,7 +23,7 @@ extension Engine {
 
     /// Tells each module how a sharded run ended, in place of `run`. Returns the failures.
     ///
-    /// - Parameter preparation: The node's. If it has had no shard of the run, the modules are prepared first.
+    /// - Parameter preparation: The node's. Without a shard of the run, it prepares the modules first.
     package func postProcess(
         _ summary: RunSummary, warnings: [CrawlWarning], _ options: RunOptions,
         after preparation: RunPreparation

@@ -49,7 +49,9 @@ class Shop:
             def log_message(self, *_: object) -> None:
                 pass
 
-        servers = [http.server.ThreadingHTTPServer((address, self.port), Handler) for address in self.addresses]
+        servers = [
+            http.server.ThreadingHTTPServer((address, self.port), Handler) for address in self.addresses
+        ]
         for server in servers:
             threading.Thread(target=server.serve_forever, args=[0.05]).start()
             lab.callback(server.server_close)
@@ -119,7 +121,9 @@ def crawl(nodes: list[Node], module: str) -> list[str]:
 
 def page_headings() -> list[str]:
     """Those of a folder, without the odd one."""
-    return [f"{host} {page}" for host in range(HOSTS) for page in range(PAGES) if (host, page) != (0, PAGES - 1)]
+    return [
+        f"{host} {page}" for host in range(HOSTS) for page in range(PAGES) if (host, page) != (0, PAGES - 1)
+    ]
 
 
 def check_modules(nodes: list[Node], shop: Shop) -> None:

@@ -44,7 +44,10 @@ class Sites(http.server.ThreadingHTTPServer):
             self.is_shop_visited.set()
             return 200, "<h1>shop</h1>"
         self.is_shop_visited.wait(20)
-        return 200, f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">'
+        return (
+            200,
+            f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">',
+        )
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

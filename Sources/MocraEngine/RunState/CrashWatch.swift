@@ -3,9 +3,10 @@ import Synchronization
 
 /// Finds the page that crashes a module, even if its shard moves to another node after each crash.
 ///
-/// A `LeaseBoard` stays on its node. For a while after a shard's engine has failed to close, work is therefore
-/// also marked in the journal before a module gets it. One commit marks many pages, so a crash makes suspects
-/// of them all. Suspects are then tried one at a time, and only the guilty one reaches `RunOpening.deathsMax`.
+/// A `LeaseBoard` stays on its node. For a while after a shard's engine has failed to close, work is
+/// therefore also marked in the journal before a module gets it. One commit marks many pages, so a crash
+/// makes suspects of them all. Suspects then run one at a time, so only the cause of the crash reaches
+/// `RunOpening.deathsMax`.
 ///
 /// ```
 /// meta row "crashes": 1 while an engine is open, else 0 | recent crashes | time of the last (signed ms)

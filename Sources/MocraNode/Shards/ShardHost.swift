@@ -34,7 +34,7 @@ actor ShardHost {
         let setup = context.office.setup
         if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {
             context.log.warning(
-                "a sharded run sees a different context.cache on each node: set cache.backend = \"raft_rocksdb\""
+                "each node of a sharded run has its own context.cache: set cache.backend = \"raft_rocksdb\""
             )
         }
         let local = setup.usedSinks.filter { ["jsonl", "csv", "warc"].contains($0.sink.type) }
