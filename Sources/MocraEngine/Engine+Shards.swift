@@ -6,6 +6,7 @@ struct PartDesk: Sendable {
     let startRemainingSteps: @Sendable () async -> Void
     let setPageCeiling: @Sendable (Int) -> Void
     let respond: @Sendable ([UInt8]) async -> [UInt8]?
+    let exportRobots: @Sendable () -> [UInt8]?
 }
 
 extension Engine {
@@ -34,8 +35,11 @@ extension Engine {
         await withDesk { await $0.part?.respond(request) } ?? nil
     }
 
+    /// The bytes of a `RobotsHandover`. Nil if the engine has none.
+    package func exportRobots() -> [UInt8]? { currentDesk?.part?.exportRobots() }
+
     static func partDesk<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> PartDesk? {
-        guard context.part != nil, let durable = context.durable else { return nil }
+        guard let part = context.part, let durable = context.durable else { return nil }
         return PartDesk(
             receive: { batch throws(StoreError) in try await receive(batch, durable, lanes, context) },
             startRemainingSteps: { await startRemainingSteps(durable, lanes, context) },
@@ -46,6 +50,9 @@ extension Engine {
                 await context.shardCalls?.respond(to: request) {
                     await lanes[0].fetchForOtherShard($0)
                 }
+            },
+            exportRobots: {
+                context.politeness.robotsCache.flatMap { RobotsHandover.export(from: $0, part.shards) }
             })
     }
 

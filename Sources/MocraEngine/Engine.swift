@@ -459,7 +459,10 @@ public final class Engine: Sendable {
     private func robotsCache(_ options: RunOptions, _ router: FetchRouter) -> RobotsCache.Client? {
         guard let cache = options.runtime?.robots, let settings = state.withLock({ $0.loopSettings })
         else { return nil }
-        return .init(cache: cache, scope: .init(settings, proxyPool: router.proxies(of: nil)))
+        let client = RobotsCache.Client(
+            cache: cache, scope: .init(settings, proxyPool: router.proxies(of: nil)))
+        options.part?.node.robots?.add(to: client)
+        return client
     }
 
     /// Makes the lanes known to one another, then gives each module its start.

@@ -93,7 +93,8 @@ class Shop:
         """Links to the next page, on the next host. One page of the site has the odd heading."""
         folder, _, number = path.rpartition("/")
         heading = odd_heading if (host, int(number)) == (0, PAGES - 1) else f"{host} {number}"
-        return f'<h1>{heading}</h1><a href="{self.url(host + 1, f"{folder}/{(int(number) + 1) % PAGES}")}">next</a>'
+        link = self.url(host + 1, f"{folder}/{(int(number) + 1) % PAGES}")
+        return f'<h1>{heading}</h1><a href="{link}">next</a>'
 
     def launcher(self, lab: Lab) -> list[str]:
         """Runs ModuleNode in place of the `mocra run FILE` that the harness appends."""

@@ -77,9 +77,8 @@ final class CrashHarness: Sendable {
     /// Crawls and kills as planned, lets the crawl complete, and checks everything.
     func run() async throws {
         var random = SeededRandom(seed: plan.seed)
-        print(
-            "crash: \(plan.pages) pages, \(plan.kills) kills, seed \(plan.seed), loops \(plan.loops ?? "default")"
-        )
+        let loops = plan.loops ?? "default"
+        print("crash: \(plan.pages) pages, \(plan.kills) kills, seed \(plan.seed), loops \(loops)")
         for number in 0..<plan.kills {
             let moment = moment(number, using: &random)
             let start = monotonicNanoseconds()

@@ -12,7 +12,7 @@ public import MocraFastPath
 /// `disallowAll` for a server that cannot be reached or answers 5xx (§2.3.1).
 public struct RobotsRules: Sendable, Equatable {
     /// A rule's pattern as a range of `patterns`, in normal form, without the `$` that anchors it.
-    struct Rule: Sendable, Equatable {
+    struct Rule: Codable, Sendable, Equatable {
         var start: UInt32
         var end: UInt32
         var isAllowed: Bool

@@ -21,6 +21,8 @@ final class RobotsCache: Sendable {
             self.proxyPool = proxyPool?.id
         }
 
+        var userAgent: String { settings.fetch.userAgent }
+
         static func == (left: Scope, right: Scope) -> Bool {
             left === right || (left.proxyPool == right.proxyPool && left.settings == right.settings)
         }
@@ -46,6 +48,10 @@ final class RobotsCache: Sendable {
             (home, url, redirects) = (ticket.home.href, ticket.url.href, ticket.redirects)
         }
 
+        fileprivate init(_ entry: Entry, scope: Scope) {
+            (self.scope, home, usesSearchDomains) = (scope, entry.home, entry.usesSearchDomains)
+        }
+
         fileprivate var origin: Key {
             var key = self
             (key.url, key.redirects) = (nil, nil)
@@ -59,6 +65,15 @@ final class RobotsCache: Sendable {
         case rules(RobotsRules, freshMs: Int?)
         /// With the cookies for the next request.
         case redirect(to: WebURL, cookies: [String: String])
+    }
+
+    /// An origin's final response.
+    struct Entry {
+        let home: String
+        let usesSearchDomains: Bool
+        let rules: RobotsRules
+        let freshMs: Int?
+        let receivedAt: LoopInstant
     }
 
     enum Lookup: Sendable {
@@ -133,14 +148,41 @@ final class RobotsCache: Sendable {
                 return [successor]
             }
             let stored = if case .rules = response { key.origin } else { key }
-            // The fixed part covers the table entry, and a scope that only this entry retains.
-            let bytes = 1_024 + stored.home.utf8.count + (stored.url?.utf8.count ?? 0) + response.bytes
-            state.responses.insert((response, now), for: stored, bytes: bytes)
+            state.responses.insert((response, now), for: stored, bytes: Self.bytes(stored, response))
             return waiters
         }
         for waiter in waiters {
             waiter.continuation.resume(returning: response.map { .hit($0, ageMs: 0) } ?? .miss)
         }
+    }
+
+    /// The most recently used come first.
+    func entries(in scope: Scope, bytesMax: Int, where isWanted: (_ home: String) -> Bool) -> [Entry] {
+        var (entries, bytes): ([Entry], Int) = ([], 0)
+        for (key, value) in state.withLock({ $0.responses.newestFirst }) where key.scope == scope {
+            guard case .rules(let rules, let freshMs) = value.response, isWanted(key.home) else { continue }
+            bytes += Self.bytes(key, value.response)
+            guard bytes <= bytesMax else { break }
+            entries.append(
+                Entry(
+                    home: key.home, usesSearchDomains: key.usesSearchDomains, rules: rules, freshMs: freshMs,
+                    receivedAt: value.receivedAt))
+        }
+        return entries
+    }
+
+    /// Stores a response that another process has fetched, unless this one has a later one.
+    func add(_ entry: Entry, in scope: Scope) {
+        let (key, response) = (Key(entry, scope: scope), Response.rules(entry.rules, freshMs: entry.freshMs))
+        state.withLock { state in
+            if let own = state.responses.value(for: key), own.receivedAt >= entry.receivedAt { return }
+            state.responses.insert((response, entry.receivedAt), for: key, bytes: Self.bytes(key, response))
+        }
+    }
+
+    /// The fixed part covers the table entry, and a scope that only this entry retains.
+    private static func bytes(_ key: Key, _ response: Response) -> Int {
+        1_024 + key.home.utf8.count + (key.url?.utf8.count ?? 0) + response.bytes
     }
 
     /// Drops the cached responses. Fetches in flight continue.

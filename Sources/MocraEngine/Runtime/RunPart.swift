@@ -39,14 +39,18 @@ package final class RunPart: Sendable {
         /// No engine has sent a request for this part since then.
         let idleSince: LoopInstant
         let preparation: RunPreparation
+        /// From the shard's last owner.
+        let robots: RobotsHandover?
         let call: Call
 
         package init(
             sharers: Int, limits: DividedLimits, leaseBoardPath: String, idleSince: LoopInstant,
-            preparation: RunPreparation, call: @escaping Call
+            preparation: RunPreparation, robots: RobotsHandover?, call: @escaping Call
         ) {
             (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
-            (self.idleSince, self.preparation, self.call) = (idleSince, preparation, call)
+            (self.idleSince, self.preparation, self.robots, self.call) = (
+                idleSince, preparation, robots, call
+            )
         }
     }
 

@@ -23,6 +23,12 @@ struct LRUCache<Key: Hashable & Sendable, Value: Sendable>: Sendable {
 
     init(bytesMax: Int) { self.bytesMax = bytesMax }
 
+    /// Complexity: O(n).
+    var newestFirst: [(key: Key, value: Value)] {
+        sequence(first: nodes[0].previous) { nodes[$0].previous }.prefix { $0 != 0 }
+            .compactMap { nodes[$0].entry }.map { ($0.key, $0.value) }
+    }
+
     /// Returns the key's value, and marks it as the most recently used.
     mutating func value(for key: Key) -> Value? {
         guard let index = indices[key] else { return nil }

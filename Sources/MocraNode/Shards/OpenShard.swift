@@ -43,12 +43,15 @@ actor OpenShard {
     private let hosts: SharedHosts
     /// A run without an engine has sent no request since then.
     private var idleSince: LoopInstant
+    /// By run, until its engine starts.
+    private var robots: [String: RobotsHandover]
     private var parts: [String: Part] = [:]
     private var isClosing: Bool = false
 
     /// - Parameter idleSince: No earlier owner has sent a request since then.
     init(
-        _ index: Int, epoch: FencingToken, idleSince: LoopInstant, _ journal: ShardJournal,
+        _ index: Int, epoch: FencingToken, idleSince: LoopInstant, robots: [String: RobotsHandover],
+        _ journal: ShardJournal,
         _ context: ShardContext
     )
         throws(StoreError)
@@ -56,7 +59,7 @@ actor OpenShard {
         (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
         store = try ShardStore(journal)
         hosts = try store.makeSharedHosts(idleSince: idleSince)
-        self.idleSince = idleSince
+        (self.idleSince, self.robots) = (idleSince, robots)
     }
 
     /// The engines that are running, by run.
@@ -132,7 +135,8 @@ actor OpenShard {
         let node = RunPart.Node(
             sharers: max(1, context.count / max(1, owners.count)), limits: context.shares.limits,
             leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index),
-            idleSince: idleSince, preparation: context.preparation(of: run.id)
+            idleSince: idleSince, preparation: context.preparation(of: run.id),
+            robots: robots.removeValue(forKey: run.id)
         ) { [peers = ShardPeers(client: context.client), id = run.id] shard, request, timeoutMs in
             await peers.send(EngineCall(run: id, shard: shard, request: request), timeoutMs: timeoutMs)
         }

@@ -210,6 +210,9 @@ actor ShardHost {
         case .engine:
             guard let call = EngineCall(payload), let shard = await shard(call.shard) else { return [] }
             return await shard.engine(of: call.run)?.respond(to: call.request) ?? []
+        case .robots:
+            guard let call = EngineCall(payload) else { return [] }
+            return await shard(call.shard)?.engines[call.run]?.exportRobots() ?? []
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))

@@ -1,6 +1,7 @@
 import Foundation
 import MocraCluster
 import MocraEngine
+import MocraFastPath
 import MocraRaft
 
 /// The calls between the owners of shards, over the Raft transport. A payload's first byte names the call.
@@ -12,6 +13,8 @@ struct ShardPeers: Sendable {
         case poll = 2
         /// An `EngineCall`.
         case engine = 3
+        /// An `EngineCall` without a request, to which the response is a `RobotsHandover`.
+        case robots = 4
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -29,12 +32,24 @@ struct ShardPeers: Sendable {
     }
 
     /// Nil if the shard's engine did not respond.
-    func send(_ call: EngineCall, timeoutMs: Int) async -> [UInt8]? {
+    func send(_ call: EngineCall, as kind: Call = .engine, timeoutMs: Int) async -> [UInt8]? {
         guard let owner = client.replica.read({ $0.shards?.shards[call.shard].owner }) else { return nil }
         // The calling engine tries again.
         let response = try? await client.raft.call(
-            owner, [Call.engine.rawValue] + call.bytes, timeoutMs: timeoutMs)
+            owner, [kind.rawValue] + call.bytes, timeoutMs: timeoutMs)
         return response?.isEmpty == false ? response : nil
+    }
+
+    /// The robots.txt rules that a shard's owner has for each of these runs, as far as it responds in time.
+    func robots(of shard: Int, runs: [String]) async -> [String: RobotsHandover] {
+        let requestedAt = LoopInstant.now()
+        var found: [String: RobotsHandover] = [:]
+        for run in runs where requestedAt.milliseconds(to: .now()) < Self.pollTimeoutMs {
+            let call = EngineCall(run: run, shard: shard, request: [])
+            let bytes = await send(call, as: .robots, timeoutMs: Self.pollTimeoutMs)
+            found[run] = bytes.flatMap { RobotsHandover($0, requestedAt: requestedAt) }
+        }
+        return found
     }
 
     /// Returns a report for every shard. One whose owner does not respond is not open.

@@ -12,6 +12,8 @@ actor ShardRunner {
     private static let backoffMs: ClosedRange<Int> = 250...4_000
     /// How often the owner reports the journal's length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
+    /// How long snapshots wait for a successor, which would start over if the journal were trimmed under it.
+    private static let followMs: Int = 600_000
     /// How long the copy of a shard that moved away is kept, in case the shard returns.
     private static let cacheMs: Int = 600_000
 
@@ -28,6 +30,11 @@ actor ShardRunner {
     private var retryAt: LoopInstant = .now()
     private var retryMs: Int = ShardRunner.backoffMs.lowerBound
     private var wasOwner: Bool = false
+    private var wasFollower: Bool = false
+    /// Since when another node has been catching up.
+    private var followedSince: LoopInstant?
+    /// From the owner whose successor this node is, by run.
+    private var robots: [String: RobotsHandover] = [:]
     /// For an owner: no node has sent a request for the shard since then.
     private var idleSince: LoopInstant = .now()
     /// Nil once the copy has been discarded.
@@ -64,7 +71,13 @@ actor ShardRunner {
         let state = table.shards[index]
         let isOwner = state.owner == member
         let isFollower = state.successor == member || isHeir
-        if isOwner || isFollower { usedAt = .now() } else { reading?.cancel() }
+        (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
+        if isOwner || isFollower {
+            usedAt = .now()
+        } else {
+            reading?.cancel()
+            robots = [:]
+        }
         if exchange(&wasOwner, with: isOwner) != isOwner { (retryAt, idleSince) = (.now(), .now()) }
         if let shard {
             let isCurrent = isOwner && state.epoch == shard.epoch
@@ -87,7 +100,7 @@ actor ShardRunner {
             } else if isOwner {
                 begin { try await $0.acquire(as: member, table) }
             } else if isFollower {
-                begin { try await $0.follow(as: member, table) }
+                begin { try await $0.follow(as: member, table, activeRuns: activeRuns) }
             } else {
                 discardUnusedCopy()
             }
@@ -122,7 +135,12 @@ actor ShardRunner {
 
     private func failed(_ error: any Error) {
         if case .store(let cause)? = error as? JournalError { context.fail(.store(cause)) }
-        if problem != "\(error)", !isStopped { context.log.error("shard \(index) is unavailable: \(error)") }
+        // A node that is no longer to have the shard has cancelled its own replay.
+        guard wasOwner || wasFollower else { return }
+        if problem != "\(error)", !isStopped {
+            context.log.error(
+                "shard \(index) \(wasOwner ? "is unavailable" : "cannot be replayed"): \(error)")
+        }
         (problem, retryAt) = ("\(error)", LoopInstant.now().advanced(byMs: retryMs))
         retryMs = min(2 * retryMs, Self.backoffMs.upperBound)
     }
@@ -142,10 +160,13 @@ actor ShardRunner {
         return journal
     }
 
-    private func follow(as member: MemberID, _ table: ShardTable) async throws {
+    private func follow(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
         _ = try await catchUp(table)
         if !wasOwner { retryAt = LoopInstant.now().advanced(byMs: 1_000) }
         guard table.shards[index].successor == member, !table.shards[index].isSuccessorReady else { return }
+        robots = await ShardPeers(client: context.client).robots(of: index, runs: activeRuns)
+        // The first pass may have taken long, and the shard pauses for whatever is left to read.
+        _ = try await catchUp(table)
         try await context.client.send(.shards(.ready(shard: index, member: member)))
     }
 
@@ -156,7 +177,8 @@ actor ShardRunner {
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
         // From here on, an empty journal is known to have lost its records.
         try await context.client.send(.shards(.progress(shard: index, sequence: journal.sequence)))
-        shard = try OpenShard(index, epoch: epoch, idleSince: idleSince, journal, context)
+        shard = try OpenShard(
+            index, epoch: epoch, idleSince: idleSince, robots: exchange(&robots, with: [:]), journal, context)
         let again = problem == nil ? "" : " again"
         context.log.info(
             "shard \(index) is available\(again), after \(idleSince.milliseconds(to: .now())) ms")
@@ -182,9 +204,11 @@ actor ShardRunner {
     // MARK: Upkeep
 
     private func keepUp(_ shard: OpenShard) {
-        guard upkeep == nil, shard.journal.wantsSnapshot || upkeepAt <= .now() else { return }
+        let isFollowed = followedSince.map { $0.milliseconds(to: .now()) < Self.followMs } ?? false
+        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed
+        guard upkeep == nil, takesSnapshot || upkeepAt <= .now() else { return }
         upkeep = Task {
-            if let error = await shard.store.snapshotStep(), shard.journal.failure == nil {
+            if takesSnapshot, let error = await shard.store.snapshotStep(), shard.journal.failure == nil {
                 context.log.warning(
                     "cannot trim the journal of shard \(index), so it keeps growing: \(error)")
             }
