@@ -240,8 +240,11 @@ let package = Package(
             swiftSettings: swiftSettings),
         // A node with compiled modules, for the cluster tests.
         .executableTarget(
-            name: "ModuleNode", dependencies: ["MocraEngine", "MocraFastPath", "MocraNode"],
-            path: "Tests/ModuleNode", swiftSettings: swiftSettings),
+            name: "ModuleNode",
+            dependencies: [
+                "MocraEngine", "MocraFastPath", "MocraNode", .product(name: "Logging", package: "swift-log"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+            ], path: "Tests/ModuleNode", swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
             dependencies: ["MocraNode", "MocraCluster", "MocraEngine", "MocraFastPath", "TestSupport"],

@@ -8,11 +8,20 @@ extension Engine {
     /// Errors: `moduleStep`, for the first that fails or takes longer than a module may.
     func preProcess(_ context: RunContext) async throws(EngineError) {
         let hooks = Self.hooks(context)
-        let error =
-            if let part = context.part { await part.node.preparation.preProcess(hooks) } else {
-                await hooks.preProcess()
-            }
-        if let error { throw error }
+        guard let watch = context.crashWatch, let preparation = context.part?.node.preparation else {
+            if let error = await hooks.preProcess() { throw error }
+            return
+        }
+        let result: EngineError??
+        do throws(StoreError) {
+            result = try await watch.attempt("preProcess") { await preparation.preProcess(hooks) }
+        } catch {
+            throw .store(error)
+        }
+        let names = context.modules.map(\.name).joined(separator: "+")
+        if let error = result ?? .moduleStep(module: names, step: "preProcess", reason: CrashWatch.refusal) {
+            throw error
+        }
     }
 
     /// Tells each module how the run ended. The end of one shard's engine is not the end of its run.

@@ -153,10 +153,9 @@ def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     check_modules(start_cluster(lab, shop).nodes, shop)
 
 
-def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
-    shop, postgres = Shop(lab), lab.postgres()
-    nodes = start_cluster(lab, shop, {"sinks": [postgres.sink()]}).nodes
-    run, crashes = nodes[0].dispatch("poisoned"), []
+def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> int:
+    """Restarts crashed nodes until the run has this state."""
+    crashes = []
 
     def is_over() -> bool:
         for node in nodes:
@@ -165,10 +164,38 @@ def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
                 # Like any other node that takes the shard, it then knows only what the journal says.
                 shutil.rmtree(node.data / "shard-cache")
                 node.start(wait=False)
-        return len(crashes) > 4 or nodes[0].run(run)["state"] == "completed"
+        return len(crashes) > crashes_max or nodes[0].run(run)["state"] == state
 
     wait_until("the run to end", is_over, timeout=180)
-    assert len(crashes) == 4
+    return len(crashes)
+
+
+def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
+    shop = Shop(lab)
+    cluster = start_cluster(lab, shop)
+    # With preProcess, the node that ends the run also calls the hook once.
+    for call, state, crashes in [
+        ("login", "failed", 3),
+        ("postProcess", "completed", 1),
+        ("preProcess", "failed", 4),
+    ]:
+        for node in cluster.nodes:
+            assert node.stop() == 0
+            node.environment["CRASH_IN"] = call
+            node.start()
+            cluster.wait_healthy()
+        wait_balanced(cluster)
+        shop.reset()
+        run = cluster.nodes[0].dispatch("crashing")
+        assert count_crashes(cluster.nodes, run, state, crashes) == crashes, call
+        ended = cluster.nodes[0].run(run)
+        assert call in ended.get("reason", "") + "".join(ended["figures"]["notices"]), ended
+
+
+def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
+    shop, postgres = Shop(lab), lab.postgres()
+    nodes = start_cluster(lab, shop, {"sinks": [postgres.sink()]}).nodes
+    assert count_crashes(nodes, nodes[0].dispatch("poisoned"), "completed", 4) == 4
     [letter] = nodes[1].get("/dlq/messages")["messages"]
     assert (letter["url"], letter["kind"]) == (shop.url(0, f"/public/{PAGES - 1}"), "poison"), letter
     expected = page_headings() + [str(host) for host in range(HOSTS)]
@@ -176,9 +203,4 @@ def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:
 
 
 if __name__ == "__main__":
-    main(
-        [
-            test_modules_work_alike_on_one_node_and_on_three,
-            test_a_page_that_crashes_every_node_becomes_a_dead_letter,
-        ]
-    )
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])

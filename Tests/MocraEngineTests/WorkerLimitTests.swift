@@ -16,18 +16,20 @@ struct WorkerLimitTests {
         var machine = WorkerLimitMachine(limitMax: 1_000)
         end(10, lagMs: 100, running: 1_000, &machine)
         #expect(machine.limit == nil)
-        end(400, lagMs: 101, running: 400, &machine)
-        #expect(machine.limit == 200)
+        end(1_000, lagMs: 101, running: 1_000, &machine)
+        #expect(machine.limit == 500)
         end(1_000, lagMs: 101, running: 200, &machine)
         #expect(machine.limit == 32)
         end(64, lagMs: 0, running: 32, &machine)
         #expect(machine.limit == 64)
     }
 
-    @Test func doublesWhileNoPageEnds() {
+    @Test func doublesWhileNoPageIsLate() {
         var machine = WorkerLimitMachine(limitMax: 100)
         end(1, lagMs: 500, running: 1, &machine)
-        machine.tick(at: start.advanced(byMs: 1_499))
+        #expect(machine.limit == 96)
+        end(100, lagMs: 500, running: 1, &machine)
+        machine.tick(at: start.advanced(byMs: 2_499))
         #expect(machine.limit == 32)
         machine.tick(at: machine.doublesAt)
         #expect(machine.limit == 64)

@@ -1,6 +1,9 @@
 import Foundation
+import Logging
 import MocraEngine
 import MocraNode
+import ServiceLifecycle
+import UnixSignals
 
 /// A node with compiled modules, for Tests/Cluster/shard_modules.py.
 ///
@@ -14,10 +17,14 @@ struct Main {
             try Request(String($0), base: nil)
         }
         let modules = [
-            NodeModule(Members(seeds: seeds)), NodeModule(LockedOut(start: seeds)),
+            NodeModule(Members(seeds: seeds)), NodeModule(Crashing(seeds: seeds)),
+            NodeModule(LockedOut(start: seeds)),
             NodeModule(Pooled(start: seeds)), NodeModule(Keyed(start: seeds)),
             NodeModule(Poisoned(start: seeds)),
         ]
-        try await NodeService(layers, modules: modules, middleware: ["drafts": DropDrafts()]).run()
+        let node = try NodeService(layers, modules: modules, middleware: ["drafts": DropDrafts()])
+        try await ServiceGroup(
+            services: [node], gracefulShutdownSignals: [.sigterm], logger: Logger(label: "test")
+        ).run()
     }
 }

@@ -108,6 +108,29 @@ struct Poisoned: Spider {
     }
 }
 
+/// Crashes in the call that the environment names.
+struct Crashing: Module, Login {
+    static let name = "crashing"
+    let seeds: [Request]
+
+    var login: (any Login)? { self }
+    var workflow: Workflow { Workflow { Members.Step(seeds: seeds) } }
+
+    func preProcess(_ context: ModuleContext) async throws { crash(in: "preProcess") }
+    func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
+        crash(in: "postProcess")
+    }
+
+    func signIn(_ client: LoginClient) async throws -> [HeaderField] {
+        crash(in: "login")
+        return try await Token(seeds: seeds, password: "right").signIn(client)
+    }
+
+    private func crash(in call: String) {
+        if ProcessInfo.processInfo.environment["CRASH_IN"] == call { fatalError(call) }
+    }
+}
+
 struct DropDrafts: Middleware {
     func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict {
         item["text"]?.text == "draft" ? .drop : .keep

@@ -11,6 +11,7 @@ import Synchronization
 /// ```
 /// meta row "crashes": 1 while an engine is open, else 0 | recent crashes | time of the last (signed ms)
 /// meta row "mark/" mark (32 bytes): 1
+/// meta row "call/" name: how often a hook or login has begun without ending (1 byte)
 /// ```
 /// Isolation: any thread.
 final class CrashWatch: Sendable {
@@ -48,6 +49,7 @@ final class CrashWatch: Sendable {
     private static let trialEnd: Mutex<LoopInstant?> = Mutex(nil)
 
     private let writer: StoreWriter
+    private let store: any Store
     private let history: History
     private let watchEnd: LoopInstant
 
@@ -79,7 +81,7 @@ final class CrashWatch: Sendable {
         let periodMs = history.count == 0 ? 0 : Self.watchMs << min(history.count - 1, Self.doublingsMax)
         let elapsedMs = Int(clamping: max(0, now.milliseconds - history.lastMs))
         watchEnd = LoopInstant.now().advanced(byMs: max(0, periodMs - elapsedMs))
-        (self.writer, self.history) = (writer, history)
+        (self.writer, self.store, self.history) = (writer, store, history)
     }
 
     /// Returns once the journal has the mark, or nil at once if it needs none. Pass the result to `remove`.
@@ -107,6 +109,20 @@ final class CrashWatch: Sendable {
             Self.endTrial(of: entry)
         }
     }
+
+    /// Runs module code that has no page, unless it has crashed too often. Nil in that case.
+    func attempt<Value>(_ name: String, _ body: () async -> Value) async throws(StoreError) -> Value? {
+        let key = Array("call/\(name)".utf8)
+        let crashes = try store.value(.meta, key)?.first ?? 0
+        guard crashes < RunOpening.deathsMax else { return nil }
+        try await writer.commit { $0.put(.meta, key, [crashes + 1]) }
+        let value = await body()
+        try await writer.commit { $0.delete(.meta, key) }
+        return value
+    }
+
+    /// Why `attempt` returns nil.
+    static let refusal: String = "the process died \(RunOpening.deathsMax) times during this call"
 
     /// Records a clean end. If the commit fails, the next engine only watches for a while.
     func close() {

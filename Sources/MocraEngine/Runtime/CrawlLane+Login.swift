@@ -1,6 +1,7 @@
 // Logins and rejected sessions. One worker signs in for a module, and those that need the login wait.
 
 import MocraFastPath
+import Synchronization
 
 extension CrawlLane {
     /// How often it is tried where the network is at fault.
@@ -23,7 +24,7 @@ extension CrawlLane {
             case .signedIn(let number): return LoginTurn(number: number, isOwn: isOwn)
             case .yours:
                 guard await maySignIn(module: module) else { continue }
-                isOwn = await signIn(id, module)
+                isOwn = await watchedSignIn(id, module)
                 if !isOwn { return nil }
             case .failed:
                 // Before the page is queued: this lane would begin it again at once, and hear of no end.
@@ -40,11 +41,30 @@ extension CrawlLane {
         frontier.putBack(id)
     }
 
+    /// As `signIn`. A login that crashes must not do so on one node after another.
+    private func watchedSignIn(_ id: RequestID, _ module: Int) async -> Bool {
+        guard let watch = context.crashWatch else { return await signIn(id, module) }
+        var isOwn: Bool?
+        do throws(StoreError) {
+            _ = try await watch.attempt("login/\(module)") { isOwn = await signIn(id, module) }
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
+        }
+        if isOwn == nil { loginFailed(id, CrashWatch.refusal) }
+        return isOwn ?? false
+    }
+
     /// False: the page is not this worker's any more.
     private func signIn(_ id: RequestID, _ module: Int) async -> Bool {
         guard let login = context.modules[module].login else { preconditionFailure("no login to do") }
+        let isInterrupted = Atomic(false)
         let client = LoginClient(moduleCache: context.cache) { [self] request in
-            try await fetch(request, forLoginOf: module)
+            do {
+                return try await fetch(request, forLoginOf: module)
+            } catch let error as FetchError where error.kind == .cancelled {
+                isInterrupted.store(true, ordering: .relaxed)
+                throw error
+            }
         }
         var tries = 1
         while true {
@@ -63,17 +83,20 @@ extension CrawlLane {
                     tries += 1
                     continue
                 }
-                loginFailed(id, "\((error as? FetchError)?.message ?? "\(error)")")
+                // A handover or an expired lease is not the login's fault, whatever error it makes of that.
+                let reason = (error as? FetchError)?.message ?? "\(error)"
+                loginFailed(id, isInterrupted.load(ordering: .relaxed) && isStopping ? nil : reason)
                 return false
             }
         }
     }
 
     /// Nobody can sign in: the run ends, and what is queued stays for the next.
-    func loginFailed(_ id: RequestID, _ reason: String) {
+    ///
+    /// - Parameter reason: Nil if the lane is stopping anyway.
+    func loginFailed(_ id: RequestID, _ reason: String?) {
         let module = frontier.entry(id).payload.moduleIndex
-        // A shard that is handed over stops waiting for other shards, which is not the login's fault.
-        if !isClosing, !(isStopping && context.part != nil) {
+        if !isClosing, let reason {
             let name = context.modules[module].name
             context.coordinator.end(.failed(.moduleStep(module: name, step: "login", reason: reason)))
             stopRun()

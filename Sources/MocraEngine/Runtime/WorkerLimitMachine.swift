@@ -8,8 +8,8 @@ struct WorkerLimitMachine {
     /// A job that waits longer for the loop shows that there are too many pages.
     private static let lagMsMax: Int = 100
     private static let limitMin: Int = 32
-    /// The limit doubles if no page ends for this long, because slow hosts may hold all workers.
-    private static let quietMs: Int = 1_000
+    /// The limit doubles if no page is late for this long, because slow hosts may hold all workers.
+    private static let quietMs: Int = 2_000
 
     /// When to call `tick`.
     private(set) var doublesAt: LoopInstant = LoopInstant(nanoseconds: 0)
@@ -25,9 +25,14 @@ struct WorkerLimitMachine {
     /// A page's worker continues after its commit. While all pages report the same, the limit halves or grows
     /// by half in the time of one page.
     mutating func pageEnded(committedAt: LoopInstant, running: Int, at now: LoopInstant) {
-        let isLate = committedAt.milliseconds(to: now) > Self.lagMsMax
-        let wanted = isLate ? max(2 * Self.limitMin, min(halves, 2 * running) - 1) : halves + 1
-        (halves, doublesAt) = (min(2 * limitMax, wanted), now.advanced(byMs: Self.quietMs))
+        guard committedAt.milliseconds(to: now) > Self.lagMsMax else {
+            halves = min(2 * limitMax, halves + 1)
+            return
+        }
+        // A limit far above the running workers has no effect, so it falls faster.
+        let step = 1 + max(0, halves - 2 * running) / 32
+        halves = min(halves, max(2 * Self.limitMin, halves - step))
+        doublesAt = now.advanced(byMs: Self.quietMs)
     }
 
     mutating func tick(at now: LoopInstant) {

@@ -22,7 +22,7 @@ extension RunOffice {
     /// Calls the modules' `postProcess` with the totals of a run that has ended. Returns the failures.
     func postProcess(_ record: RunRecord, after preparation: RunPreparation) async -> [String] {
         let options = options(for: record)
-        guard options.needsOwnLoops, let run = record.identifier else { return [] }
+        guard let run = record.identifier else { return [] }
         let summary = RunSummary(run: run, outcome: record.outcome, progress: RunProgress(record.figures))
         do {
             return try await engine(for: record, sinks: [])

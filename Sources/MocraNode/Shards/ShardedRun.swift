@@ -11,6 +11,8 @@ struct ShardedRun {
     private static let reportMs: Int = 2_000
     /// How long a cancelled run waits for its engines, so that its locks are held until they have stopped.
     private static let cancelMs: Int = 5_000
+    /// The run's `reason` meanwhile.
+    private static let inPostProcess: String = "postProcess is running"
 
     private let context: ShardContext
     private let member: MemberID
@@ -26,10 +28,13 @@ struct ShardedRun {
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
     private let earlierMs: Int
+    /// Whether the last coordinator was lost there.
+    private let wasInPostProcess: Bool
 
     /// Nil if the run's record cannot be decoded.
     init?(_ run: ControlRun, _ context: ShardContext) {
         guard var record = RunRecord(run), let owner = run.owner, let epoch = run.epoch else { return nil }
+        wasInPostProcess = record.reason == Self.inPostProcess
         (record.state, record.endedAt, record.reason) = (.running, nil, nil)
         (record.node, record.epoch) = (context.office.setup.nodeID, epoch)
         record.startedAt = record.startedAt ?? WallClockInstant.now().description
@@ -62,16 +67,30 @@ struct ShardedRun {
             guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
         }
         let end = end ?? completion
+        guard await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
-        record.figures.notices += await context.office.postProcess(record, after: context.preparation(of: id))
-        context.forgetPreparations { $0 == id }
         record.endedAt = WallClockInstant.now().description
-        while await !report(ControlRun.Phase(end.state)) {
-            guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return }
-        }
+        guard await insist(on: ControlRun.Phase(end.state)) else { return }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
         log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
+    }
+
+    /// Calls the modules' hook at most once, since it may crash the node. False if the task is cancelled.
+    private mutating func postProcess(_ end: PartEnd) async -> Bool {
+        guard await context.office.options(for: record).needsOwnLoops else { return true }
+        defer { context.forgetPreparations { $0 == record.id } }
+        guard !wasInPostProcess else {
+            record.figures.notices.append("module: a node was lost during postProcess, which is not repeated")
+            return true
+        }
+        record.reason = Self.inPostProcess
+        guard await insist(on: .active) else { return false }
+        var ended = record
+        (ended.state, ended.reason) = (end.state, end.reason)
+        record.figures.notices += await context.office.postProcess(
+            ended, after: context.preparation(of: record.id))
+        return true
     }
 
     /// Idle shards have queued URLs only for a module that reached its error limit.
@@ -131,6 +150,15 @@ struct ShardedRun {
         record.reason = problems.first.map {
             problems.count > 1 ? "\($0) (and \(problems.count - 1) more)" : $0
         }
+    }
+
+    /// Repeats a report until the control state has decided on it. False if the task is cancelled.
+    private func insist(on phase: ControlRun.Phase) async -> Bool {
+        while await !report(phase) {
+            // The sleep fails only when the task is cancelled.
+            guard (try? await Task.sleep(for: ClusterMember.tick)) != nil else { return false }
+        }
+        return true
     }
 
     /// Returns whether the control state has decided on the report.
