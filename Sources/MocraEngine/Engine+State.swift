@@ -292,7 +292,8 @@ extension Engine {
             let queued = state.ledger.queued - opening.absent.queued
             context.coordinator.addOutstanding(queued + tasks.count)
             if context.coordinator.isByteBudgetUsed, queued + tasks.count > 0 { return stop(.maxBytes) }
-            if queued <= Self.rowsCounted { try state.frontier.checkRowCount(queued) }
+            // A shard pauses meanwhile, and its rows come from a journal with checksums.
+            if queued <= Self.rowsCounted, context.part == nil { try state.frontier.checkRowCount(queued) }
             if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
             if let part = context.part, let outbox = state.frontier.remote?.outbox {

@@ -43,7 +43,12 @@ import Testing
         #expect(table.apply(.ready(shard: 0, member: 2), epoch: epoch(4)) == .done)
         #expect(table.apply(.release(shard: 0, member: 1, epoch: epoch(1)), epoch: epoch(5)) == .stale)
         #expect(table.shards[0].owner == 1)
-        #expect(table.apply(.release(shard: 0, member: 1, epoch: epoch(2)), epoch: epoch(6)) == .done)
+        let release = ShardCommand.release(shard: 0, member: 1, epoch: epoch(2), restedMs: 700)
+        #expect(table.apply(release, epoch: epoch(6)) == .done)
+        #expect(table.shards[0].restedMs == 700)
+        var acquired = table
+        _ = acquired.apply(.acquire(shard: 0, member: 2), epoch: epoch(7))
+        #expect(acquired.shards[0].restedMs == 0, "a restart of the new owner would count it again")
         #expect(table.shards[0].owner == 2 && table.shards[0].epoch == nil && table.handovers == 1)
     }
 

@@ -9,6 +9,8 @@ package struct ControlShard: Codable, Sendable, Equatable {
     /// The node that is catching up in order to take the shard over.
     package var successor: MemberID?
     package var isSuccessorReady: Bool = false
+    /// How long no request had been sent when the last owner released it. 0 once it is acquired.
+    package var restedMs: Int = 0
     /// The journal has at least this many records.
     package var sequence: UInt64 = 0
 }
@@ -23,7 +25,7 @@ package enum ShardCommand: Codable, Sendable, Equatable {
     /// The successor has caught up.
     case ready(shard: Int, member: MemberID)
     /// The owner has stopped all work in the shard. The epoch keeps a delayed command from applying.
-    case release(shard: Int, member: MemberID, epoch: FencingToken?)
+    case release(shard: Int, member: MemberID, epoch: FencingToken?, restedMs: Int = 0)
     /// Sets an operator's override for a host. Nil removes it.
     case override(host: String, order: HostOrder?)
 }
@@ -53,7 +55,7 @@ package struct ShardTable: Codable, Sendable, Equatable {
         case .create: return .stale
         case .acquire(let index, let member):
             guard shard(index)?.owner == member else { return .stale }
-            shards[index].epoch = epoch
+            (shards[index].epoch, shards[index].restedMs) = (epoch, 0)
             return .acquired(epoch: epoch)
         case .progress(let index, let sequence):
             guard let known = shard(index) else { return .stale }
@@ -61,11 +63,12 @@ package struct ShardTable: Codable, Sendable, Equatable {
         case .ready(let index, let member):
             guard shard(index)?.successor == member else { return .stale }
             shards[index].isSuccessorReady = true
-        case .release(let index, let member, let epoch):
+        case .release(let index, let member, let epoch, let restedMs):
             guard let known = shard(index), known.owner == member, known.epoch == epoch,
                 known.isSuccessorReady
             else { return .stale }
             promoteSuccessor(of: index)
+            shards[index].restedMs = restedMs
         case .override(let host, let order):
             guard order == nil || overrides[host] != nil || overrides.count < Self.overridesMax else {
                 return .queueFull

@@ -82,6 +82,8 @@ struct SharedHostMachine: Sendable {
         return next
     }
 
+    var isFetching: Bool { underWay > 0 }
+
     /// Whether no run uses the host, and its delays and blocks ended at least `graceMs` ago.
     func isIdle(at now: LoopInstant, graceMs: Int = SharedHostMachine.graceMs) -> Bool {
         underWay == 0 && waiting.isEmpty && now >= freeAt(longestDelayMs).advanced(byMs: graceMs)

@@ -1,7 +1,7 @@
 // The driver of SharedHostMachine: whoever has to wait for a host sleeps here.
 // Must not know what is fetched.
 
-import MocraFastPath
+package import MocraFastPath
 import Synchronization
 
 /// Hosts that several runs of a process crawl at the same time, each of which is then asked as by one run.
@@ -93,6 +93,16 @@ public final class SharedHosts: Sendable {
         for (host, instant) in blocks { initial.update(host) { $0.machine.block(until: instant) } }
         state = Mutex(initial)
         (self.graceMs, self.onBlock) = (graceMs, onBlock)
+    }
+
+    /// When the last fetch ended, here or in an earlier process. Nil if there was none, or one is in flight.
+    /// Complexity: O(hosts).
+    package var lastRequestAt: LoopInstant? {
+        state.withLock { state in
+            guard !state.hosts.values.contains(where: \.machine.isFetching) else { return nil }
+            return (state.hosts.values.map(\.machine.endedAt) + [state.unknownAskedAt]).compactMap(\.self)
+                .max()
+        }
     }
 
     /// A number for a run.

@@ -39,8 +39,8 @@ actor OpenShard {
     nonisolated let journal: ShardJournal
     nonisolated let store: ShardStore
     nonisolated let lease: LeaseDeadline = LeaseDeadline()
+    nonisolated let hosts: SharedHosts
     private let context: ShardContext
-    private let hosts: SharedHosts
     /// A run without an engine has sent no request since then.
     private var idleSince: LoopInstant
     /// By run, until its engine starts.

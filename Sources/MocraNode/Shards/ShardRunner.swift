@@ -37,6 +37,8 @@ actor ShardRunner {
     private var robots: [String: RobotsHandover] = [:]
     /// For an owner: no node has sent a request for the shard since then.
     private var idleSince: LoopInstant = .now()
+    /// When this node became the owner, or last closed the shard.
+    private var ownedAt: LoopInstant = .now()
     /// Nil once the copy has been discarded.
     private var usedAt: LoopInstant? = .now()
     private var problem: String?
@@ -78,7 +80,12 @@ actor ShardRunner {
             reading?.cancel()
             robots = [:]
         }
-        if exchange(&wasOwner, with: isOwner) != isOwner { (retryAt, idleSince) = (.now(), .now()) }
+        if exchange(&wasOwner, with: isOwner) != isOwner {
+            // Hosts count as rested for at most as long as this machine's clock has run.
+            let (now, restedNs) = (LoopInstant.now(), UInt64(clamping: state.restedMs) * 1_000_000)
+            (retryAt, ownedAt) = (now, now)
+            idleSince = LoopInstant(nanoseconds: now.nanoseconds - min(now.nanoseconds, restedNs))
+        }
         if let shard {
             let isCurrent = isOwner && state.epoch == shard.epoch
             if isCurrent { shard.lease.extend(to: deadline) } else { shard.journal.cancel() }
@@ -181,7 +188,7 @@ actor ShardRunner {
             index, epoch: epoch, idleSince: idleSince, robots: exchange(&robots, with: [:]), journal, context)
         let again = problem == nil ? "" : " again"
         context.log.info(
-            "shard \(index) is available\(again), after \(idleSince.milliseconds(to: .now())) ms")
+            "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
         (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
         upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
     }
@@ -193,12 +200,15 @@ actor ShardRunner {
         if let failure = shard.journal.failure, failure != .fenced { failed(failure) }
         await shard.close(grace: grace)
         await upkeep?.value
-        (self.shard, isClosing, idleSince) = (nil, false, .now())
+        (self.shard, isClosing, ownedAt) = (nil, false, .now())
+        idleSince = shard.hosts.lastRequestAt ?? .now()
         context.log.info("shard \(index) is closed, after \(startedAt.milliseconds(to: .now())) ms")
     }
 
     private func release(as member: MemberID, epoch: FencingToken?) async throws {
-        try await context.client.send(.shards(.release(shard: index, member: member, epoch: epoch)))
+        let restedMs = idleSince.milliseconds(to: .now())
+        try await context.client.send(
+            .shards(.release(shard: index, member: member, epoch: epoch, restedMs: restedMs)))
     }
 
     // MARK: Upkeep
