@@ -194,6 +194,14 @@ struct EngineLoginTests {
         #expect(forum.state.withLock { $0.logins } <= 10)
     }
 
+    @Test func pagesRefusedAtTheLoginLimitBecomeDeadLetters() async throws {
+        let forum = Members(pages: 300, pagesPerSession: 25)
+        let (engine, sink) = try engine(Reader())
+        let summary = try await engine.run(RunOptions(), downloader: forum.downloader, store: MemoryStore())
+        #expect(summary.ledger.dead > 0 && summary.ledger.isBalanced)
+        #expect(sink.lines.count + summary.ledger.dead == 301)
+    }
+
     @Test func `a login that opens nothing is not tried again and again`() async throws {
         let forum = Members(pages: 5, pagesPerSession: 0, takesToken: true)
         let (engine, _) = try engine(Reader(usesToken: true))

@@ -144,7 +144,7 @@ extension CrawlLane {
         return response
     }
 
-    /// How often a page is refused under logins of others before it counts as forbidden.
+    /// How often a page is refused under logins of others before it is given up.
     private static var authRetriesMax: Int { 3 }
 
     /// What is to be done about a page whose answer may have been for nobody. False: it is like any other.
@@ -161,12 +161,16 @@ extension CrawlLane {
             if login.isOwn { context.sessions.logins.helped(module, true) }
             return false
         }
-        let isForbidden = login.isOwn || refusalCount == Self.authRetriesMax
-        if isForbidden { context.sessions.logins.helped(module, false) }
-        guard !isForbidden, context.sessions.logins.refused(module, number: login.number, at: now) else {
-            // With a status of its own it is an answer; else it is a page that only says to sign in.
-            if record.error != nil { return false }
-            bury(id, .parse, "the response is still logged out after login", record)
+        let isLastTry = login.isOwn || refusalCount == Self.authRetriesMax
+        if isLastTry { context.sessions.logins.helped(module, false) }
+        guard !isLastTry, context.sessions.logins.refused(module, number: login.number, at: now) else {
+            if let kind = record.error {
+                // Without a login of its own, a forbidden page cannot be told from an expired session.
+                guard !login.isOwn, policy.keepsDeadLetters else { return false }
+                bury(id, kind, "the server returned status \(record.status) at the limit of logins", record)
+            } else {
+                bury(id, .parse, "the response is still logged out after login", record)
+            }
             pump()
             return true
         }
