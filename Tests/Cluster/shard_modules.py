@@ -11,6 +11,7 @@ import json
 import re
 import shutil
 import threading
+import time
 from pathlib import Path
 
 from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
@@ -27,6 +28,10 @@ class Shop:
     def __init__(self, lab: Lab) -> None:
         self.lock, self.port = threading.Lock(), free_port()
         self.addresses = [f"127.2.0.{host + 1}" for host in range(HOSTS)]
+        # While it is clear, responses to logins are held back.
+        self.login_gate = threading.Event()
+        self.login_gate.set()
+        lab.callback(self.login_gate.set)
         self.reset()
         shop = self
 
@@ -36,6 +41,8 @@ class Shop:
                 host = shop.addresses.index(self.server.server_address[0])
                 with shop.lock:
                     status, cookie, text = shop.respond(host, self.path, self.headers, body)
+                if self.path == "/login":
+                    shop.login_gate.wait()
                 self.send_response(status)
                 if cookie:
                     self.send_header("Set-Cookie", cookie)
@@ -151,6 +158,25 @@ def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     shop = Shop(lab)
     check_modules([lab.node("alone", prefix=shop.launcher(lab)).start()], shop)
     check_modules(start_cluster(lab, shop).nodes, shop)
+
+
+def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
+    shop = Shop(lab)
+    node = start_cluster(lab, shop).nodes[0]
+    scope = {"scope": "module:locked-out"}
+    for _ in range(3):
+        shop.reset()
+        shop.login_gate.clear()
+        run = node.dispatch("locked-out")
+        wait_until("the login", lambda: shop.passwords)
+        node.post("/control/pause", scope)
+        node.wait_for_run(run, "queued")
+        shop.login_gate.set()
+        # The coordinator learns of the failure within a second.
+        time.sleep(2)
+        node.post("/control/resume", scope)
+        assert "login" in node.wait_for_run(run, "failed")["reason"]
+        assert shop.passwords == ["wrong"]
 
 
 def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> int:

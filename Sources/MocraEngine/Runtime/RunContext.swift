@@ -43,7 +43,9 @@ struct RunContext: Sendable {
     let shardCalls: ShardCalls?
 
     /// Whether lanes must start no new work for now.
-    var isPaused: Bool { storage.isPaused || allowance?.usage.isBlocked == true }
+    var isPaused: Bool {
+        storage.isPaused || allowance?.usage.isBlocked == true || part?.onlyDelivers == true
+    }
 
     /// The store of a persistent run, for the engine. Lanes use their `CommitPath`.
     var durable: DurableRun? {

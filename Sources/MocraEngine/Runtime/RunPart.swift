@@ -63,12 +63,15 @@ package final class RunPart: Sendable {
 
     package let shards: ShardMap
     package let run: String
+    /// The engine starts no work, because it only has to deliver its items before the run ends.
+    package let onlyDelivers: Bool
     let store: any Store
     let node: Node
     private let live: Mutex<Live?> = Mutex(nil)
 
-    package init(run: String, _ shards: ShardMap, store: any Store, node: Node) {
+    package init(run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool) {
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
+        self.onlyDelivers = onlyDelivers
     }
 
     /// Nil until the engine has resumed the part's work.

@@ -28,6 +28,7 @@ actor OpenShard {
         var retryAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
         var engine: Engine? { session?.value.engine }
+        var closes: Bool { shouldClose && holds == 0 }
     }
 
     private static let retryMs: Int = 2_000
@@ -111,12 +112,11 @@ actor OpenShard {
         }
         let isPaused =
             ControlMachine.pause(of: run, among: paused) != nil || context.isPaused.load(ordering: .relaxed)
-        let closes = part.shouldClose && part.holds == 0
         if let session = part.session?.value {
             if isPaused { session.stop(.pause) }
             // An engine that has not resumed its work yet would leave its items undelivered.
-            if closes, session.engine != nil { session.stop(.close) }
-        } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(closes && part.isClosed),
+            if part.closes || session.part.onlyDelivers, session.engine != nil { session.stop(.close) }
+        } else if !isPaused, !isClosing, lease.isValid, part.end == nil, !(part.closes && part.isClosed),
             part.retryAt <= .now()
         {
             start(run, &part)
@@ -141,7 +141,8 @@ actor OpenShard {
             await peers.send(EngineCall(run: id, shard: shard, request: request), timeoutMs: timeoutMs)
         }
         let share = RunPart(
-            run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node)
+            run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
+            onlyDelivers: part.closes)
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
