@@ -144,41 +144,47 @@ extension CrawlLane {
         return response
     }
 
-    /// How often a page is refused under logins of others before it is given up.
+    /// How often a page is fetched again after its login or session was refused.
     private static var authRetriesMax: Int { 3 }
 
-    /// What is to be done about a page whose answer may have been for nobody. False: it is like any other.
+    enum LoginCheck {
+        /// The login was accepted, or the page is forbidden.
+        case ordinary
+        /// The page is queued again, or has failed.
+        case handled
+        /// The page has an error status, and no login has shown whether it is forbidden.
+        case undecided
+    }
+
+    /// Checks whether a response shows that the login has expired.
     ///
-    /// A refusal is the end of the session, and the page is fetched again: first of its host, so that it is
-    /// most often the one that signs in. One that is refused right after that is forbidden.
-    func signedOut(
-        _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response, login: LoginTurn,
-        at now: LoopInstant
-    ) -> Bool {
+    /// If so, the page is fetched again: first of its host, so that it is usually the one that signs in. A
+    /// page that is refused right after its own login is forbidden.
+    ///
+    /// - Parameter refusals: How often the page has been refused before.
+    func check(
+        _ login: LoginTurn, _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response,
+        refusals: Int, at now: LoopInstant
+    ) -> LoginCheck {
         let module = frontier.entry(id).payload.moduleIndex
-        let refusalCount = authRetries.removeValue(forKey: id) ?? 0
         guard context.modules[module].login?.isNeeded(after: response) == true else {
             if login.isOwn { context.sessions.logins.helped(module, true) }
-            return false
+            return .ordinary
         }
-        let isLastTry = login.isOwn || refusalCount == Self.authRetriesMax
-        if isLastTry { context.sessions.logins.helped(module, false) }
-        guard !isLastTry, context.sessions.logins.refused(module, number: login.number, at: now) else {
-            if let kind = record.error {
-                // Without a login of its own, a forbidden page cannot be told from an expired session.
-                guard !login.isOwn, policy.keepsDeadLetters else { return false }
-                bury(id, kind, "the server returned status \(record.status) at the limit of logins", record)
-            } else {
-                bury(id, .parse, "the response is still logged out after login", record)
-            }
-            pump()
-            return true
+        let isLastAttempt = login.isOwn || refusals >= Self.authRetriesMax
+        if isLastAttempt { context.sessions.logins.helped(module, false) }
+        let retries = !isLastAttempt && context.sessions.logins.refused(module, number: login.number, at: now)
+        if !retries, record.error != nil { return login.isOwn ? .ordinary : .undecided }
+        _ = releaseSession(response.request, module: module, status: nil)
+        if retries {
+            authRetries[id] = refusals + 1
+            // The page is not at fault, so this costs none of its retries.
+            retry(id, record, at: now, afterMs: 0, after: .machine)
+        } else {
+            bury(id, .parse, "the response is still logged out after login", record)
         }
-        authRetries[id] = refusalCount + 1
-        // At no cost: the page is not to blame.
-        retry(id, record, at: now, afterMs: 0, after: .machine)
         pump()
-        return true
+        return .handled
     }
 
     /// Returns a fetch's session to its pool. True if the site rejected the session.
@@ -190,13 +196,12 @@ extension CrawlLane {
 
     /// Releases a page's session. If the site rejected it, retries the page with another and returns true.
     func retriedWithOtherSession(
-        _ id: RequestID, _ record: FetchRecord, _ request: Request, at now: LoopInstant
+        _ id: RequestID, _ record: FetchRecord, _ request: Request, refusals: Int, at now: LoopInstant
     ) -> Bool {
         let module = frontier.entry(id).payload.moduleIndex
         guard releaseSession(request, module: module, status: record.status) else { return false }
-        let count = authRetries.removeValue(forKey: id) ?? 0
-        guard count < Self.authRetriesMax else { return false }
-        authRetries[id] = count + 1
+        guard refusals < Self.authRetriesMax else { return false }
+        authRetries[id] = refusals + 1
         // The page is not at fault, so this costs none of its retries.
         retry(id, record, at: now, afterMs: 0, after: .machine)
         pump()

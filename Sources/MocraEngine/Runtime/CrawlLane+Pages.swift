@@ -140,8 +140,11 @@ extension CrawlLane {
         record.cookies = context.sessions.takeCookies(response, module: module)
         context.telemetry.events.tell(
             .response(eventPage(id), status: record.status, bytes: record.bytes, fetchMs: record.fetchMs))
-        if let login, signedOut(id, record, response, login: login, at: now) { return }
-        if retriedWithOtherSession(id, record, response.request, at: now) { return }
+        let refusals = authRetries.isEmpty ? 0 : authRetries.removeValue(forKey: id) ?? 0
+        var loginCheck = LoginCheck.ordinary
+        if let login { loginCheck = check(login, id, record, response, refusals: refusals, at: now) }
+        if loginCheck == .handled { return }
+        if retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now) { return }
         let retryAfterMs = Self.retryAfterMs(response.status, response.header("retry-after"))
         if let retryAfterMs {
             // The host asked for it, whether or not this URL is tried again.
@@ -151,6 +154,9 @@ extension CrawlLane {
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
         verdict.step = withInputs(verdict.step, id, record)
+        if loginCheck == .undecided, policy.keepsDeadLetters, case .status = verdict.step {
+            verdict.step = .status(isDeadLetter: true)
+        }
         if let block = blockedHosts.check(id, status: record.status, verdict.step, &frontier, at: now) {
             backOff(from: frontier.entry(id).url, block, at: now)
             verdict.step = .status(isDeadLetter: true)

@@ -84,7 +84,7 @@ final class LoginKeeper: Sendable {
     }
 
     /// A page was refused under the login of that number: it is to be fetched again, after another login
-    /// unless there was one since. False: logins do not help, or come too often, so the page is given up.
+    /// unless there was one since. False: logins do not help, or come too often, so it is not fetched again.
     func refused(_ module: Int, number: Int, at now: LoopInstant) -> Bool {
         entries.withLock { entries in
             guard case .signedIn = entries[module].step, entries[module].number == number else { return true }
