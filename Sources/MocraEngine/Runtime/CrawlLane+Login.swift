@@ -156,13 +156,33 @@ extension CrawlLane {
         case undecided
     }
 
+    /// Checks a response against the page's login and its pooled session, and releases that session.
+    func checkAccess(
+        _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response, login: LoginTurn?,
+        at now: LoopInstant
+    ) -> LoginCheck {
+        let refusals = authRetries.isEmpty ? 0 : authRetries.removeValue(forKey: id) ?? 0
+        var result = LoginCheck.ordinary
+        if let login { result = check(login, id, record, response, refusals: refusals, at: now) }
+        guard result != .handled,
+            !retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now)
+        else { return .handled }
+        return result
+    }
+
+    /// Makes an undecided page a dead letter instead of done.
+    func adjust(_ step: AnswerMachine.Step, for access: LoginCheck) -> AnswerMachine.Step {
+        guard access == .undecided, policy.keepsDeadLetters, case .status = step else { return step }
+        return .status(isDeadLetter: true)
+    }
+
     /// Checks whether a response shows that the login has expired.
     ///
     /// If so, the page is fetched again: first of its host, so that it is usually the one that signs in. A
     /// page that is refused right after its own login is forbidden.
     ///
     /// - Parameter refusals: How often the page has been refused before.
-    func check(
+    private func check(
         _ login: LoginTurn, _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response,
         refusals: Int, at now: LoopInstant
     ) -> LoginCheck {
@@ -195,7 +215,7 @@ extension CrawlLane {
     }
 
     /// Releases a page's session. If the site rejected it, retries the page with another and returns true.
-    func retriedWithOtherSession(
+    private func retriedWithOtherSession(
         _ id: RequestID, _ record: FetchRecord, _ request: Request, refusals: Int, at now: LoopInstant
     ) -> Bool {
         let module = frontier.entry(id).payload.moduleIndex

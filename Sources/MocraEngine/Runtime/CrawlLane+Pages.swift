@@ -140,11 +140,8 @@ extension CrawlLane {
         record.cookies = context.sessions.takeCookies(response, module: module)
         context.telemetry.events.tell(
             .response(eventPage(id), status: record.status, bytes: record.bytes, fetchMs: record.fetchMs))
-        let refusals = authRetries.isEmpty ? 0 : authRetries.removeValue(forKey: id) ?? 0
-        var loginCheck = LoginCheck.ordinary
-        if let login { loginCheck = check(login, id, record, response, refusals: refusals, at: now) }
-        if loginCheck == .handled { return }
-        if retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now) { return }
+        let access = checkAccess(id, record, response, login: login, at: now)
+        if access == .handled { return }
         let retryAfterMs = Self.retryAfterMs(response.status, response.header("retry-after"))
         if let retryAfterMs {
             // The host asked for it, whether or not this URL is tried again.
@@ -153,10 +150,7 @@ extension CrawlLane {
         var verdict = answers.answered(
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
-        verdict.step = withInputs(verdict.step, id, record)
-        if loginCheck == .undecided, policy.keepsDeadLetters, case .status = verdict.step {
-            verdict.step = .status(isDeadLetter: true)
-        }
+        verdict.step = adjust(withInputs(verdict.step, id, record), for: access)
         if let block = blockedHosts.check(id, status: record.status, verdict.step, &frontier, at: now) {
             backOff(from: frontier.entry(id).url, block, at: now)
             verdict.step = .status(isDeadLetter: true)
