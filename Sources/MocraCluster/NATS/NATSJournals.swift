@@ -25,6 +25,9 @@ struct NATSJournals: JournalTopics {
 
 /// A stream's sequence numbers start at 1, so each is its offset plus 1.
 private struct NATSJournalLog: JournalLog {
+    /// Each record costs a round trip, and a replay can be cancelled only between reads.
+    private static let readRecords: Int = 50
+
     let connector: NATSConnector
     let subject: String
 
@@ -51,7 +54,7 @@ private struct NATSJournalLog: JournalLog {
 
     func read(from offset: Int64) throws(JournalError) -> [[UInt8]] {
         try withStreams { streams throws(BrokerError) in
-            try streams.read(subject, from: offset + 1, limit: 1_000)
+            try streams.read(subject, from: offset + 1, limit: Self.readRecords)
         }.journalRecords(from: offset + 1)
     }
 
