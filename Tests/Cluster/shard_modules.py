@@ -11,7 +11,6 @@ import json
 import re
 import shutil
 import threading
-import time
 from pathlib import Path
 
 from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
@@ -172,8 +171,7 @@ def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
         node.post("/control/pause", scope)
         node.wait_for_run(run, "queued")
         shop.login_gate.set()
-        # The coordinator learns of the failure within a second.
-        time.sleep(2)
+        wait_until("the failure", lambda run=run: "ending as failed" in node.run(run).get("reason", ""))
         node.post("/control/resume", scope)
         assert "login" in node.wait_for_run(run, "failed")["reason"]
         assert shop.passwords == ["wrong"]

@@ -150,6 +150,10 @@ struct ShardedRun {
         record.reason = problems.first.map {
             problems.count > 1 ? "\($0) (and \(problems.count - 1) more)" : $0
         }
+        // A pause can keep a run in this phase for long.
+        if let end, record.reason == nil {
+            record.reason = "ending as \(end.state)" + (end.reason.map { ": \($0)" } ?? "")
+        }
     }
 
     /// Repeats a report until the control state has decided on it. False if the task is cancelled.
