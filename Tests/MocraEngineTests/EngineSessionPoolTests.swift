@@ -88,6 +88,14 @@ struct EngineSessionPoolTests {
         #expect(seen.made >= 9 && seen.refused >= 5 && seen.stubborn <= seen.refused)
     }
 
+    @Test func aPageIsRetriedWithAtMostThreeOtherSessions() async throws {
+        let site = Wary(patience: 0)
+        let (engine, _) = try engine(ModuleOptions(sessionPool: SessionPool(size: 1)))
+        let summary = try await engine.run(downloader: site.downloader)
+        #expect(summary.items == 0 && summary.ledger.isBalanced)
+        #expect(site.state.withLock { [$0.made, $0.refused] } == [4, 4])
+    }
+
     @Test func `a session ends after its pages, before anyone minds`() async throws {
         let site = Wary(patience: 12)
         let (engine, sink) = try engine(

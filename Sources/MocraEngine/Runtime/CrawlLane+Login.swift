@@ -156,18 +156,15 @@ extension CrawlLane {
         case undecided
     }
 
-    /// Checks a response against the page's login and its pooled session, and releases that session.
+    /// Checks a response against the page's login or its pooled session. No module has both.
     func checkAccess(
         _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response, login: LoginTurn?,
         at now: LoopInstant
     ) -> LoginCheck {
         let refusals = authRetries.isEmpty ? 0 : authRetries.removeValue(forKey: id) ?? 0
-        var result = LoginCheck.ordinary
-        if let login { result = check(login, id, record, response, refusals: refusals, at: now) }
-        guard result != .handled,
-            !retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now)
-        else { return .handled }
-        return result
+        if let login { return check(login, id, record, response, refusals: refusals, at: now) }
+        let isRetried = retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now)
+        return isRetried ? .handled : .ordinary
     }
 
     /// Makes an undecided page a dead letter instead of done.
@@ -195,7 +192,6 @@ extension CrawlLane {
         if isLastAttempt { context.sessions.logins.helped(module, false) }
         let retries = !isLastAttempt && context.sessions.logins.refused(module, number: login.number, at: now)
         if !retries, record.error != nil { return login.isOwn ? .ordinary : .undecided }
-        _ = releaseSession(response.request, module: module, status: nil)
         if retries {
             authRetries[id] = refusals + 1
             // The page is not at fault, so this costs none of its retries.
