@@ -8,7 +8,7 @@ struct RebuildCommand: AsyncParsableCommand {
         discussion: """
             Use it when mocra verify reports that the ledger is unreadable or disagrees with the frontier. \
             It also restores the seen-set entries of queued URLs. Stop the crawl or its node first. It \
-            cannot repair damaged files: restore a backup for that.
+            cannot repair damaged files: restore a backup for that. Version 0.1.0 cannot read the result.
 
             Example: mocra rebuild --state data/runs/ID
             """)

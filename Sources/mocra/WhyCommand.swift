@@ -100,7 +100,9 @@ enum StatePath {
                     "\(named) links to a node's store that is not there: to copy a run out of its data"
                         + " directory, use `mocra backup snapshot`")
             }
-            throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(known)")
+            let isNode = FileManager.default.fileExists(atPath: named + "/runs")
+            let hint = isNode ? "it is a node's data directory, so use --state \(named)/runs/ID" : known
+            throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(hint)")
         }
         if let path = CrawlState.defaultPath(urls).flatMap(CrawlState.newest) { return path }
         let all = CrawlState.all()

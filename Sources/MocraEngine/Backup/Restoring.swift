@@ -72,11 +72,7 @@ struct Restoring: ~Copyable {
             throw .format(path: "the backup", found: found, known: known)
         }
         unsafe unlink(partial + "/" + Backup.sumsName)
-        if runs.contains("/\(SharedStore.directoryName)") {
-            let shared = try SharedStore(reading: SharedStore.path(in: partial))
-            defer { shared.release() }
-            try RunDirectory.repairAll(in: partial, from: shared)
-        }
+        if runs.contains("/\(SharedStore.directoryName)") { try linkSharedRuns() }
         keepOwner()
         let moves = isInside ? try StoreDirectory(partial).names().map { ("/" + $0, "/" + $0) } : [("", "")]
         for (from, to) in moves {
@@ -86,6 +82,24 @@ struct Restoring: ~Copyable {
         }
         if isInside { giveUp() }
         return summary
+    }
+
+    /// Writes the records and links of the runs in the shared store, which a backup leaves out.
+    private func linkSharedRuns() throws(StoreError) {
+        let shared: SharedStore
+        do throws(StoreError) {
+            shared = try SharedStore(reading: SharedStore.path(in: partial))
+        } catch {
+            // A process was killed while it created the store. A run without a record would have been in it.
+            guard case .foreign(_, reason: "it is empty") = error else { throw error }
+            let runs = try StoreDirectory(partial + "/runs")
+            try runs.make()
+            let records = try runs.names().map { RunDirectory(of: $0, in: partial).recordPath }
+            guard records.allSatisfy(FileManager.default.fileExists) else { throw error }
+            return
+        }
+        defer { shared.release() }
+        try RunDirectory.repairAll(in: partial, from: shared)
     }
 
     /// Restored by root, a directory of somebody else is still theirs, with what is in it.

@@ -89,7 +89,10 @@ struct RocksDBOpening {
         let there = try familyNames()
         let tables = StoreTable.allCases.map(\.rawValue).filter(there.contains)
         guard tables.contains(StoreTable.meta.rawValue) else {
-            throw .foreign(path: path, reason: "it is another program's database")
+            // RocksDB creates the tables after the database, so a process can die between the two.
+            let (hasTables, logBytes) = (try directory.hasTableFiles(), try directory.logBytes())
+            let hasRows = hasTables || logBytes > 0
+            throw .foreign(path: path, reason: hasRows ? "it is another program's database" : "it is empty")
         }
         let opened = try open([Self.defaultFamily] + tables, readOnly: true, rocksDB)
         return RocksDBStore(directory, opened, lock: -1)

@@ -109,6 +109,11 @@ struct StoreDirectory {
         try sum(over: names()) { Int($0.st_blocks) * 512 }
     }
 
+    /// The length of the files, without the space that is preallocated for the write-ahead log.
+    func fileBytes() throws(StoreError) -> Int { try sum(over: names()) { Int($0.st_size) } }
+
+    func hasTableFiles() throws(StoreError) -> Bool { try names().contains { Self.isNumbered($0, ".sst") } }
+
     /// What is in the write-ahead log, which a start reads back. Units: bytes. The disk has more set aside.
     func logBytes() throws(StoreError) -> Int {
         try sum(over: names().filter { Self.isNumbered($0, ".log") }) { Int($0.st_size) }

@@ -28,7 +28,7 @@ package struct StoreMigration {
             guard run.hasOwnStore, unsafe access(run.recordPath, F_OK) == 0, run.originalID == nil else {
                 continue
             }
-            runs.append(Run(id: id, bytes: try StoreDirectory(run.storePath).bytesOnDisk()))
+            runs.append(Run(id: id, bytes: try StoreDirectory(run.storePath).fileBytes()))
         }
         return runs
     }

@@ -1,0 +1,74 @@
+import CRocksDB
+import Foundation
+import TestSupport
+import Testing
+
+@testable import MocraEngine
+
+/// A node directory whose migration was killed while RocksDB created the shared store.
+struct InterruptedMigrationTests {
+    private let folder: TemporaryDirectory
+
+    init() throws {
+        folder = try TemporaryDirectory(prefix: "mocra-migration")
+        let own = try RocksDBStore(path: folder.file("data/runs/old/store"))
+        try own.put(.seen, [1], [2])
+        own.close()
+        try folder.write("data/runs/old/run.json", #"{"id": "old"}"#)
+        try makeDatabaseWithoutTables(folder.file("data/shared/store"), hasRow: false)
+    }
+
+    private func makeDatabaseWithoutTables(_ path: String, hasRow: Bool) throws {
+        try StoreDirectory(path).make()
+        let (options, writing) = unsafe (rocksdb_options_create(), rocksdb_writeoptions_create())
+        defer {
+            unsafe rocksdb_options_destroy(options)
+            unsafe rocksdb_writeoptions_destroy(writing)
+        }
+        unsafe rocksdb_options_set_create_if_missing(options, 1)
+        let database = try unsafe callingRocksDB(path) { unsafe rocksdb_open(options, path, $0) }
+        defer { unsafe rocksdb_close(database) }
+        guard hasRow else { return }
+        try unsafe callingRocksDB(path) { unsafe rocksdb_put(database, writing, "k", 1, "v", 1, $0) }
+    }
+
+    private func backUpAndRestore() throws {
+        let archive = folder.file("backup.tar.zst")
+        _ = try BackupArchive.write(DirectorySnapshot(folder.file("data")), to: archive) { _ in }
+        _ = try BackupArchive.restore(archive, to: folder.file("restored"))
+    }
+
+    @Test func itsBackupCanBeRestored() throws {
+        try backUpAndRestore()
+        let store = try RocksDBStore.openReadOnly(path: folder.file("restored/runs/old/store"))
+        #expect(try store.value(.seen, [1]) == [2])
+    }
+
+    @Test func aRestoreRefusesAnEmptyStoreThatShouldHaveARun() throws {
+        try StoreDirectory(folder.file("data/runs/new")).make()
+        try folder.write("data/runs/new/items.jsonl", "{}\n")
+        let error = #expect(throws: StoreError.self) { try backUpAndRestore() }
+        #expect(error?.description.contains("it is empty") == true)
+    }
+
+    @Test func onlyADatabaseWithRowsIsAnotherPrograms() throws {
+        try makeDatabaseWithoutTables(folder.file("other"), hasRow: true)
+        let reasons = ["data/shared/store": "it is empty", "other": "it is another program's database"]
+        for (name, reason) in reasons {
+            #expect(throws: StoreError.foreign(path: folder.file(name), reason: reason)) {
+                try StoreVerification().verify(folder.file(name))
+            }
+        }
+    }
+
+    @Test func preallocatedSpaceDoesNotCountAsData() throws {
+        let migration = StoreMigration(dataDirectory: folder.file("data"))
+        let before = try migration.pendingRuns().map(\.bytes)
+        // The log of an open store has its preallocation, as after a crash.
+        let own = try RocksDBStore(path: folder.file("data/runs/old/store"))
+        defer { own.close() }
+        try own.put(.seen, [2], [3])
+        let after = try migration.pendingRuns().map(\.bytes)
+        #expect(zip(after, before).map { $0 - $1 < 1 << 20 } == [true])
+    }
+}
