@@ -131,7 +131,8 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until there is a leader and every member is reachable and holds its lease.",
             discussion: """
-                Use it between the steps of a rolling restart. It retries while the node's API is down.
+                Use it between the steps of a rolling restart. It retries while the node's API is down, and waits \
+                for unavailable shards.
 
                 Example: mocra cluster wait-healthy --nodes 3 --timeout 120
                 """)
@@ -183,7 +184,16 @@ struct ClusterCommand: ParsableCommand {
             }
             // This view may be the replayed log of a node that has just restarted.
             let raft = NodeAnswer(bytes: try await node.answer("/health").bytes)["components"]["raft"]
-            return raft["status"].text == "down" ? raft["error"].text : nil
+            if raft["status"].text == "down" { return raft["error"].text }
+            return status["shards"].count > 0 ? try await shardProblem() : nil
+        }
+
+        private func shardProblem() async throws -> String? {
+            let (code, bytes) = try await node.answer("/cluster/shards")
+            guard code == 200 else { return "the state of the shards is unknown" }
+            return NodeAnswer(bytes: bytes)["shards"].list.first { $0["state"].text == "unavailable" }.map {
+                "shard \($0["shard"].count) is unavailable: \($0["error"].text ?? "it is being opened")"
+            }
         }
     }
 

@@ -36,7 +36,7 @@ struct NodeAddress: ParsableArguments {
         }
         if case let missing = answer["unavailable"].texts, !missing.isEmpty {
             Terminal.printError(
-                "warning: the result is incomplete; unreachable nodes: \(missing.joined(separator: ", "))")
+                "warning: the result is incomplete; unavailable: \(missing.joined(separator: ", "))")
         }
         guard status >= 400 else { return answer }
         let fault = answer["error"]

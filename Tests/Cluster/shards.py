@@ -5,8 +5,9 @@ usage: shards.py MOCRA
 """
 
 import json
+from urllib.parse import urlsplit
 
-from harness import Lab, Node, main, merged, wait_until
+from harness import Config, Lab, Node, main, merged, wait_until
 from sharding import NATS, STOPPED, Kafka, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -44,6 +45,24 @@ def test_a_crawl_survives_a_lost_disk_and_a_handover(lab: Lab) -> None:
     assert "6 open, 0 moving, 0 unavailable" in survivor.cli("cluster", "status").stdout
 
 
+def check_requeue_in_a_pause(nodes: list[Node], run: str, letter: Config) -> None:
+    """Every node gives the refusal of the one that has the letter, and the run stays finished."""
+    host = urlsplit(letter["url"]).hostname
+    nodes[0].post("/control/pause", {"scope": "module:pages"})
+    # This read is linearizable, so each node then knows of the pause.
+    assert [node.run(run)["state"] for node in nodes] == ["completed"] * len(nodes)
+    for node in nodes:
+        for path, body in [
+            (f"/dlq/messages/{letter['id']}/requeue", None),
+            ("/dlq/requeue", {"host": host}),
+            ("/dlq/requeue", {"host": host, "per_second": 1}),
+        ]:
+            response = node.request("POST", path, body)
+            assert response.status == 409 and "paused" in response.body["error"]["message"], response
+    assert nodes[0].run(run)["state"] == "completed"
+    nodes[0].post("/control/resume", {"scope": "module:pages"})
+
+
 def check_dead_letters(nodes: list[Node], web: Web) -> None:
     first, second, third = (nodes * 3)[:3]
     web.broken = {(host, 2) for host in range(web.hosts)}
@@ -57,6 +76,8 @@ def check_dead_letters(nodes: list[Node], web: Web) -> None:
         assert (found["run"], found["histories"][0]["fate"]) == (run, "dead"), found
     assert len(second.get(f"/runs/{run}/logs?limit=7")["fetches"]) == 7
 
+    if len(nodes) > 1:
+        check_requeue_in_a_pause(nodes, run, letters[0])
     web.broken = set()
     first.call("DELETE", f"/dlq/messages/{letters[0]['id']}")
     assert second.post("/dlq/requeue", {})["done"] == web.hosts - 1

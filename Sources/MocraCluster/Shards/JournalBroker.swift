@@ -50,7 +50,9 @@ extension JournalError {
         do throws(BrokerError) {
             return try body()
         } catch .missingTopic(let reason) {
-            throw .damaged("the journal was deleted, or the broker cannot find it (\(reason))")
+            // Without the advice to create the topic, since an empty one does not help.
+            let cause = reason.prefix { $0 != ";" }
+            throw .damaged("the journal was deleted, or the broker cannot find it (\(cause))")
         } catch {
             throw .unavailable("\(error)")
         }

@@ -282,6 +282,7 @@ extension NodeRoutes {
         let taskIDs = await shared?.list(filter, run: run).map(\.id) ?? []
         filter.limit = filter.limit.map { $0 - taskIDs.count }
         let found = try await letters.identifiers(filter, run: run)
+        for (run, _) in found { try await letters.checkCanRequeue(in: run) }
         if let rate = try body.number("per_second", 1...100_000) {
             Task {
                 if let shared { await requeue(taskIDs, in: shared, perSecond: rate) }

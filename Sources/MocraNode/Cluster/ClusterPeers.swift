@@ -101,4 +101,11 @@ extension APIAnswer {
 
     /// The body of a successful response.
     var json: APIValue? { status < 300 ? try? JSONDecoder().decode(APIValue.self, from: Data(bytes)) : nil }
+
+    /// The `code` of an error response.
+    var errorCode: String? {
+        guard status >= 400 else { return nil }
+        // A body that is not JSON has no code.
+        return (try? JSONDecoder().decode(APIValue.self, from: Data(bytes)))?["error"]?["code"]?.string
+    }
 }

@@ -107,11 +107,11 @@ struct ClusterWideRoutes: Sendable {
     /// For a dead letter, which exists on one node at most.
     private func askUntilFound(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
         let own = await ownAnswer(route, call)
-        guard own.status == 404 || own.status == 409 else { return own }
+        func lacksIt(_ answer: APIAnswer) -> Bool { answer.status == 404 || answer.errorCode == "gone" }
+        guard lacksIt(own) else { return own }
         let replies = try await cluster.peers.ask(route.method, route.pattern, call)
-        if let found = replies.compactMap(\.answer).filter({ $0.status != 404 && $0.status != 409 })
-            .min(by: { $0.status < $1.status })
-        {
+        if let found = replies.compactMap(\.answer).filter({ !lacksIt($0) }).min(by: { $0.status < $1.status }
+        ) {
             return found
         }
         let missing = replies.filter { $0.answer == nil }.map(\.node) + (await unavailableShards())
@@ -128,6 +128,12 @@ struct ClusterWideRoutes: Sendable {
             replies += try await askInTurn(route, call, limit: limit, after: own)
         } else {
             replies += try await cluster.peers.ask(route.method, route.pattern, call)
+        }
+        // The zeros of the other nodes must not hide that one refused to requeue.
+        if route.pattern == "/dlq/requeue",
+            let refusal = replies.first(where: { $0.answer?.status == 409 })?.answer
+        {
+            return refusal
         }
         let missing =
             replies.filter { $0.answer?.status ?? 503 >= 500 }.map(\.node) + (await unavailableShards())
@@ -190,7 +196,7 @@ struct ClusterWideRoutes: Sendable {
         APIFault(
             503, "node_unavailable",
             "the data may be on an unreachable node or shard: \(nodes.joined(separator: ", "))",
-            hint: "see GET /cluster/nodes", retryAfterS: 10)
+            hint: "see mocra cluster status", retryAfterS: 10)
     }
 }
 

@@ -83,6 +83,11 @@ struct NodeLetters: Sendable {
         return counts
     }
 
+    /// Refuses a sharded run that is paused.
+    func checkCanRequeue(in run: String) async throws {
+        try await shards(of: run)?.context.checkNotPaused(run)
+    }
+
     /// Queues what letters of a run hold again, each exactly once. A run that was over goes on.
     func requeue(_ ids: [UUIDv7], of run: String) async throws -> DeadLetterChange {
         if let shards = shards(of: run) {

@@ -363,7 +363,8 @@ actor RunOffice: RunDispatcher {
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
             pulse.began(
-                record, engine, sinkNames: setup.itemSinkNames, key: record.id, isNew: record.starts <= 1)
+                record, engine, sinkNames: setup.itemSinkNames, key: record.id, isNew: record.starts <= 1,
+                deadLetters: record.deadLetters)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             let summary = try await Self.run(engine, options(for: record))
             end = .outcome(summary.outcome)

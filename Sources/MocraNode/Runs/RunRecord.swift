@@ -54,6 +54,8 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public var reason: String?
     /// Somebody has given it up, and it has yet to end.
     var isCancelled: Bool?
+    /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
+    var isInPostProcess: Bool?
     /// What was set by the API for runs like it when it began last, as `modules/books@3`.
     public var settings: [String]?
     public var deadLetters = 0

@@ -270,6 +270,7 @@ actor OpenShard {
     func addWork<Value: Sendable>(
         to id: String, _ change: @Sendable (Engine) async throws -> Value?
     ) async throws -> Value {
+        try await context.checkNotPaused(id)
         guard let run = context.client.replica.read({ $0.runs[id] }), store.contains(run: id) else {
             throw NodeError.noRun(id)
         }
@@ -288,6 +289,6 @@ actor OpenShard {
             if let engine = parts[id]?.engine, let value = try await change(engine) { return value }
             try await Task.sleep(for: .milliseconds(20))
         }
-        throw NodeError.state("run \(id) is paused or waiting in shard \(index): try again once it runs")
+        throw NodeError.state("run \(id) is waiting in shard \(index): try again once it runs")
     }
 }

@@ -70,7 +70,9 @@ final class PartSession: Sendable {
                 return state.stop
             }
             if reason != nil { engine.cancel() }
-            office.pulse.began(record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew)
+            office.pulse.began(
+                record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew,
+                deadLetters: letterCount(in: store))
             context.courier.add(part)
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)

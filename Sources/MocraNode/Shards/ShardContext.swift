@@ -57,6 +57,21 @@ final class ShardContext: Sendable {
     /// Nil until the cluster has this node's number of shards.
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
 
+    /// Work cannot be added to a paused run, because it has no engines.
+    func checkNotPaused(_ id: String) async throws {
+        func pause() -> String? {
+            client.replica.read { state in
+                state.runs[id].flatMap { ControlMachine.pause(of: $0, among: state.paused) }
+            }
+        }
+        guard pause() != nil else { return }
+        // The run may have just been resumed through another node.
+        try await client.raft.readBarrier()
+        if let scope = pause() {
+            throw NodeError.state("\(scope) is paused: resume it to add work to run \(id)")
+        }
+    }
+
     /// Gives this node the cluster's host overrides, which engines read when they start.
     func copyOverrides() {
         changedHosts.withLock { changed in

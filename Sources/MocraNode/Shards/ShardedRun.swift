@@ -11,8 +11,6 @@ struct ShardedRun {
     private static let reportMs: Int = 2_000
     /// How long a cancelled run waits for its engines, so that its locks are held until they have stopped.
     private static let cancelMs: Int = 5_000
-    /// The run's `reason` meanwhile.
-    private static let inPostProcess: String = "postProcess is running"
 
     private let context: ShardContext
     private let member: MemberID
@@ -28,13 +26,10 @@ struct ShardedRun {
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
     private let earlierMs: Int
-    /// Whether the last coordinator was lost there.
-    private let wasInPostProcess: Bool
 
     /// Nil if the run's record cannot be decoded.
     init?(_ run: ControlRun, _ context: ShardContext) {
         guard var record = RunRecord(run), let owner = run.owner, let epoch = run.epoch else { return nil }
-        wasInPostProcess = record.reason == Self.inPostProcess
         (record.state, record.endedAt, record.reason) = (.running, nil, nil)
         (record.node, record.epoch) = (context.office.setup.nodeID, epoch)
         record.startedAt = record.startedAt ?? WallClockInstant.now().description
@@ -69,7 +64,7 @@ struct ShardedRun {
         let end = end ?? completion
         guard await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
-        record.endedAt = WallClockInstant.now().description
+        (record.isInPostProcess, record.endedAt) = (nil, WallClockInstant.now().description)
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
@@ -80,11 +75,11 @@ struct ShardedRun {
     private mutating func postProcess(_ end: PartEnd) async -> Bool {
         guard await context.office.options(for: record).needsOwnLoops else { return true }
         defer { context.forgetPreparations { $0 == record.id } }
-        guard !wasInPostProcess else {
+        guard record.isInPostProcess != true else {
             record.figures.notices.append("module: a node was lost during postProcess, which is not repeated")
             return true
         }
-        record.reason = Self.inPostProcess
+        (record.isInPostProcess, record.reason) = (true, "postProcess is running")
         guard await insist(on: .active) else { return false }
         var ended = record
         (ended.state, ended.reason) = (end.state, end.reason)

@@ -123,14 +123,16 @@ final class NodePulse: Sendable {
     func sample(_ key: String) -> Run? { state.withLock { $0.runs[key]?.run } }
 
     /// - Parameter isNew: Whether the engine's counters start from zero.
-    func began(_ record: RunRecord, _ engine: Engine, sinkNames: [String], key: String, isNew: Bool) {
+    func began(
+        _ record: RunRecord, _ engine: Engine, sinkNames: [String], key: String, isNew: Bool, deadLetters: Int
+    ) {
         let pagesMax = engine.configuration.frontier.maxPages
         state.withLock { state in
             state.runs[key] = Watched(
                 engine: engine,
                 run: Run(
                     modules: record.modules.joined(separator: "+"), sinkNames: sinkNames,
-                    deadLetters: key == record.id ? record.deadLetters : 0),
+                    deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],
                 lookedAt: .now())
