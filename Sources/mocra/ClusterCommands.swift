@@ -131,8 +131,8 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until there is a leader and every member is reachable and holds its lease.",
             discussion: """
-                Use it between the steps of a rolling restart. It retries while the node's API is down, and waits \
-                for unavailable shards.
+                Use it between the steps of a rolling restart. It retries while the node's API is down, \
+                and waits for unavailable shards.
 
                 Example: mocra cluster wait-healthy --nodes 3 --timeout 120
                 """)

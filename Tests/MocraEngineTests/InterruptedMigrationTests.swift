@@ -1,4 +1,3 @@
-import CRocksDB
 import Foundation
 import TestSupport
 import Testing
@@ -15,21 +14,18 @@ struct InterruptedMigrationTests {
         try own.put(.seen, [1], [2])
         own.close()
         try folder.write("data/runs/old/run.json", #"{"id": "old"}"#)
-        try makeDatabaseWithoutTables(folder.file("data/shared/store"), hasRow: false)
+        try makeDatabaseWithoutMeta(folder.file("data/shared/store"), hasRow: false)
     }
 
-    private func makeDatabaseWithoutTables(_ path: String, hasRow: Bool) throws {
-        try StoreDirectory(path).make()
-        let (options, writing) = unsafe (rocksdb_options_create(), rocksdb_writeoptions_create())
-        defer {
-            unsafe rocksdb_options_destroy(options)
-            unsafe rocksdb_writeoptions_destroy(writing)
-        }
-        unsafe rocksdb_options_set_create_if_missing(options, 1)
-        let database = try unsafe callingRocksDB(path) { unsafe rocksdb_open(options, path, $0) }
-        defer { unsafe rocksdb_close(database) }
-        guard hasRow else { return }
-        try unsafe callingRocksDB(path) { unsafe rocksdb_put(database, writing, "k", 1, "v", 1, $0) }
+    private func makeDatabaseWithoutMeta(_ path: String, hasRow: Bool) throws {
+        let directory = try StoreDirectory(path)
+        try directory.make()
+        let opened = try RocksDBOpening(directory: directory, options: StoreOptions())
+            .open(
+                hasRow ? ["default", "seen"] : ["default"], readOnly: false, RocksDBOptions(StoreOptions()))
+        let store = RocksDBStore(directory, opened, lock: try directory.lock())
+        defer { store.close() }
+        if hasRow { try store.put(.seen, [1], [2]) }
     }
 
     private func backUpAndRestore() throws {
@@ -52,7 +48,7 @@ struct InterruptedMigrationTests {
     }
 
     @Test func onlyADatabaseWithRowsIsAnotherPrograms() throws {
-        try makeDatabaseWithoutTables(folder.file("other"), hasRow: true)
+        try makeDatabaseWithoutMeta(folder.file("other"), hasRow: true)
         let reasons = ["data/shared/store": "it is empty", "other": "it is another program's database"]
         for (name, reason) in reasons {
             #expect(throws: StoreError.foreign(path: folder.file(name), reason: reason)) {

@@ -138,7 +138,7 @@ struct RocksDBOpening {
         return (0..<count).map { unsafe String(cString: names[$0]!) }
     }
 
-    private func open(
+    func open(
         _ names: [String], readOnly: Bool, _ options: borrowing RocksDBOptions
     ) throws(StoreError) -> Opened {
         withoutCounters()
