@@ -52,6 +52,8 @@ struct FrontierWindowMachine: Sendable {
     private static let countMax = 4_096
     /// Warm hosts that wait for a visit.
     static let standbyMax = 1_024
+    /// Hosts in the first read after a handover.
+    static let resumeHosts: Int = 32
 
     /// URLs that windows are made for; half as many again may be in memory while rows are read.
     private let budget: Int
@@ -74,6 +76,9 @@ struct FrontierWindowMachine: Sendable {
     /// How many more hosts may become warm before the next `promote`.
     private var demand = Int.max
     private var warmingCount = 0
+    /// It is low after a handover, so that the first fetches do not wait for one large read. Each host that has
+    /// been read raises it by one.
+    private var warmingMax: Int = FrontierWindowMachine.standbyMax
 
     /// - Parameter budget: URLs. The number of hosts follows from it.
     init(budget: Int) {
@@ -186,7 +191,10 @@ struct FrontierWindowMachine: Sendable {
         window.awaited = 0
         window.readingFrom = nil
         window.settled = []
-        if window.isWarming { warmingCount -= 1 }
+        if window.isWarming {
+            warmingCount -= 1
+            warmingMax = min(warmingMax + 1, Self.standbyMax)
+        }
         window.isWarming = false
         windows[host] = window
         return isNew
@@ -203,7 +211,7 @@ struct FrontierWindowMachine: Sendable {
 
     /// Warms cold hosts until the working set has enough candidates, of which it has `standby` now.
     mutating func promote(standby: Int) -> [Reading] {
-        demand = Self.standbyMax - standby - warmingCount
+        demand = min(Self.standbyMax - standby, warmingMax) - warmingCount
         return promote()
     }
 
@@ -233,6 +241,13 @@ struct FrontierWindowMachine: Sendable {
     mutating func resume() {
         cursor.leftHost()
         for host in Array(windows.keys) { windows[host]?.tail = Self.start(host) }
+    }
+
+    /// After `resume`: reads these hosts at once, and only a few others.
+    mutating func begin(with hosts: [UInt64]) -> [Reading] {
+        guard !hosts.isEmpty else { return [] }
+        warmingMax = Self.resumeHosts
+        return hosts.flatMap { expedite($0) }
     }
 
     /// The scan that refills the queue of cold hosts, if one is due.

@@ -57,6 +57,14 @@ package struct RobotsHandover: Sendable {
         (self.content, self.requestedAt) = (content, requestedAt)
     }
 
+    /// The hosts that the last owner used last. Their pages need not wait for robots.txt.
+    var recentHosts: [String] {
+        // `export` took only valid URLs.
+        content.origins.prefix(FrontierWindowMachine.resumeHosts).compactMap { origin in
+            (try? WebURL(origin.home)).map { String($0.host) }
+        }
+    }
+
     func add(to client: RobotsCache.Client) {
         guard content.userAgent == client.scope.userAgent else { return }
         // A rule older than this machine's clock has no instant here.

@@ -8,12 +8,14 @@ import MocraRaft
 /// Does for one shard what the control state asks of this node: catch up, acquire, serve or release.
 actor ShardRunner {
     /// How long fetches in flight may finish before a handover.
-    private static let handoverGrace: Duration = .seconds(1)
+    private static let handoverGrace: Duration = .milliseconds(500)
     private static let backoffMs: ClosedRange<Int> = 250...4_000
     /// How often the owner reports the journal's length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
     /// How long snapshots wait for a successor, which would start over if the journal were trimmed under it.
     private static let followMs: Int = 600_000
+    /// How long snapshots wait on a new owner, whose store thread first has to resume the crawl.
+    private static let resumeMs: Int = 5_000
     /// How long the copy of a shard that moved away is kept, in case the shard returns.
     private static let cacheMs: Int = 600_000
 
@@ -215,7 +217,8 @@ actor ShardRunner {
 
     private func keepUp(_ shard: OpenShard) {
         let isFollowed = followedSince.map { $0.milliseconds(to: .now()) < Self.followMs } ?? false
-        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed
+        let isResuming = ownedAt.milliseconds(to: .now()) < Self.resumeMs
+        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed && !isResuming
         guard upkeep == nil, takesSnapshot || upkeepAt <= .now() else { return }
         upkeep = Task {
             if takesSnapshot, let error = await shard.store.snapshotStep(), shard.journal.failure == nil {

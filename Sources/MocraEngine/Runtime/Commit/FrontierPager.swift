@@ -28,7 +28,12 @@ struct FrontierPager {
     // MARK: Events from the store
 
     /// The store has queued URLs from an earlier process.
-    mutating func resume() { windows.resume() }
+    ///
+    /// - Parameter hosts: The next `refill` reads these before any others.
+    mutating func resume(with hosts: [String]) {
+        windows.resume()
+        query.readings += windows.begin(with: hosts.map { layout.hostKey($0[...]) })
+    }
 
     /// A commit queued these URLs, or found a shorter path to them.
     mutating func committed(_ rows: [FrontierStore.Queued], _ frontier: inout LaneFrontier) {

@@ -212,7 +212,7 @@ final class PersistentCommitPath: CommitPath {
     func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>) {
         switch update {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
-        case .resumed: pager.resume()
+        case .resumed: pager.resume(with: context.part?.node.robots?.recentHosts ?? [])
         case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
         case .delivery(.result(let result)):
             for (name, row) in result.hosts { hosts.loaded(name, row, &lane.frontier) }
