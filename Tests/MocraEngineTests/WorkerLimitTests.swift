@@ -37,6 +37,18 @@ struct WorkerLimitTests {
         #expect(machine.limit == nil)
     }
 
+    @Test func onlyAnOverloadedLaneYieldsToAHandover() {
+        let handover = HandoverWindow()
+        var pool = WorkerPool(limit: 100, handover: handover)
+        func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
+        handover.open(forMs: 3_600_000)
+        #expect(allows(100))
+        pool.pageEnded(committedAt: start)
+        #expect(allows(4) && !allows(5))
+        handover.open(forMs: 0)
+        #expect(allows(32) && !allows(100))
+    }
+
     @Test func leavesAFewWorkersAlone() {
         var machine = WorkerLimitMachine(limitMax: 8)
         end(100, lagMs: 500, running: 8, &machine)

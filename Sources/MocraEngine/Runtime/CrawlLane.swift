@@ -70,7 +70,7 @@ actor CrawlLane<Lane: DownloadLane> {
         answers = context.answers
         statistics = LaneStatistics(context)
         archiver = PageArchiver(context, keepsDeadLetters: policy.keepsDeadLetters)
-        workers = WorkerPool(limit: limits.workersMax)
+        workers = WorkerPool(limit: limits.workersMax, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
     }

@@ -41,16 +41,19 @@ package final class RunPart: Sendable {
         let preparation: RunPreparation
         /// From the shard's last owner.
         let robots: RobotsHandover?
+        let handover: HandoverWindow
         let call: Call
 
         package init(
             sharers: Int, limits: DividedLimits, leaseBoardPath: String, idleSince: LoopInstant,
-            preparation: RunPreparation, robots: RobotsHandover?, call: @escaping Call
+            preparation: RunPreparation, robots: RobotsHandover?, handover: HandoverWindow,
+            call: @escaping Call
         ) {
             (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
             (self.idleSince, self.preparation, self.robots, self.call) = (
                 idleSince, preparation, robots, call
             )
+            self.handover = handover
         }
     }
 

@@ -16,6 +16,8 @@ struct WorkerPool {
 
     private let limit: Int
     private var load: WorkerLimitMachine
+    /// Nil unless the lane is a shard's.
+    private let handover: HandoverWindow?
     private var tasks: [Int: Task<Void, Never>] = [:]
     private var nextNumber = 0
     private var parked: [Waiter] = []
@@ -30,7 +32,9 @@ struct WorkerPool {
     /// The load limit has kept a worker from work.
     private var hasHeldBackWork = false
 
-    init(limit: Int) { (self.limit, load) = (limit, WorkerLimitMachine(limitMax: limit)) }
+    init(limit: Int, handover: HandoverWindow?) {
+        (self.limit, load, self.handover) = (limit, WorkerLimitMachine(limitMax: limit), handover)
+    }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
     mutating func wake(orStart start: (_ number: Int) -> Task<Void, Never>) {
@@ -75,7 +79,9 @@ struct WorkerPool {
 
     /// Whether the loop can take the running workers, and `extra` more.
     mutating func isWithinLoadLimit(adding extra: Int = 0) -> Bool {
-        guard let limit = load.limit, runningCount - streamingCount + extra > limit else { return true }
+        guard var limit = load.limit else { return true }
+        if handover?.isOpen == true { limit = HandoverWindow.workersMax }
+        guard runningCount - streamingCount + extra > limit else { return true }
         hasHeldBackWork = true
         return false
     }

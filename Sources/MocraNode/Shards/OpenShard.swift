@@ -136,7 +136,7 @@ actor OpenShard {
             sharers: max(1, context.count / max(1, owners.count)), limits: context.shares.limits,
             leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index),
             idleSince: idleSince, preparation: context.preparation(of: run.id),
-            robots: robots.removeValue(forKey: run.id)
+            robots: robots.removeValue(forKey: run.id), handover: context.handover
         ) { [peers = ShardPeers(client: context.client), id = run.id] shard, request, timeoutMs in
             await peers.send(EngineCall(run: id, shard: shard, request: request), timeoutMs: timeoutMs)
         }

@@ -16,6 +16,7 @@ final class ShardContext: Sendable {
     let outputs: ShardOutputs
     let courier: LinkCourier
     let shares: LimitShares
+    let handover: HandoverWindow = HandoverWindow()
     /// Ends the node.
     let fail: @Sendable (NodeError) -> Void
     /// Whether an operator has paused this node.

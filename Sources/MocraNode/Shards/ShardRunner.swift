@@ -9,6 +9,10 @@ import MocraRaft
 actor ShardRunner {
     /// How long fetches in flight may finish before a handover.
     private static let handoverGrace: Duration = .milliseconds(500)
+    /// How long a working shard continues once its successor is ready, so that both nodes' loops can catch up.
+    private static let drainMs: Int = 800
+    /// How long the `HandoverWindow` outlasts the release, while the successor resumes.
+    private static let windowMs: Int = 1_500
     private static let backoffMs: ClosedRange<Int> = 250...4_000
     /// How often the owner reports the journal's length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
@@ -35,6 +39,8 @@ actor ShardRunner {
     private var wasFollower: Bool = false
     /// Since when another node has been catching up.
     private var followedSince: LoopInstant?
+    /// Since when the successor has been ready.
+    private var readySince: LoopInstant?
     /// From the owner whose successor this node is, by run.
     private var robots: [String: RobotsHandover] = [:]
     /// For an owner: no node has sent a request for the shard since then.
@@ -76,6 +82,10 @@ actor ShardRunner {
         let isOwner = state.owner == member
         let isFollower = state.successor == member || isHeir
         (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
+        readySince = state.isSuccessorReady ? readySince ?? .now() : nil
+        if readySince != nil, isOwner || state.successor == member {
+            context.handover.open(forMs: Self.windowMs)
+        }
         if isOwner || isFollower {
             usedAt = .now()
         } else {
@@ -94,7 +104,9 @@ actor ShardRunner {
             guard transition == nil else { return }
             if !isCurrent || shard.journal.failure != nil {
                 begin { await $0.close(grace: .zero) }
-            } else if state.isSuccessorReady {
+            } else if let readySince,
+                context.courier.busyRuns.isEmpty || readySince.milliseconds(to: .now()) >= Self.drainMs
+            {
                 begin { runner in
                     await runner.close(grace: Self.handoverGrace)
                     try await runner.release(as: member, epoch: shard.epoch)
