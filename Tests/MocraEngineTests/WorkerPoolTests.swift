@@ -6,7 +6,7 @@ import Testing
 @Suite struct WorkerPoolTests {
     /// Whether the pool's only worker runs again, if `event` happens just before it parks.
     private func resumes(after event: (inout WorkerPool) -> Void) async throws -> Bool {
-        var started = WorkerPool(limit: 1)
+        var started = WorkerPool(limit: 1, handover: nil)
         started.wake { _ in Task {} }
         event(&started)
         let (pool, isResumed) = (Locked(started), Locked(false))
