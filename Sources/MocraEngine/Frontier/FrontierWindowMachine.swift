@@ -76,8 +76,8 @@ struct FrontierWindowMachine: Sendable {
     /// How many more hosts may become warm before the next `promote`.
     private var demand = Int.max
     private var warmingCount = 0
-    /// It is low after a handover, so that the first fetches do not wait for one large read. Each host that has
-    /// been read raises it by one.
+    /// It is low after a handover, so that the first fetches do not wait for one large read. Each host that
+    /// has been read raises it by one.
     private var warmingMax: Int = FrontierWindowMachine.standbyMax
 
     /// - Parameter budget: URLs. The number of hosts follows from it.

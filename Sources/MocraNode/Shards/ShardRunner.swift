@@ -9,7 +9,7 @@ import MocraRaft
 actor ShardRunner {
     /// How long fetches in flight may finish before a handover.
     private static let handoverGrace: Duration = .milliseconds(500)
-    /// How long a working shard continues once its successor is ready, so that both nodes' loops can catch up.
+    /// How long a working shard continues once its successor is ready, so that both nodes can catch up.
     private static let drainMs: Int = 800
     /// How long the `HandoverWindow` outlasts the release, while the successor resumes.
     private static let windowMs: Int = 1_500
