@@ -59,6 +59,7 @@ extension NodeRoutes {
         .init("platform", .string), .init("priority", .integer(nil)), .init("meta", .map(.string)),
         .init("idempotency_key", .string, isRequired: false),
         .init("is_cancelled", .boolean, isRequired: false),
+        .init("is_in_post_process", .boolean, isRequired: false),
         .init("state", .choice(RunRecord.State.allCases.map(\.rawValue))), .init("created_at", .string),
         .init("started_at", .string, isRequired: false), .init("ended_at", .string, isRequired: false),
         .init("starts", .integer(nil)), .init("reason", .string, isRequired: false),

@@ -13,6 +13,8 @@ actor ShardRunner {
     private static let drainMs: Int = 800
     /// How long the `HandoverWindow` outlasts the release, while the successor resumes.
     private static let windowMs: Int = 1_500
+    /// How long the window is extended. An owner that is lost or still replaying releases much later.
+    private static let windowExtensionMs: Int = 3_000
     private static let backoffMs: ClosedRange<Int> = 250...4_000
     /// How often the owner reports the journal's length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
@@ -33,6 +35,7 @@ actor ShardRunner {
     private var reading: ShardJournal?
     private var upkeep: Task<Void, Never>?
     private var upkeepAt: LoopInstant = .now()
+    private var snapshotsFrom: LoopInstant = .now()
     private var retryAt: LoopInstant = .now()
     private var retryMs: Int = ShardRunner.backoffMs.lowerBound
     private var wasOwner: Bool = false
@@ -83,7 +86,9 @@ actor ShardRunner {
         let isFollower = state.successor == member || isHeir
         (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
         readySince = state.isSuccessorReady ? readySince ?? .now() : nil
-        if readySince != nil, isOwner || state.successor == member {
+        if let readySince, readySince.milliseconds(to: .now()) < Self.windowExtensionMs,
+            isOwner || state.successor == member
+        {
             context.handover.open(forMs: Self.windowMs)
         }
         if isOwner || isFollower {
@@ -205,6 +210,7 @@ actor ShardRunner {
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
         (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
         upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
+        snapshotsFrom = LoopInstant.now().advanced(byMs: Self.resumeMs)
     }
 
     private func close(grace: Duration) async {
@@ -229,8 +235,7 @@ actor ShardRunner {
 
     private func keepUp(_ shard: OpenShard) {
         let isFollowed = followedSince.map { $0.milliseconds(to: .now()) < Self.followMs } ?? false
-        let isResuming = ownedAt.milliseconds(to: .now()) < Self.resumeMs
-        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed && !isResuming
+        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed && snapshotsFrom <= .now()
         guard upkeep == nil, takesSnapshot || upkeepAt <= .now() else { return }
         upkeep = Task {
             if takesSnapshot, let error = await shard.store.snapshotStep(), shard.journal.failure == nil {
