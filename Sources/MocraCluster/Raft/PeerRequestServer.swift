@@ -1,3 +1,4 @@
+import MocraEngine
 import MocraRaft
 
 /// Answers the requests of other nodes. Confined to the Raft thread.
@@ -46,7 +47,7 @@ final class PeerRequestServer: @unchecked Sendable {
         case (.join, .some), (.remove, .some), (.transfer, .some):
             reply(driver.decide(request))
         case (.call(let payload), .some):
-            guard let handler = shared.callHandler else {
+            guard let handler = shared.callHandler.callback else {
                 throw .unavailable("\(node) is not ready for calls")
             }
             try spawn(reply) { () throws(ClusterError) in

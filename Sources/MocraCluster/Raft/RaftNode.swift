@@ -1,4 +1,5 @@
 package import Logging
+import MocraEngine
 package import MocraRaft
 import NIOCore
 import NIOPosix
@@ -71,7 +72,7 @@ package final class RaftNode: Sendable {
                     await shutDown(running)
                 }
                 setup.log.close()
-                shared.callHandler = nil
+                shared.callHandler.callback = nil
             }
             phase = .stopped(task)
             return task
@@ -158,7 +159,9 @@ package final class RaftNode: Sendable {
         -> [UInt8]
     {
         try Self.checkSize(of: payload)
-        if member == status.memberID, let handler = shared.callHandler { return await handler(payload) }
+        if member == status.memberID, let handler = shared.callHandler.callback {
+            return await handler(payload)
+        }
         let response = try await shared.inbox.request { driver, completion in
             driver.request(
                 .call(payload), to: member, lane: .bulk, timeoutMs: timeoutMs, completion: completion)
@@ -170,7 +173,7 @@ package final class RaftNode: Sendable {
     }
 
     package func onCall(_ handler: @escaping @Sendable ([UInt8]) async -> [UInt8]) {
-        shared.callHandler = handler
+        shared.callHandler.callback = handler
     }
 
     private static func checkSize(of payload: [UInt8]) throws(ClusterError) {

@@ -1,4 +1,5 @@
 import Logging
+import MocraEngine
 import NIOCore
 import Synchronization
 
@@ -33,16 +34,11 @@ final class RaftShared: Sendable {
     typealias CallHandler = @Sendable ([UInt8]) async -> [UInt8]
 
     let inbox = RaftInbox()
+    let callHandler = CallbackSlot<CallHandler>()
     private let latestStatus = Mutex(RaftStatus())
-    private let handler = Mutex<CallHandler?>(nil)
 
     var status: RaftStatus {
         get { latestStatus.withLock { $0 } }
         set { latestStatus.withLock { $0 = newValue } }
-    }
-
-    var callHandler: CallHandler? {
-        get { handler.withLock { $0 } }
-        set { handler.withLock { $0 = newValue } }
     }
 }

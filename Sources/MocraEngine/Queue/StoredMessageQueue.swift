@@ -51,11 +51,11 @@ package final class StoredMessageQueue: MessageQueue {
             throw .store(error)
         }
         tail = QueueTail(opening.next)
-        let submits = Mutex<(@Sendable () -> Void)?>(nil)
+        let submits = CallbackSlot<@Sendable () -> Void>()
         waits = QueueWaits(name: name, opening.core, clock: clock) {
-            submits.withLock { $0 }?()
+            submits.callback?()
         }
-        submits.withLock { submits in submits = { [weak self] in self?.submit() } }
+        submits.callback = { [weak self] in self?.submit() }
     }
 
     package var name: String { waits.name }

@@ -78,7 +78,7 @@ package final class ItemSender: Sendable {
     private let onTrouble: @Sendable (String?) -> Void
     private let cuts: BatchCuts?
     private let sending = Mutex<Task<Void, Never>?>(nil)
-    private let permitsSending = Mutex<(@Sendable () -> Bool)?>(nil)
+    private let permitsSending = CallbackSlot<@Sendable () -> Bool>()
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     package convenience init(
@@ -138,7 +138,7 @@ package final class ItemSender: Sendable {
 
     /// Asks `permitsSending` before each delivery. The sender fails for good when it returns false.
     func guardDeliveries(by permitsSending: @escaping @Sendable () -> Bool) {
-        self.permitsSending.withLock { $0 = permitsSending }
+        self.permitsSending.callback = permitsSending
     }
 
     /// Nobody waits any more: what is under way is broken off. A run that keeps its items has them still.
@@ -301,7 +301,7 @@ package final class ItemSender: Sendable {
                 continue
             case .pass(let passed): ticket = passed
             }
-            guard permitsSending.withLock({ $0 })?() ?? true else {
+            guard permitsSending.callback?() ?? true else {
                 throw .refused(place: receiver.place, reason: "the node's cluster lease has expired")
             }
             let receipt = await receiver.take(batch)

@@ -45,7 +45,7 @@ final class LinkCourier: Sendable {
                     }
                 }
                 // The sleep fails only when the task is cancelled.
-                guard (try? await Task.sleep(for: .milliseconds(isBusy ? 500 : 50))) != nil else { return }
+                guard (try? await Task.sleep(for: .milliseconds(isBusy ? 1_000 : 50))) != nil else { return }
             }
         }
     }
