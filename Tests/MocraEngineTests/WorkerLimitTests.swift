@@ -45,6 +45,9 @@ struct WorkerLimitTests {
         #expect(allows(100))
         pool.pageEnded(committedAt: start)
         #expect(allows(4) && !allows(5))
+        for _ in 0..<200 { pool.pageEnded(committedAt: .now().advanced(byMs: 3_600_000)) }
+        #expect(pool.relaxLoadLimit() == handover.end)
+        #expect(!allows(5))
         handover.open(forMs: 0)
         #expect(allows(32) && !allows(100))
     }

@@ -14,7 +14,7 @@ package final class ShardStore: RunStoreHost {
     /// In the node's data directory.
     package static let cacheDirectoryName: String = "shard-cache"
     /// A busy shard pauses this long between commits, because each costs a round trip to the broker.
-    private static let gatherUs: UInt32 = 100_000
+    private static let gatherUs: UInt32 = 200_000
 
     let rows: any Store
     private let journal: ShardJournal

@@ -13,7 +13,8 @@ package final class HandoverWindow: Sendable {
 
     package init() {}
 
-    var isOpen: Bool { LoopInstant.now().nanoseconds < endNs.load(ordering: .relaxed) }
+    var end: LoopInstant { LoopInstant(nanoseconds: endNs.load(ordering: .relaxed)) }
+    var isOpen: Bool { .now() < end }
 
     package func open(forMs ms: Int) {
         endNs.store(LoopInstant.now().advanced(byMs: ms).nanoseconds, ordering: .relaxed)

@@ -87,12 +87,17 @@ struct WorkerPool {
     }
 
     mutating func pageEnded(committedAt: LoopInstant) {
-        load.pageEnded(committedAt: committedAt, running: runningCount - streamingCount, at: .now())
+        var next = load
+        next.pageEnded(committedAt: committedAt, running: runningCount - streamingCount, at: .now())
+        // The few pages of a handover are on time, which says nothing about the loop's capacity.
+        guard handover?.isOpen != true || next.limit ?? .max < load.limit ?? .max else { return }
+        load = next
     }
 
     /// Returns when to call it again. Nil if there is no load limit.
     mutating func relaxLoadLimit() -> LoopInstant? {
         guard load.limit != nil else { return nil }
+        if let handover, handover.isOpen { return handover.end }
         load.tick(at: .now())
         return load.doublesAt
     }

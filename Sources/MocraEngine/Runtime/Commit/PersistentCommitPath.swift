@@ -39,7 +39,9 @@ final class PersistentCommitPath: CommitPath {
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
         let (completion, inputs) = prepare(page, entry, on: lane)
-        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin {
+        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
+            context.part?.node.handover.isOpen != true
+        {
             durable.allowGathering(lane: lane.index)
         }
         let commit: DurableRun.Commit
