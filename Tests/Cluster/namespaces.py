@@ -51,7 +51,9 @@ class Network:
             raise Skip(f"network namespaces are unavailable: {os.strerror(ctypes.get_errno())}")
         self.lab = lab
         self.namespaces: dict[str, Namespace] = {}
-        commands = ["link set lo up", "link add hub type bridge", "link set hub up"]
+        # A bridge without its own MAC address takes the lowest of its ports. Adding a host would then drop
+        # packets, and a retransmitted request would make the next one look early.
+        commands = ["link set lo up", "link add hub address 02:00:00:00:00:01 type bridge", "link set hub up"]
         # The origin's hosts.
         commands += [f"address add {self.SUBNET}.{host}/24 dev hub" for host in range(101, 111)]
         commands.append(f"route add local {self.WEB}.0.0/16 dev lo")
