@@ -89,7 +89,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     // MARK: Bytes
 
     /// A string with its header.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func write(_ value: String) {
         let written: Void? = unsafe value.utf8.withContiguousStorageIfAvailable {
@@ -103,7 +103,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
 
     /// A string that is UTF-8 already, which is not checked.
     /// - Precondition: less than 4 GiB.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeString(_ utf8: Span<UInt8>) {
         writeStringHeader(byteCount: utf8.count)
@@ -175,7 +175,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     }
 
     /// As many bytes of UTF-8 follow, by `append`.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeStringHeader(byteCount: Int) {
         if byteCount < 32 {
@@ -190,7 +190,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     }
 
     /// As many bytes follow, by `append`.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func writeBinaryHeader(byteCount: Int) {
         if byteCount <= UInt8.max {
@@ -220,7 +220,7 @@ public struct MessagePackWriter: ~Copyable, ~Escapable {
     }
 
     /// The bytes as they are: what a header announced, or values that are MessagePack already.
-    @inlinable
+    @inlinable @inline(__always)
     @_lifetime(self: copy self)
     public mutating func append(_ bytes: Span<UInt8>) {
         let length = bytes.count
