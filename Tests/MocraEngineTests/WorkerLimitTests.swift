@@ -8,7 +8,9 @@ struct WorkerLimitTests {
 
     private func end(_ pages: Int, lagMs: Int, running: Int, _ machine: inout WorkerLimitMachine) {
         for _ in 0..<pages {
-            machine.pageEnded(committedAt: start, running: running, at: start.advanced(byMs: lagMs))
+            machine.pageEnded(
+                committedAt: start, running: running, isDuringHandover: false, at: start.advanced(byMs: lagMs)
+            )
         }
     }
 

@@ -24,9 +24,12 @@ struct WorkerLimitMachine {
 
     /// A page's worker continues after its commit. While all pages report the same, the limit halves or grows
     /// by half in the time of one page.
-    mutating func pageEnded(committedAt: LoopInstant, running: Int, at now: LoopInstant) {
+    mutating func pageEnded(
+        committedAt: LoopInstant, running: Int, isDuringHandover: Bool, at now: LoopInstant
+    ) {
         guard committedAt.milliseconds(to: now) > Self.lagMsMax else {
-            halves = min(2 * limitMax, halves + 1)
+            // The few pages of a handover are on time, which says nothing about the loop's capacity.
+            if !isDuringHandover { halves = min(2 * limitMax, halves + 1) }
             return
         }
         // A limit far above the running workers has no effect, so it falls faster.

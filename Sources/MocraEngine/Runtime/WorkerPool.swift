@@ -87,11 +87,9 @@ struct WorkerPool {
     }
 
     mutating func pageEnded(committedAt: LoopInstant) {
-        var next = load
-        next.pageEnded(committedAt: committedAt, running: runningCount - streamingCount, at: .now())
-        // The few pages of a handover are on time, which says nothing about the loop's capacity.
-        guard handover?.isOpen != true || next.limit ?? .max < load.limit ?? .max else { return }
-        load = next
+        load.pageEnded(
+            committedAt: committedAt, running: runningCount - streamingCount,
+            isDuringHandover: handover?.isOpen == true, at: .now())
     }
 
     /// Returns when to call it again. Nil if there is no load limit.
