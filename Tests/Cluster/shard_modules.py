@@ -177,6 +177,20 @@ def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
         assert shop.passwords == ["wrong"]
 
 
+def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> None:
+    shop = Shop(lab)
+    nodes = start_cluster(lab, shop).nodes
+
+    def counts() -> list[int]:
+        return sorted(int(n) for node in nodes for n in re.findall(r"postProcess items=(\d+)", node.log))
+
+    run = nodes[0].dispatch("lingering")
+    wait_until("postProcess", counts)
+    nodes[1].post("/frontier/urls", {"run": run, "urls": [shop.url(0, "/public/0")]})
+    assert nodes[2].wait_for_run(run)["figures"]["notices"] == []
+    assert counts() == [HOSTS, HOSTS + 1]
+
+
 def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> int:
     """Restarts crashed nodes until the run has this state."""
     crashes = []

@@ -18,6 +18,7 @@ struct Main {
         }
         let modules = [
             NodeModule(Members(seeds: seeds)), NodeModule(Crashing(seeds: seeds)),
+            NodeModule(Lingering(seeds: seeds)),
             NodeModule(LockedOut(start: seeds)),
             NodeModule(Pooled(start: seeds)), NodeModule(Keyed(start: seeds)),
             NodeModule(Poisoned(start: seeds)),

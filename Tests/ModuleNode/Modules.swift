@@ -2,6 +2,8 @@ import Foundation
 import MocraEngine
 import MocraFastPath
 
+private func log(_ line: String) { FileHandle.standardError.write(Data("hook \(line)\n".utf8)) }
+
 struct Page: Codable, Sendable {
     let text: String
 
@@ -52,8 +54,6 @@ struct Members: Module {
     func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
         log("postProcess \(summary.outcome) items=\(summary.items)")
     }
-
-    private func log(_ line: String) { FileHandle.standardError.write(Data("hook \(line)\n".utf8)) }
 }
 
 struct LockedOut: Spider {
@@ -128,6 +128,32 @@ struct Crashing: Module, Login {
 
     private func crash(in call: String) {
         if ProcessInfo.processInfo.environment["CRASH_IN"] == call { fatalError(call) }
+    }
+}
+
+/// Its `postProcess` lasts until it is cancelled, unless the run has more pages than seeds.
+struct Lingering: Module {
+    struct Step: Node {
+        static let key: NodeKey = "page"
+        let seeds: [Request]
+
+        func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] { seeds }
+
+        func parse(_ page: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+            var output = NodeOutput()
+            try output.emit(Page(page))
+            return output
+        }
+    }
+
+    static let name = "lingering"
+    let seeds: [Request]
+
+    var workflow: Workflow { Workflow { Step(seeds: seeds) } }
+
+    func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
+        log("postProcess items=\(summary.items)")
+        if summary.items == seeds.count { try await Task.sleep(for: .seconds(3_600)) }
     }
 }
 

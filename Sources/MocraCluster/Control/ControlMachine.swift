@@ -98,6 +98,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             guard var run = runs[id] else { return .unknownRun }
             guard run.isSharded == true, run.cancellation == nil else { return .stale }
             (run.phase, run.owner, run.epoch, run.endedAtMs) = (.queued, nil, nil, nil)
+            run.isReopened = true
             runs.put(run)
         }
         return .done
@@ -270,7 +271,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             }
         }
         (run.phase, run.hasStarted, run.record) = (report.phase, report.hasStarted, report.record)
-        run.waitsFor = report.phase == .active ? report.waitsFor : nil
+        (run.waitsFor, run.isReopened) = (report.phase == .active ? report.waitsFor : nil, nil)
         if report.phase == .ended { run.cancellation = nil }
         if run.cancellation != nil, run.phase != .active { run.phase = .ended }
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil

@@ -37,6 +37,8 @@ package struct ControlRun: Codable, Sendable, Equatable {
     /// Identifies the latest grant. Reports with another epoch are ignored.
     package var epoch: FencingToken?
     package var hasStarted = false
+    /// True from the time a sharded run is reopened until its next report, so the record is outdated.
+    package var isReopened: Bool?
     /// Why the owner holds the run back. Such a run does not occupy a slot.
     package var waitsFor: String?
     /// A cancellation that the owner's record does not show yet.

@@ -34,6 +34,8 @@ struct ShardedRun {
         (record.node, record.epoch) = (context.office.setup.nodeID, epoch)
         record.startedAt = record.startedAt ?? WallClockInstant.now().description
         record.starts += 1
+        // The hook must see the work that an operator added while it ran.
+        if run.isReopened == true { record.isInPostProcess = nil }
         (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         totals = Array(repeating: nil, count: context.count)
