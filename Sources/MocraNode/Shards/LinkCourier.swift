@@ -13,6 +13,8 @@ final class LinkCourier: Sendable {
     }
 
     private static let requestBytes: Int = 2 << 20
+    /// A batch of this size shows a backlog between two shards, which must not wait for the next round.
+    private static let backlogBytes: Int = 128 << 10
     /// Above this many links per round, rounds are longer, so that each commit of a receiver carries more.
     private static let busyLinks: Int = 200
 
@@ -79,6 +81,8 @@ final class LinkCourier: Sendable {
         for ((outbox, batch), isApplied) in zip(taken, receipts) {
             outbox.finish(batch, isApplied: isApplied)
         }
-        return bytes >= Self.requestBytes && !receipts.contains(false)
+        let hasBacklog =
+            bytes >= Self.requestBytes || taken.contains { $0.batch.byteCount >= Self.backlogBytes }
+        return hasBacklog && !receipts.contains(false)
     }
 }
