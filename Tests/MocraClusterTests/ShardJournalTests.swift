@@ -39,6 +39,19 @@ import Testing
         return reason
     }
 
+    @Test func aFollowerStopsWhereTheJournalEndedAndContinuesFromThere() throws {
+        let (log, copy) = (MemoryLog(), MemoryStore())
+        let journal = try trimmedOwner(log)
+        let (prefix, sequence) = (try JournalPrefix(of: log), journal.sequence)
+        for number in 0..<30 { try put(number, 7, bytes: 500, in: journal) }
+        let early = ShardJournal(prefix, local: copy)
+        try early.catchUp(toAtLeast: sequence)
+        #expect(early.sequence < journal.sequence)
+        let late = ShardJournal(try JournalPrefix(of: log), local: copy)
+        try late.catchUp(toAtLeast: journal.sequence)
+        #expect(try late.contents() == journal.contents())
+    }
+
     @Test func aRecordOfAnOlderEpochIsSkippedEvenWithTheNextSequence() throws {
         var replay = JournalReplayMachine(JournalPosition(offset: 0))
         _ = try replay.read(JournalRecord(kind: .marker, epoch: epoch(2)))

@@ -28,13 +28,16 @@ package struct JournalBroker: Sendable {
     }
 
     /// Blocks. A journal that has had records is never created again.
+    ///
+    /// - Parameter isFollower: The journal is only replayed, and only up to its present end.
     package func open(
-        shard: Int, in table: ShardTable, local: any Store, options: ShardJournal.Options
+        shard: Int, in table: ShardTable, isFollower: Bool, local: any Store, options: ShardJournal.Options
     ) throws(JournalError) -> (journal: ShardJournal, warnings: [String]) {
         let (log, warnings) = try JournalError.translating { () throws(BrokerError) in
             try topics.open(shard: shard, creates: table.shards[shard].sequence == 0)
         }
-        let sealed = SealedJournalLog(log, key: table.key, shard: shard)
+        let base: any JournalLog = isFollower ? try JournalPrefix(of: log) : log
+        let sealed = SealedJournalLog(base, key: table.key, shard: shard)
         return (
             ShardJournal(shard: shard, cluster: sealed.cluster, log: sealed, local: local, options: options),
             warnings

@@ -72,6 +72,8 @@ final class ClusterMember: Sendable {
             await lease.release()
         }
         await link.close()
+        // Last, because shards that were not handed over fetch nothing until the lease is released.
+        await shards?.close()
     }
 
     static func repeating(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {

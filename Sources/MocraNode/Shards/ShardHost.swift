@@ -8,8 +8,8 @@ import Synchronization
 
 /// A node's share of sharded crawling: the shards that it owns, and the runs that it coordinates.
 actor ShardHost {
-    /// How long a stopping node waits for others to take its shards.
-    private static let handoverMs: Int = 20_000
+    /// How long a stopping node waits for others to take its shards. The files in deploy/ kill it after 40 s.
+    private static let handoverMs: Int = 30_000
     private static let cleanupMs: Int = 600_000
 
     nonisolated let context: ShardContext
@@ -68,6 +68,10 @@ actor ShardHost {
         }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
+    }
+
+    /// Call after `stop`. It can take seconds, because the cache finishes its background work.
+    func close() async {
         await BlockingCall.complete { [context] in context.broker.close() }
         context.cache.close()
     }

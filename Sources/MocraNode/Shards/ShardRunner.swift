@@ -15,6 +15,9 @@ actor ShardRunner {
     private static let windowMs: Int = 1_500
     /// How long the window is extended. An owner that is lost or still replaying releases much later.
     private static let windowExtensionMs: Int = 3_000
+    /// A successor is ready once a replay of the newest records is this short, or after so many replays.
+    private static let shortPassMs: Int = 1_000
+    private static let passesMax: Int = 3
     private static let backoffMs: ClosedRange<Int> = 250...4_000
     /// How often the owner reports the journal's length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
@@ -171,11 +174,12 @@ actor ShardRunner {
         retryMs = min(2 * retryMs, Self.backoffMs.upperBound)
     }
 
-    private func catchUp(_ table: ShardTable) async throws(JournalError) -> ShardJournal {
+    private func catchUp(_ table: ShardTable, isFollower: Bool) async throws(JournalError) -> ShardJournal {
         let (journal, warnings) = try await BlockingCall.complete {
             [index, context] () throws(JournalError) in
             try context.broker.open(
-                shard: index, in: table, local: context.cache, options: .init { usleep(250_000) })
+                shard: index, in: table, isFollower: isFollower, local: context.cache,
+                options: .init { usleep(250_000) })
         }
         context.warnOnce(warnings)
         reading = journal
@@ -187,17 +191,21 @@ actor ShardRunner {
     }
 
     private func follow(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
-        _ = try await catchUp(table)
+        _ = try await catchUp(table, isFollower: true)
         if !wasOwner { retryAt = LoopInstant.now().advanced(byMs: 1_000) }
         guard table.shards[index].successor == member, !table.shards[index].isSuccessorReady else { return }
         robots = await ShardPeers(client: context.client).robots(of: index, runs: activeRuns)
         // The first pass may have taken long, and the shard pauses for whatever is left to read.
-        _ = try await catchUp(table)
+        for _ in 0..<Self.passesMax {
+            let startedAt = LoopInstant.now()
+            _ = try await catchUp(table, isFollower: true)
+            if startedAt.milliseconds(to: .now()) <= Self.shortPassMs { break }
+        }
         try await context.client.send(.shards(.ready(shard: index, member: member)))
     }
 
     private func acquire(as member: MemberID, _ table: ShardTable) async throws {
-        let journal = try await catchUp(table)
+        let journal = try await catchUp(table, isFollower: false)
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }

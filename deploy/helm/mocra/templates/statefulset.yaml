@@ -18,7 +18,7 @@ spec:
         checksum/config: {{ sha256sum .Values.config }}
         checksum/keys: {{ sha256sum .Values.keys }}
     spec:
-      # On SIGTERM the node drains for up to 25 s.
+      # On SIGTERM the node drains for up to 25 s, or 30 s with shards.
       terminationGracePeriodSeconds: 40
       automountServiceAccountToken: false
       enableServiceLinks: false
