@@ -153,7 +153,9 @@ struct Lingering: Module {
 
     func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
         log("postProcess items=\(summary.items)")
-        if summary.items == seeds.count { try await Task.sleep(for: .seconds(3_600)) }
+        guard summary.items == seeds.count else { return }
+        let silence = AsyncStream<Void> { _ in }
+        for await _ in silence {}
     }
 }
 
