@@ -54,6 +54,13 @@ struct WorkerLimitTests {
         #expect(allows(32) && !allows(100))
     }
 
+    @Test func aLaneWithoutShardsHasNoLoadLimit() {
+        var pool = WorkerPool(limit: 100, handover: nil)
+        pool.pageEnded(committedAt: start)
+        let allowsAll = pool.isWithinLoadLimit(adding: 100)
+        #expect(allowsAll)
+    }
+
     @Test func leavesAFewWorkersAlone() {
         var machine = WorkerLimitMachine(limitMax: 8)
         end(100, lagMs: 500, running: 8, &machine)

@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// Lowers the number of a lane's pages in flight while its loop cannot keep up.
+/// Lowers the number of a shard's pages in flight while its loop cannot keep up.
 ///
 /// Pages beyond those that keep the loop busy only wait in its queue. They take memory, and they delay
 /// everything else that the loop has to do, such as a stop.

@@ -87,9 +87,11 @@ struct WorkerPool {
     }
 
     mutating func pageEnded(committedAt: LoopInstant) {
+        // The limit costs CPU, because commits get smaller. Only a shard must stop and resume quickly.
+        guard let handover else { return }
         load.pageEnded(
             committedAt: committedAt, running: runningCount - streamingCount,
-            isDuringHandover: handover?.isOpen == true, at: .now())
+            isDuringHandover: handover.isOpen, at: .now())
     }
 
     /// Returns when to call it again. Nil if there is no load limit.
