@@ -77,8 +77,8 @@ struct DeclaredNode: Sendable {
         let parts = each.map { $0.parts(of: page) } ?? [.page]
         let items = try items(parts, of: page, &output, &budget, context)
         for follow in follows {
+            guard let node = nodes[follow.to] else { continue }
             for url in follow.urls(of: page) {
-                guard let node = nodes[follow.to] else { continue }
                 output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href))
             }
         }

@@ -48,7 +48,8 @@ struct DeclaredRequest: Sendable {
             target = try target.setting(name, try value.text(input, page: page))
         }
         var request = Request(target)
-        let isTrusted = trustedOrigins.contains(target.origin)
+        // Most links have nothing that depends on trust, and `origin` allocates.
+        let isTrusted = (!headers.isEmpty || body != nil) && trustedOrigins.contains(target.origin)
         for (name, value) in headers {
             if !isTrusted, Redirects.isBoundToOrigin(name) { continue }
             let field = HeaderField(name, try value.text(input, page: page))

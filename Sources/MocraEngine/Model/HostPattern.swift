@@ -58,7 +58,10 @@ public struct HostPattern: Sendable, Hashable, CustomStringConvertible {
 
     /// Whether `host`, as a URL has it, fits.
     public func matches(_ host: Substring) -> Bool {
-        isWildcard ? host.hasSuffix(name) && host.utf8.count > name.utf8.count : host == name
+        guard isWildcard else { return host == name }
+        // Host names are ASCII, and comparing characters is much slower.
+        let (bytes, suffix) = (host.utf8, name.utf8)
+        return bytes.count > suffix.count && bytes.suffix(suffix.count).elementsEqual(suffix)
     }
 
     public var description: String { isWildcard ? "*" + name : name }

@@ -137,7 +137,7 @@ struct CompiledModule: Sendable {
     )
     /// The step that a task starts the workflow at. Nil without a task.
     private(set) var taskStep: Int?
-    private let nodeIndices: [NodeKey: Int]
+    let nodeIndices: [NodeKey: Int]
 
     /// Checks the module.
     ///

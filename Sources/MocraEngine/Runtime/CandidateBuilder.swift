@@ -49,10 +49,11 @@ struct CandidateBuilder {
     ) -> FoundRequests {
         var result = FoundRequests()
         var lineages = lineages
+        let nodeIndices = modules[source.module].nodeIndices
         for (index, request) in requests.enumerated() {
             var node = source.node
             if let key = request.node {
-                guard let index = modules[source.module].nodeIndex(key) else {
+                guard let index = nodeIndices[key] else {
                     result.errors.append(unknownStep(key, of: modules[source.module], request.url))
                     continue
                 }
