@@ -33,6 +33,22 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true]) func aRestartedNodeGetsItsShardsBack(isKilled: Bool) {
+        var table = ShardTable(count: 12, key: [])
+        let all: Set<MemberID> = [1, 2, 3]
+        _ = settle(&table, live: all, accepting: all)
+        let before = table.shards.map(\.owner)
+        for member in all.sorted() {
+            for accepting in [all.subtracting([member]), all] {
+                for (index, shard) in table.shards.enumerated() {
+                    _ = table.apply(.acquire(shard: index, member: shard.owner!), epoch: epoch(1))
+                }
+                _ = settle(&table, live: isKilled ? accepting : all, accepting: accepting)
+            }
+            #expect(table.shards.map(\.owner) == before)
+        }
+    }
+
     @Test func aLiveOwnerKeepsItsShardUntilItReleasesTheCurrentEpoch() {
         var table = ShardTable(count: 1, key: [])
         table.rebalance(live: [1], accepting: [1])

@@ -9,6 +9,8 @@ package struct ControlShard: Codable, Sendable, Equatable {
     /// The node that is catching up in order to take the shard over.
     package var successor: MemberID?
     package var isSuccessorReady: Bool = false
+    /// The last node that gave the shard up or lost it, and may still have a copy.
+    var formerOwner: MemberID?
     /// How long no request had been sent when the last owner released it. 0 once it is acquired.
     package var restedMs: Int = 0
     /// The journal has at least this many records.
@@ -98,16 +100,18 @@ package struct ShardTable: Codable, Sendable, Equatable {
         var capacity: [MemberID: Int] = [:]
         for (rank, member) in members.enumerated() {
             let quota = shards.count / members.count + (rank < shards.count % members.count ? 1 : 0)
-            let own = assigned[member] ?? []
-            capacity[member] = max(0, quota - own.count)
-            guard own.count > quota else { continue }
-            // A handover that has not happened yet is cheaper to redirect.
-            let (owned, incoming) = (
-                own.filter { shards[$0].owner == member }, own.filter { shards[$0].owner != member }
-            )
-            unplaced += (owned + incoming).dropFirst(quota)
+            capacity[member] = quota - (assigned[member]?.count ?? 0)
         }
-        place(unplaced, on: members, capacity: capacity)
+        for member in members {
+            guard let own = assigned[member], let free = capacity[member], free < 0 else { continue }
+            // The cheapest move redirects a handover, and the next one returns a shard to its copy.
+            func cost(_ index: Int) -> Int {
+                guard shards[index].owner == member else { return 0 }
+                return shards[index].formerOwner.flatMap { capacity[$0] } ?? 0 > 0 ? 1 : 2
+            }
+            unplaced += own.sorted { (cost($1), $0) < (cost($0), $1) }.suffix(-free)
+        }
+        place(unplaced, on: members, capacity: capacity.mapValues { max(0, $0) })
     }
 
     private mutating func place(_ unplaced: [Int], on members: [MemberID], capacity: [MemberID: Int]) {
@@ -121,13 +125,24 @@ package struct ShardTable: Codable, Sendable, Equatable {
                 moving.append(index)
             }
         }
-        let slots = members.flatMap { Array(repeating: $0, count: capacity[$0] ?? 0) }
-        for (index, member) in zip(moving, slots) {
-            if shards[index].owner == nil {
-                shards[index].owner = member
+        var rest: [Int] = []
+        for index in moving {
+            if let former = shards[index].formerOwner, capacity[former, default: 0] > 0 {
+                capacity[former]? -= 1
+                move(index, to: former)
             } else {
-                setSuccessor(member, of: index)
+                rest.append(index)
             }
+        }
+        let slots = members.flatMap { Array(repeating: $0, count: capacity[$0] ?? 0) }
+        for (index, member) in zip(rest, slots) { move(index, to: member) }
+    }
+
+    private mutating func move(_ index: Int, to member: MemberID) {
+        if shards[index].owner == nil {
+            shards[index].owner = member
+        } else {
+            setSuccessor(member, of: index)
         }
     }
 
@@ -138,6 +153,8 @@ package struct ShardTable: Codable, Sendable, Equatable {
     }
 
     private mutating func promoteSuccessor(of index: Int) {
+        // An owner that never opened the shard has no complete copy.
+        if shards[index].epoch != nil { shards[index].formerOwner = shards[index].owner }
         (shards[index].owner, shards[index].epoch) = (shards[index].successor, nil)
         setSuccessor(nil, of: index)
         handovers += 1
