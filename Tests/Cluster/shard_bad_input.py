@@ -68,6 +68,21 @@ def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
     node.wait_for_run(run, "cancelled")
 
 
+def test_an_owner_rewrites_a_purged_journal_for_its_successor(lab: Lab) -> None:
+    cluster, broker, web = start(lab)
+    [old] = cluster.nodes
+    old.wait_for_run(old.dispatch("pages"))
+    with NATSClient(broker.port) as client:
+        for shard in range(SHARDS):
+            client.request(f"$JS.API.STREAM.PURGE.{client.stream(f'test.journal.{shard}')}", b"")
+    new = cluster.add().start()
+    cluster.wait_healthy()
+    wait_balanced(cluster)
+    assert "was truncated, and this node is rewriting it" in old.log
+    for host in range(web.hosts):
+        assert new.get(f"/why?url={web.url(host)}")["runs"][0]["histories"][0]["fate"] == "done"
+
+
 def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
     web, broker = Web(lab, 1, 1), NATS(lab)
     with NATSClient(broker.port) as client:

@@ -15,6 +15,7 @@ final class MemoryLog: JournalLog {
         var records: [[UInt8]] = []
         /// Appends that timed out, and that the broker has yet to store.
         var delayed: [[UInt8]] = []
+        var trimmed: [[UInt8]] = []
 
         var end: Int64 { start + Int64(records.count) }
     }
@@ -51,8 +52,18 @@ final class MemoryLog: JournalLog {
 
     func trim(before offset: Int64) {
         state.withLock { state in
+            state.trimmed += state.records.prefix(Int(max(0, offset - state.start)))
             state.records.removeFirst(Int(max(0, offset - state.start)))
             state.start = max(state.start, offset)
+        }
+    }
+
+    /// Like a Kafka broker that crashes before it has checkpointed a trim.
+    func restoreTrimmed(_ count: Int) {
+        state.withLock { state in
+            let restored = Array(state.trimmed.suffix(count))
+            state.trimmed.removeLast(restored.count)
+            (state.start, state.records) = (state.start - Int64(restored.count), restored + state.records)
         }
     }
 

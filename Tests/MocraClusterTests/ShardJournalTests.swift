@@ -105,6 +105,67 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
+    @Test func recordsThatReturnAfterATrimAreSkipped() throws {
+        let log = MemoryLog()
+        let first = try trimmedOwner(log)
+        // The first owner leaves half a snapshot, with a row that the second one deletes.
+        while !first.wantsSnapshot { try put(0, 1, bytes: 50, in: first) }
+        try first.snapshotStep()
+        let second = try owner(log, 2)
+        var batch = StoreBatch()
+        batch.delete(.seen, second.keys.lowerBound + [0])
+        try second.commit(batch)
+        while second.wantsSnapshot { try second.snapshotStep() }
+        for _ in 0..<60 {
+            log.restoreTrimmed(1)
+            let reader = ShardJournal(log)
+            try reader.catchUp(toAtLeast: second.sequence)
+            #expect(try reader.contents() == second.contents())
+            #expect(try !second.repairTruncation())
+        }
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func anOwnerRewritesATruncatedJournalFromItsCopy(isDuringSnapshot: Bool, restarts: Bool) throws {
+        let log = MemoryLog()
+        var journal = try trimmedOwner(log)
+        while isDuringSnapshot, !journal.wantsSnapshot { try put(0, 1, bytes: 50, in: journal) }
+        try journal.snapshotStep()
+        log.trim(before: log.offsets().upperBound)
+        if restarts { journal = try owner(log, 2, local: journal.local) }
+        #expect(damage(ShardJournal(log), sequence: journal.sequence).contains("truncated"))
+        #expect(try journal.repairTruncation())
+        while journal.wantsSnapshot { try journal.snapshotStep() }
+        #expect(try !journal.repairTruncation())
+        #expect(try owner(log, 3).contents() == journal.contents())
+    }
+
+    @Test func aJournalShrinksOnceMostOfItsRunsAreDeleted() async throws {
+        let log = MemoryLog()
+        let journal = try owner(log, 1)
+        let store = try ShardStore(journal)
+        for (id, urls) in [("small", 10), ("large", 1_000), ("other", 10)] {
+            try store.add(run: id)
+            var (batch, counts, row) = (StoreBatch(), StoredCounts(), RowWriter())
+            counts.ledger.discovered = urls
+            counts.write(to: &row)
+            batch.put(.meta, StoredCounts.key, row.bytes)
+            for number in 0..<urls { batch.put(.seen, LogRow.key(UInt64(number)), [1]) }
+            try store.view(of: id)?.write(batch, durably: true)
+        }
+        func settle(removing id: String?) async throws -> Range<Int64> {
+            if let id { try await store.remove(run: id) }
+            store.shrinkJournal()
+            repeat { #expect(await store.snapshotStep() == nil) } while journal.wantsSnapshot
+            return log.offsets()
+        }
+        let whole = try await settle(removing: nil)
+        #expect(try await settle(removing: "small").lowerBound == whole.lowerBound)
+        #expect(try await settle(removing: "large").count < whole.count / 10)
+        await store.close()
+        #expect(try owner(log, 2).contents() == journal.contents())
+    }
+
     @Test func aRestartedNodeReadsOnlyWhatItsCopyLacks() throws {
         let (log, local) = (MemoryLog(), MemoryStore())
         let first = try owner(log, 1, local: local)

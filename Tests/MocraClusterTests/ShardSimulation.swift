@@ -57,6 +57,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         for _ in 0..<web.pages * 2_000 {
             faultSteps -= 1
             if faultSteps > 0, chance(0.06) { injectFault() }
+            if isFaulty(0.05) { pick(logs).restoreTrimmed(.random(in: 1...30, using: &random)) }
             if faultSteps == 0 { for node in nodes { recover(node) } }
             step(pick(nodes))
             if chance(0.2) { pick(logs).storeDelayedRecord() }

@@ -149,6 +149,8 @@ struct KafkaTopics {
             current = try settings(of: topic.name, from: found.anyBroker)
             warnings += plan.warnings(settings: current, replicas: found.replicas)
         } catch {
+            // A timeout must not skip a journal's check. A broker that refuses the request never allows it.
+            if topic.purpose == .journal, case .unavailable = error { throw error }
             if let needs = plan.needs {
                 warnings.append("cannot read its settings (\(error)); it needs \(needs)")
             }

@@ -2,12 +2,17 @@
 ///
 /// A marker counts if its epoch is higher than any before. Another record counts if it has the current epoch
 /// and the next sequence number. That excludes the writes of a former owner, and repeated appends.
+///
+/// A reader that starts after offset 0 looks for the first complete snapshot. Other records can precede it,
+/// because a Kafka broker that crashes after a trim restores the rest of the trimmed segment.
 struct JournalReplayMachine {
     enum Action: Equatable {
         /// Nothing to store: the record does not count, or its commit is not complete.
         case none
         /// Store the position, with these changes.
         case save(payload: [UInt8])
+        /// Delete the rows stored so far, which are of a snapshot that has no end.
+        case discard
     }
 
     /// What the broker stores beside a record's payload, roughly. Units: bytes.
@@ -15,16 +20,34 @@ struct JournalReplayMachine {
 
     private(set) var position: JournalPosition
     private var chunks: [UInt8] = []
+    /// The newest record that the search for a snapshot has passed. An older snapshot start is a late append.
+    private var passed: (epoch: FencingToken, sequence: UInt64)?
+    /// Why the last snapshot was discarded.
+    private var defect: JournalError?
 
     init(_ position: JournalPosition) { self.position = position }
+
+    /// What is wrong with the journal if it ends here.
+    var damage: JournalError? {
+        guard position.isPartial else { return nil }
+        guard position.epoch == nil else { return Self.incompleteSnapshot }
+        return defect
+            ?? .damaged("the journal was truncated: it lacks its first records, and has no snapshot")
+    }
 
     /// Takes the record at `position.offset`.
     mutating func read(_ record: JournalRecord) throws(JournalError) -> Action {
         let offset = position.offset
-        if position.epoch == nil { try begin(with: record) }
-        guard try counts(record) else {
-            position.offset += 1
-            return .none
+        do throws(JournalError) {
+            guard position.epoch != nil || begin(with: record), try counts(record) else {
+                position.offset += 1
+                return .none
+            }
+        } catch {
+            guard position.isPartial else { throw error }
+            (position, chunks, defect) = (JournalPosition(offset: offset), [], error)
+            _ = try read(record)
+            return .discard
         }
         position.offset += 1
         position.sequence += 1
@@ -44,19 +67,21 @@ struct JournalReplayMachine {
             position.snapshotBytes += rows.count
             if position.isPartial { return .save(payload: rows) }
         case .snapshotEnd:
+            position.baseOffset = position.snapshotOffset ?? position.baseOffset
             (position.snapshotOffset, position.isPartial, position.bytesSinceSnapshot) = (nil, false, 0)
         }
         return .save(payload: [])
     }
 
-    /// A journal begins with its first marker, or with a snapshot once it has been trimmed.
-    private mutating func begin(with record: JournalRecord) throws(JournalError) {
-        if position.offset == 0, record.kind == .marker { return }
-        guard record.kind == .snapshotStart, record.sequence > 0 else {
-            throw .damaged(
-                "the journal was truncated: it begins at offset \(position.offset) with no snapshot")
-        }
-        (position.epoch, position.sequence, position.isPartial) = (record.epoch, record.sequence - 1, true)
+    /// Returns whether a replay can begin with this record: the first marker, or the start of a snapshot.
+    private mutating func begin(with record: JournalRecord) -> Bool {
+        if position.offset == 0, record.kind == .marker { return true }
+        position.isPartial = true
+        if let passed, (record.epoch, record.sequence) <= passed { return false }
+        passed = (record.epoch, record.sequence)
+        guard record.kind == .snapshotStart, record.sequence > 0 else { return false }
+        (position.epoch, position.sequence) = (record.epoch, record.sequence - 1)
+        return true
     }
 
     private func counts(_ record: JournalRecord) throws(JournalError) -> Bool {
@@ -73,7 +98,7 @@ struct JournalReplayMachine {
         return true
     }
 
-    static let incompleteSnapshot: JournalError = .damaged(
+    private static let incompleteSnapshot: JournalError = .damaged(
         "the journal was truncated: it begins with a snapshot that is incomplete")
 
     private mutating func takePayload(endingWith record: JournalRecord) -> [UInt8] {

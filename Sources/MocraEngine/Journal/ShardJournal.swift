@@ -25,6 +25,8 @@ package final class ShardJournal: Sendable {
         /// Set by `acquire`.
         var epoch: FencingToken?
         var snapshot: ShardScan?
+        /// A snapshot is to start, however little the journal has grown.
+        var isSnapshotRequested: Bool = false
         /// After a failed write, the journal may or may not have the change.
         var failure: JournalError?
 
@@ -82,9 +84,11 @@ package final class ShardJournal: Sendable {
     package func catchUp(toAtLeast sequence: UInt64) throws(JournalError) {
         try state.withLock { state throws(JournalError) in
             precondition(state.epoch == nil, "an owner does not follow")
-            state.replay = JournalReplayMachine(try startingPosition())
+            let (position, records) = try startingPoint()
+            state.replay = JournalReplayMachine(position)
+            for bytes in records { try apply(try Self.decode(bytes), &state) }
             try readToEnd(&state)
-            guard !state.position.isPartial else { throw JournalReplayMachine.incompleteSnapshot }
+            if let damage = state.replay?.damage { throw damage }
             guard state.position.sequence >= sequence else {
                 throw .damaged(
                     "the journal was deleted or truncated: it has \(state.position.sequence) records, and"
@@ -94,22 +98,29 @@ package final class ShardJournal: Sendable {
     }
 
     /// The copy's position if the journal continues from there. Otherwise the copy is discarded.
-    private func startingPosition() throws(JournalError) -> JournalPosition {
+    ///
+    /// - Returns: Also the records after that position that the check has read.
+    private func startingPoint() throws(JournalError) -> (JournalPosition, ArraySlice<[UInt8]>) {
         let stored = try log.offsets()
         let row = try withStore { () throws(StoreError) in try local.value(.meta, keys.positionKey) }
         // A row that cannot be decoded only costs the copy.
         guard let row, let position = try? JournalPosition(row: row, cluster: cluster),
             position.offset >= stored.lowerBound
         else {
-            try withStore { () throws(StoreError) in try Self.discard(shard: keys.shard, in: local) }
-            return JournalPosition(offset: stored.lowerBound)
+            try discardCopy()
+            return (JournalPosition(offset: stored.lowerBound), [])
         }
         guard position.offset <= stored.upperBound else { throw Self.lostTail }
-        guard position.offset > stored.lowerBound else { return position }
-        guard let last = try log.read(from: position.offset - 1).first.map(Self.decode),
+        guard position.offset > stored.lowerBound else { return (position, []) }
+        let records = try log.read(from: position.offset - 1)
+        guard let last = try records.first.map(Self.decode),
             last.epoch == position.epoch, last.kind == .marker || last.sequence == position.sequence
         else { throw Self.lostTail }
-        return position
+        return (position, records.dropFirst())
+    }
+
+    private func discardCopy() throws(JournalError) {
+        try withStore { () throws(StoreError) in try Self.discard(shard: keys.shard, in: local) }
     }
 
     private static let lostTail: JournalError = .damaged(
@@ -129,18 +140,26 @@ package final class ShardJournal: Sendable {
         throws(JournalError)
     {
         if let epoch = state.epoch, record.kind == .marker, record.epoch > epoch { throw .fenced }
-        guard case .save(let payload)? = try state.replay?.read(record) else { return }
+        let action = try state.replay?.read(record)
+        if action == .discard { try discardCopy() }
+        guard case .save(let payload)? = action else { return }
         var batch: StoreBatch
         do throws(RowError) {
             batch = if let changes { changes } else { try StoreBatch(journalPayload: payload) }
         } catch {
             throw .damaged("a commit in the journal cannot be decoded (\(error))")
         }
-        let position = state.position
         batch.beginChanges(under: nil)
-        batch.put(.meta, keys.positionKey, position.row(cluster: cluster))
+        batch.put(.meta, keys.positionKey, state.position.row(cluster: cluster))
         try withStore { [batch] () throws(StoreError) in try local.write(batch, durably: false) }
-        let isDue = position.bytesSinceSnapshot > max(options.snapshotBytesMin, 2 * position.snapshotBytes)
+        summarize(state)
+    }
+
+    private func summarize(_ state: State) {
+        let position = state.position
+        let isDue =
+            state.isSnapshotRequested
+            || position.bytesSinceSnapshot > max(options.snapshotBytesMin, 2 * position.snapshotBytes)
         summary.withLock { summary in
             summary.sequence = position.sequence
             summary.wantsSnapshot = isDue || position.snapshotOffset != nil
@@ -172,7 +191,10 @@ package final class ShardJournal: Sendable {
         guard wantsSnapshot else { return }
         var start: Int64?
         try write { state throws(JournalError) in
-            if state.snapshot == nil { try append(.snapshotStart, [], &state) }
+            if state.snapshot == nil {
+                state.isSnapshotRequested = false
+                try append(.snapshotStart, [], &state)
+            }
             var scan = state.snapshot ?? ShardScan(keys)
             let rows = try withStore { () throws(StoreError) in
                 try scan.read(from: local, bytes: options.chunkBytes / 2)
@@ -184,6 +206,29 @@ package final class ShardJournal: Sendable {
             try append(.snapshotEnd, [], &state)
         }
         if let start { try log.trim(before: start) }
+    }
+
+    /// Requests a snapshot unless the journal is small. Call it after most rows were deleted.
+    func shrink() {
+        state.withLock { state in
+            let bytes = state.position.snapshotBytes + state.position.bytesSinceSnapshot
+            if bytes > options.snapshotBytesMin { state.isSnapshotRequested = true }
+            summarize(state)
+        }
+    }
+
+    /// Returns whether the broker has dropped records that a node without a copy needs. The owner's copy
+    /// still has their effects, so this requests the snapshot that makes the journal complete again.
+    package func repairTruncation() throws(JournalError) -> Bool {
+        try state.withLock { state throws(JournalError) in
+            let first = try log.offsets().lowerBound
+            guard first > state.position.baseOffset else { return false }
+            if first > state.position.snapshotOffset ?? -1 {
+                (state.snapshot, state.isSnapshotRequested) = (nil, true)
+                summarize(state)
+            }
+            return true
+        }
     }
 
     private func write(_ body: (inout State) throws(JournalError) -> Void) throws(JournalError) {

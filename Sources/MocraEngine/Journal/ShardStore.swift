@@ -21,6 +21,8 @@ package final class ShardStore: RunStoreHost {
     private let thread: GroupCommitter
     private let writer: StoreWriter
     private let prefixes: Mutex<(byRun: [String: KeyPrefix], lastNumber: UInt64)>
+    /// The URLs of the runs that were deleted since the journal last shrank for that reason.
+    private let removedURLs: Atomic<Int> = Atomic(0)
 
     /// - Parameter journal: It must have been acquired.
     package init(_ journal: ShardJournal) throws(StoreError) {
@@ -140,11 +142,26 @@ package final class ShardStore: RunStoreHost {
 
     /// Deletes a run's rows. No view of the run may be writing.
     package func remove(run id: String) async throws(StoreError) {
+        removedURLs.add(urlCount(of: id), ordering: .relaxed)
         guard let prefix = prefixes.withLock({ $0.byRun.removeValue(forKey: id) }) else { return }
         try await writer.commit { [rows, key = numberKey(id)] batch throws(StoreError) in
             batch.delete(.meta, key)
             try rows.deleteRows(under: prefix, &batch)
         }
+    }
+
+    /// Requests a snapshot once deleted runs make up most of the journal, whose growth alone may never bring
+    /// one. Complexity: O(runs).
+    package func shrinkJournal() {
+        let remaining = runs.reduce(0) { $0 + urlCount(of: $1) }
+        guard removedURLs.load(ordering: .relaxed) > remaining else { return }
+        removedURLs.store(0, ordering: .relaxed)
+        writer.perform { [journal] in journal.shrink() }
+    }
+
+    private func urlCount(of id: String) -> Int {
+        // Counters that cannot be read must not keep a run from being deleted.
+        (try? view(of: id).map(PartitionRows.init))?.total?.ledger.discovered ?? 0
     }
 
     // MARK: RunStoreHost

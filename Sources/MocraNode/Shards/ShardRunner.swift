@@ -15,11 +15,11 @@ actor ShardRunner {
     private static let windowMs: Int = 1_500
     /// How long the window is extended. An owner that is lost or still replaying releases much later.
     private static let windowExtensionMs: Int = 3_000
-    /// A successor is ready once a replay of the newest records is this short, or after so many replays.
+    /// A successor is ready once a replay of the newest records is this short, or after `passesMax` replays.
     private static let shortPassMs: Int = 1_000
     private static let passesMax: Int = 3
     private static let backoffMs: ClosedRange<Int> = 250...4_000
-    /// How often the owner reports the journal's length and deletes forgotten runs.
+    /// How often the owner checks the journal, reports its length and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
     /// How long snapshots wait for a successor, which would start over if the journal were trimmed under it.
     private static let followMs: Int = 600_000
@@ -39,6 +39,8 @@ actor ShardRunner {
     private var upkeep: Task<Void, Never>?
     private var upkeepAt: LoopInstant = .now()
     private var snapshotsFrom: LoopInstant = .now()
+    /// The journal lacks its first records, so no successor can catch up before the next snapshot.
+    private var isTruncated: Bool = false
     private var retryAt: LoopInstant = .now()
     private var retryMs: Int = ShardRunner.backoffMs.lowerBound
     private var wasOwner: Bool = false
@@ -87,6 +89,8 @@ actor ShardRunner {
         let state = table.shards[index]
         let isOwner = state.owner == member
         let isFollower = state.successor == member || isHeir
+        // A successor needs the whole journal.
+        if state.successor != nil, followedSince == nil { upkeepAt = .now() }
         (wasFollower, followedSince) = (isFollower, state.successor == nil ? nil : followedSince ?? .now())
         readySince = state.isSuccessorReady ? readySince ?? .now() : nil
         if let readySince, readySince.milliseconds(to: .now()) < Self.windowExtensionMs,
@@ -130,7 +134,8 @@ actor ShardRunner {
                 begin { try await $0.acquire(as: member, table) }
             } else if isFollower {
                 begin { try await $0.follow(as: member, table, activeRuns: activeRuns) }
-            } else {
+            } else if state.epoch != nil {
+                // Until another node has opened the shard, this copy may be the only complete one.
                 discardUnusedCopy()
             }
         }
@@ -217,8 +222,8 @@ actor ShardRunner {
         context.log.info(
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
         (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
-        upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
         snapshotsFrom = LoopInstant.now().advanced(byMs: Self.resumeMs)
+        (upkeepAt, isTruncated) = (snapshotsFrom, false)
     }
 
     private func close(grace: Duration) async {
@@ -243,15 +248,18 @@ actor ShardRunner {
 
     private func keepUp(_ shard: OpenShard) {
         let isFollowed = followedSince.map { $0.milliseconds(to: .now()) < Self.followMs } ?? false
-        let takesSnapshot = shard.journal.wantsSnapshot && !isFollowed && snapshotsFrom <= .now()
+        let takesSnapshot =
+            shard.journal.wantsSnapshot && (isTruncated || !isFollowed && snapshotsFrom <= .now())
         guard upkeep == nil, takesSnapshot || upkeepAt <= .now() else { return }
         upkeep = Task {
             if takesSnapshot, let error = await shard.store.snapshotStep(), shard.journal.failure == nil {
                 context.log.warning(
                     "cannot trim the journal of shard \(index), so it keeps growing: \(error)")
             }
+            if isTruncated, !shard.journal.wantsSnapshot { upkeepAt = .now() }
             if upkeepAt <= .now() {
                 upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
+                await checkForTruncation(shard.journal)
                 await shard.removeForgottenRuns()
                 let sequence = shard.journal.sequence
                 if sequence != context.table?.shards[index].sequence {
@@ -261,6 +269,20 @@ actor ShardRunner {
             }
             upkeep = nil
         }
+    }
+
+    private func checkForTruncation(_ journal: ShardJournal) async {
+        // The next commit reports a broker that does not respond.
+        let found = try? await BlockingCall.complete { () throws(JournalError) in
+            try journal.repairTruncation()
+        }
+        guard let found, exchange(&isTruncated, with: found) != found else { return }
+        guard found else { return context.log.info("the journal of shard \(index) is complete again") }
+        context.log.error(
+            """
+            the journal of shard \(index) was truncated, and this node is rewriting it from its copy: keep the \
+            node running, and remove the broker's retention limits
+            """)
     }
 
     private func discardUnusedCopy() {
