@@ -190,6 +190,22 @@ def test_post_process_is_called_again_for_work_added_while_it_ran(lab: Lab) -> N
     assert nodes[2].wait_for_run(run)["figures"]["notices"] == []
     assert counts() == [HOSTS, HOSTS + 1]
 
+    # All seed URLs are on one host, so most other hosts are in shards that have no rows of the run.
+    seeds = [shop.url(0, f"/order/{number}") for number in range(HOSTS)]
+    for host in range(1, 4):
+        run = nodes[0].dispatch("lingering", seeds=seeds)
+        wait_until("postProcess", lambda host=host: counts().count(HOSTS) > host)
+        assert nodes[1].post("/frontier/urls", {"run": run, "urls": [shop.url(host)]})["queued"] == 1
+        assert nodes[2].wait_for_run(run)["figures"]["items"] == HOSTS + 1
+
+
+def test_large_requests_reach_their_shards_or_fail_the_run(lab: Lab) -> None:
+    shop = Shop(lab)
+    nodes = start_cluster(lab, shop).nodes
+    assert crawl(nodes, "uploads") == sorted(f"/order/{number}" for number in range(3 * 7))
+    ended = nodes[1].wait_for_run(nodes[0].dispatch("huge-uploads"), "failed")
+    assert "the limit is 12 MiB" in ended["reason"], ended
+
 
 def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> int:
     """Restarts crashed nodes until the run has this state."""

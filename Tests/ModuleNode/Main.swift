@@ -21,6 +21,8 @@ struct Main {
             NodeModule(Lingering(seeds: seeds)),
             NodeModule(LockedOut(start: seeds)),
             NodeModule(Pooled(start: seeds)), NodeModule(Keyed(start: seeds)),
+            NodeModule(Uploads(start: seeds)),
+            NodeModule(HugeUploads(start: seeds)),
             NodeModule(Poisoned(start: seeds)),
         ]
         let node = try NodeService(layers, modules: modules, middleware: ["drafts": DropDrafts()])

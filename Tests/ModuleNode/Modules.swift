@@ -97,6 +97,37 @@ struct Keyed: Spider {
     }
 }
 
+private func uploads(to seeds: [Request], count: Int, bytes: Int) throws -> [Request] {
+    try (0..<3 * count).map { number in
+        var request = try Request("/order/\(number)", base: seeds[number % 3].url)
+        (request.method, request.body) = ("POST", Array(repeating: 65, count: bytes))
+        return request
+    }
+}
+
+/// One page leads to more bytes for each of three hosts than a message between shards can have.
+struct Uploads: Spider {
+    static let name = "uploads"
+    let start: [Request]
+
+    func parse(_ page: borrowing Response, into output: inout Output<Page>) throws {
+        guard page.url.path == "/" else { return try output.emit(Page(page)) }
+        guard page.url == start[0].url else { return }
+        for request in try uploads(to: start, count: 7, bytes: 2 << 20) { output.follow(request) }
+    }
+}
+
+/// A single request has that many.
+struct HugeUploads: Spider {
+    static let name = "huge-uploads"
+    let start: [Request]
+
+    func parse(_ page: borrowing Response, into output: inout Output<Page>) throws {
+        guard page.url == start[0].url else { return }
+        for request in try uploads(to: start, count: 1, bytes: 13 << 20) { output.follow(request) }
+    }
+}
+
 struct Poisoned: Spider {
     static let name = "poisoned"
     let start: [Request]

@@ -19,8 +19,9 @@ struct RemoteShards {
 /// meta row "key/" fingerprint (16 bytes): the shard that has the request with this idempotency key (1 byte)
 /// ```
 extension FrontierStore {
-    /// Bounds the size of a row.
     private static var linksPerRowMax: Int { 512 }
+    /// A larger row is split, unless it has a single entry.
+    private static var splitBytes: Int { 1 << 20 }
 
     // MARK: Sending
 
@@ -63,7 +64,7 @@ extension FrontierStore {
             for start in stride(from: 0, to: links.count, by: Self.linksPerRowMax) {
                 let row = Array(links[start...].prefix(Self.linksPerRowMax))
                 send(
-                    .links(row), count: row.count, to: line % map.count, areKeysChecked: line >= map.count,
+                    .links(row), to: line % map.count, areKeysChecked: line >= map.count,
                     parentLog: parentLog, &batch)
             }
         }
@@ -84,8 +85,7 @@ extension FrontierStore {
     /// False if this is the home shard, or the run has no shards.
     func sendHome(_ steps: StepInputs, parentLog: UInt64, _ batch: inout StoreBatch) -> Bool {
         guard let map = remote?.map, !map.isHome else { return false }
-        let count = steps.parts.count + steps.followers.count + steps.held.count
-        send(.steps(steps), count: count, to: map.home, parentLog: parentLog, &batch)
+        send(.steps(steps), to: map.home, parentLog: parentLog, &batch)
         return true
     }
 
@@ -103,7 +103,7 @@ extension FrontierStore {
     }
 
     private func send(
-        _ content: Transfer.Content, count: Int, to shard: Int, areKeysChecked: Bool = false,
+        _ content: Transfer.Content, to shard: Int, areKeysChecked: Bool = false,
         parentLog: UInt64, _ batch: inout StoreBatch
     ) {
         var parentLog = parentLog
@@ -111,8 +111,15 @@ extension FrontierStore {
             parentLog += UInt64(own + 1) * ShardMessage.remoteLogMin
         }
         let transfer = row(of: content, parentLog: parentLog)
+        guard transfer.count <= Self.splitBytes || content.count == 1 else {
+            for half in content.halves {
+                send(half, to: shard, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)
+            }
+            return
+        }
         put(
-            ShardMessage.value(transfer: transfer, areKeysChecked: areKeysChecked), count: count, to: shard,
+            ShardMessage.value(transfer: transfer, areKeysChecked: areKeysChecked), count: content.count,
+            to: shard,
             &batch)
     }
 

@@ -15,9 +15,13 @@ package final class ShardOutbox: Sendable {
         /// Rows up to this sequence have been acknowledged.
         var acknowledged: UInt64 = 0
         var isInFlight: Bool = false
+        /// The size of a row that is too large to send, and stops the line.
+        var refusedBytes: Int?
     }
 
     private static let batchBytes: Int = 256 << 10
+    /// A request between nodes has at most 16 MiB, and carries other rows too.
+    private static let rowBytesMax: Int = 12 << 20
 
     private let run: String
     private let shard: Int
@@ -60,6 +64,14 @@ package final class ShardOutbox: Sendable {
     /// The links and step inputs that have not been acknowledged.
     package var inTransit: Int { lines.withLock { $0.reduce(0) { $0 + max(0, $1.count) } } }
 
+    /// Why some rows can never be sent.
+    package var refusal: String? {
+        lines.withLock { $0.compactMap(\.refusedBytes).first }.map {
+            "a request or step input for another shard has \($0) bytes, and the limit is"
+                + " \(Self.rowBytesMax >> 20) MiB: make it smaller, or run the module without shards"
+        }
+    }
+
     func committed(_ rows: [(receiver: Int, count: Int)]) {
         lines.withLock { lines in for row in rows { lines[row.receiver].count += row.count } }
     }
@@ -68,9 +80,10 @@ package final class ShardOutbox: Sendable {
     /// pass a batch to `finish`.
     package func take(for receiver: Int) throws(StoreError) -> LinkBatch? {
         let line = lines.withLock { lines -> Line? in
-            guard lines[receiver].count > 0, !lines[receiver].isInFlight else { return nil }
+            let line = lines[receiver]
+            guard line.count > 0, !line.isInFlight, line.refusedBytes == nil else { return nil }
             lines[receiver].isInFlight = true
-            return lines[receiver]
+            return line
         }
         guard let line else { return nil }
         var batch = LinkBatch(run: run, sender: shard, receiver: receiver, steps: steps)
@@ -85,6 +98,10 @@ package final class ShardOutbox: Sendable {
             batch.rows.append(LinkBatch.Row(sequence: sequence, count: count, value: copy))
             bytes += copy.count
             return bytes < Self.batchBytes
+        }
+        if let size = batch.rows.last?.value.count, size > Self.rowBytesMax {
+            lines.withLock { $0[receiver].refusedBytes = size }
+            return nil
         }
         isRead = !batch.rows.isEmpty
         // The run's previous engine has deleted these rows since they were counted.

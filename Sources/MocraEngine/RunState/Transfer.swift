@@ -15,6 +15,32 @@ struct Transfer: Sendable {
     enum Content: Sendable {
         case links([FrontierStore.Found])
         case steps(StepInputs)
+
+        var count: Int {
+            switch self {
+            case .links(let links): links.count
+            case .steps(let steps): steps.parts.count + steps.followers.count + steps.held.count
+            }
+        }
+
+        /// The first and the second half of the entries, in the order in which a receiver applies them.
+        var halves: [Content] {
+            var wanted = count / 2
+            func take<Entry>(from entries: inout [Entry]) -> [Entry] {
+                let taken = Array(entries.prefix(wanted))
+                entries.removeFirst(taken.count)
+                wanted -= taken.count
+                return taken
+            }
+            switch self {
+            case .links(var rest): return [.links(take(from: &rest)), .links(rest)]
+            case .steps(var rest):
+                let first = StepInputs(
+                    parts: take(from: &rest.parts), followers: take(from: &rest.followers),
+                    held: take(from: &rest.held))
+                return [.steps(first), .steps(rest)]
+            }
+        }
     }
 
     let receiver: Int

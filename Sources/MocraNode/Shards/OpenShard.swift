@@ -9,8 +9,8 @@ actor OpenShard {
     private struct Part {
         var session: (value: PartSession, task: Task<Void, Never>)?
         var starts: Int = 0
-        /// The run's coordinator wants the engine to deliver its items and stop.
-        var shouldClose: Bool = false
+        /// The run's coordinator wants the engine to deliver its items and stop. Nil before its first poll.
+        var shouldClose: Bool?
         var isClosed: Bool = false
         /// Operators' changes in progress, which keep the engine open.
         var holds: Int = 0
@@ -28,12 +28,14 @@ actor OpenShard {
         var retryAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
         var engine: Engine? { session?.value.engine }
-        var closes: Bool { shouldClose && holds == 0 }
+        var closes: Bool { shouldClose == true && holds == 0 }
     }
 
     private static let retryMs: Int = 2_000
     /// How long an operator's change waits for the engine.
     private static let startMs: Int = 10_000
+    /// A coordinator that has not polled for this long may have ended the run.
+    private static let pollMs: Int = 1_500
 
     nonisolated let index: Int
     nonisolated let epoch: FencingToken
@@ -99,6 +101,7 @@ actor OpenShard {
             // A failed commit closes the shard, whose next owner tries again.
             try? await store.remove(run: id)
         }
+        store.shrinkJournal()
     }
 
     private func align(_ id: String) {
@@ -235,10 +238,11 @@ actor OpenShard {
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
+        let refusal = part.session?.value.part.outbox?.refusal
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
             totals: part.session?.value.totals ?? part.totals, spending: part.session?.value.part.spending,
-            end: part.end,
+            end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min())
     }
 
@@ -256,7 +260,7 @@ actor OpenShard {
         let session = part.session?.value
         let activity = session == nil ? part.activity : session?.part.activity
         let isReliable =
-            session.map { $0.stop == nil || $0.stop == .close } ?? (part.isClosed && part.shouldClose)
+            session.map { $0.stop == nil || $0.stop == .close } ?? (part.isClosed && part.shouldClose == true)
         return PartObservation(
             version: .init(epoch: epoch, starts: part.starts, arrivals: activity?.arrivals ?? 0),
             isIdle: isReliable && part.holds == 0 && activity?.isIdle == true, isClosed: part.isClosed)
@@ -279,7 +283,7 @@ actor OpenShard {
         }
         parts[id, default: Part()].holds += 1
         defer { parts[id]?.holds -= 1 }
-        if !run.isUnfinished || parts[id]?.shouldClose == true {
+        if try await mayBeEnding(run) {
             try await context.client.send(.reopen(run: id))
             parts[id]?.end = nil
         }
@@ -290,5 +294,15 @@ actor OpenShard {
             try await Task.sleep(for: .milliseconds(20))
         }
         throw NodeError.state("run \(id) is waiting in shard \(index): try again once it runs")
+    }
+
+    /// The caller holds the part, so a coordinator that polls it from now on finds it busy.
+    private func mayBeEnding(_ run: ControlRun) async throws -> Bool {
+        guard run.phase == .active else { return !run.isUnfinished || parts[run.id]?.shouldClose == true }
+        let deadline = LoopInstant.now().advanced(byMs: Self.pollMs)
+        while parts[run.id]?.shouldClose == nil, .now() < deadline {
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        return parts[run.id]?.shouldClose != false
     }
 }

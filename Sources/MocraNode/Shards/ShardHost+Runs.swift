@@ -51,8 +51,12 @@ extension ShardHost {
         let groups = Dictionary(grouping: request.urls) {
             ShardMap.shard(ofHost: $0.host, count: context.count)
         }
+        // All shards join the run first, so that they wait for the same poll of its coordinator.
+        var included: [(shard: OpenShard, urls: [WebURL])] = []
         for (index, urls) in groups {
-            guard let shard = await shard(index), await shard.include(id) else { continue }
+            if let shard = await shard(index), await shard.include(id) { included.append((shard, urls)) }
+        }
+        for (shard, urls) in included {
             var part = request
             part.urls = urls
             let result = try await shard.addWork(to: id) { [part] engine -> AddedURLs?? in
