@@ -1,10 +1,13 @@
 """Private Linux namespaces for nodes. They have no names, and disappear with the test's processes."""
 
+import contextlib
 import ctypes
 import os
 import shutil
+import socket
 import subprocess
-from collections.abc import Iterable
+import threading
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from harness import Lab, Node, Skip
@@ -15,6 +18,28 @@ CLONE_NEWNET = 0x40000000
 def run(*command: str, input: str | None = None) -> None:
     done = subprocess.run(command, input=input, capture_output=True, text=True)
     assert done.returncode == 0, f"{' '.join(command)}: {done.stderr}"
+
+
+@contextlib.contextmanager
+def entered(descriptor: int) -> Iterator[None]:
+    """Moves the calling thread into a network namespace. Its new sockets and processes stay there."""
+    setns = ctypes.CDLL(None).setns
+    with open("/proc/thread-self/ns/net") as own:
+        assert setns(descriptor, CLONE_NEWNET) == 0
+        try:
+            yield
+        finally:
+            assert setns(own.fileno(), CLONE_NEWNET) == 0
+
+
+def copy_stream(source: socket.socket, target: socket.socket) -> None:
+    # Tests kill the processes at both ends.
+    with contextlib.suppress(OSError):
+        target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        while data := source.recv(1 << 16):
+            target.sendall(data)
+    with contextlib.suppress(OSError):
+        target.shutdown(socket.SHUT_RDWR)
 
 
 class Namespace:
@@ -44,12 +69,16 @@ class Network:
     # The addresses of a `Web`, which nodes reach through the first of the origin's.
     WEB = "10.78"
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, relayed: str | None = None) -> None:
+        """`relayed` is a loopback HOST:PORT of the original namespace, which all nodes can then reach."""
+        self.original, self.relayed = os.open("/proc/thread-self/ns/net", os.O_RDONLY), relayed
+        lab.callback(os.close, self.original)
         if not shutil.which("nft") or not shutil.which("ip"):
             raise Skip("nftables or iproute2 is not installed: run scripts/bootstrap --full")
         if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
             raise Skip(f"network namespaces are unavailable: {os.strerror(ctypes.get_errno())}")
         self.lab = lab
+        lab.callback(ctypes.CDLL(None).setns, self.original, CLONE_NEWNET)
         self.namespaces: dict[str, Namespace] = {}
         # A bridge without its own MAC address takes the lowest of its ports. Adding a host would then drop
         # packets, and a retransmitted request would make the next one look early.
@@ -74,7 +103,28 @@ class Network:
         }"""
         run(*namespace.prefix, "nft", "-f", "-", input=rules)
         self.namespaces[address] = namespace
+        if self.relayed:
+            host, _, port = self.relayed.rpartition(":")
+            with open(f"/proc/{namespace.pid}/ns/net") as file, entered(file.fileno()):
+                listener = socket.create_server((host, int(port)))
+            threading.Thread(target=self._relay, args=[listener], daemon=True).start()
         return address, namespace.prefix
+
+    def outside(self) -> contextlib.AbstractContextManager[None]:
+        """Enters the namespace that the process had before."""
+        return entered(self.original)
+
+    def _relay(self, listener: socket.socket) -> None:
+        with self.outside():
+            while True:
+                client, _ = listener.accept()
+                try:
+                    server = socket.create_connection(listener.getsockname())
+                except OSError:
+                    client.close()
+                    continue
+                for ends in ((client, server), (server, client)):
+                    threading.Thread(target=copy_stream, args=ends, daemon=True).start()
 
     def cut(self, senders: Iterable[Node], receivers: Iterable[Node]) -> None:
         """Drops the packets from `senders` to `receivers`, but not those in the other direction."""

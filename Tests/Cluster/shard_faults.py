@@ -3,12 +3,13 @@
 
 usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 100] [--faults 20] [--seed N]
 
-With NATS there are three servers, and each node has its own network namespace. Kafka is the broker at
-MOCRA_TEST_KAFKA, which the nodes reach over loopback, so that variant has no partitions.
+Each node has its own network namespace. With NATS there are three servers. Kafka is the single broker at
+MOCRA_TEST_KAFKA, whose loopback address is relayed into each namespace.
 """
 
 import argparse
 import collections
+import contextlib
 import random
 import signal
 import time
@@ -26,9 +27,10 @@ THAW_SECONDS = 1
 class Faults:
     def __init__(self, lab: Lab) -> None:
         self.options, self.chance = lab.options, random.Random(lab.options.seed)
-        self.network = Network(lab) if lab.options.broker == "nats" else None
-        self.broker = NATSCluster(lab, f"{Network.SUBNET}.101") if self.network else Kafka(lab)
-        self.web = Web(lab, lab.options.hosts, lab.options.pages, Network.WEB if self.network else "127.1")
+        kafka = Kafka(lab) if lab.options.broker == "kafka" else None
+        self.network = Network(lab, relayed=kafka and kafka.address)
+        self.broker = kafka or NATSCluster(lab, f"{Network.SUBNET}.101")
+        self.web = Web(lab, lab.options.hosts, lab.options.pages, Network.WEB)
         self.postgres = lab.postgres()
         config = {
             "modules": [self.web.module()],
@@ -41,7 +43,7 @@ class Faults:
         self.thaws: list[tuple[float, Node]] = []
 
     def add_node(self) -> Node:
-        node = self.cluster.add("", *(self.network.add_host() if self.network else ())).start()
+        node = self.cluster.add("", *self.network.add_host()).start()
         self.cluster.wait_healthy()
         self.cluster.link_peers()
         return node
@@ -68,14 +70,15 @@ class Faults:
             time.sleep(outage)
             self.thaws.append((time.time(), node))
             node.signal(signal.SIGCONT)
-        elif fault == "partition" and self.network:
+        elif fault == "partition":
             self.network.split([node], self.cluster.others(node))
             time.sleep(outage)
             self.network.heal()
         else:
-            self.broker.stop()
-            time.sleep(self.chance.uniform(0, 2))
-            self.broker.start()
+            with self.network.outside() if isinstance(self.broker, Kafka) else contextlib.nullcontext():
+                self.broker.stop()
+                time.sleep(self.chance.uniform(0, 2))
+                self.broker.start()
         if not node.is_running and fault in ("kill", "kill and wipe", "stop"):
             node.start()
         for member in self.cluster.nodes:
@@ -85,7 +88,7 @@ class Faults:
 
     def is_after_thaw(self, hit: Hit) -> bool:
         return any(
-            0 <= hit.time - at < THAW_SECONDS and hit.client in (node.host, "127.0.0.1")
+            0 <= hit.time - at < THAW_SECONDS and hit.client == node.host
             for at, node in self.thaws
         )
 
@@ -98,9 +101,7 @@ def test_crawl_through_faults(lab: Lab) -> None:
     wait_until("the first fetches", lambda: web.log)
     for _ in range(2):
         test.add_node()
-    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart"] + ["partition"] * bool(
-        test.network
-    )
+    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart", "partition"]
     for number in range(options.faults):
         if number in (options.faults // 4, options.faults // 4 + 1):
             test.add_node()

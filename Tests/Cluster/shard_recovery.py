@@ -39,6 +39,20 @@ def test_blocks_and_overrides_follow_their_shards(lab: Lab) -> None:
     assert {hit.host for hit in web.log[before:]} == free
 
 
+def test_concurrent_runs_share_each_delay_through_a_handover(lab: Lab) -> None:
+    web = Web(lab, hosts=12, pages=15)
+    config = {"modules": [web.module("one"), web.module("two")], "politeness": {"delay_ms": 300}}
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    first, second, third = cluster.nodes
+    runs = [first.dispatch("one"), second.dispatch("two")]
+    wait_until("pages of both runs", lambda: all(first.run(run)["figures"]["pages"] for run in runs))
+    third.stop()
+    for run in runs:
+        assert first.wait_for_run(run)["figures"]["items"] == web.hosts * web.pages
+    assert not web.early_requests(300)
+
+
 def test_a_restored_cluster_resumes_from_its_journals(lab: Lab) -> None:
     web, archive = Web(lab, hosts=12, pages=20), lab.directory / "backup.tar.zst"
     sinks = [{"type": kind, "path": lab.directory / f"{{run}}.{kind}"} for kind in ("csv", "jsonl")]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Redirects of seed URLs and of robots.txt work across shards.
+"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards.
 
 usage: shard_redirects.py MOCRA
 """
@@ -10,7 +10,7 @@ import json
 import threading
 import time
 
-from harness import Lab, main, site_module
+from harness import Lab, Node, main, site_module
 from sharding import NATS, sharded, wait_balanced
 
 DELAY_MS = 300
@@ -38,6 +38,14 @@ class Sites(http.server.ThreadingHTTPServer):
             return 200, "User-agent: *\nDisallow: /private"
         if path == "/robots.txt":
             return (301, self.url("rules.localhost", f"/{host}.txt")) if host in BLOGS else (404, "")
+        if path == "/index.xml":
+            entries = (f"<sitemap><loc>{self.url(blog, '/map.xml')}</loc></sitemap>" for blog in BLOGS)
+            return 200, f"<sitemapindex>{''.join(entries)}</sitemapindex>"
+        if path == "/map.xml":
+            entries = (f"<url><loc>{self.url(blog, '/listed/' + host)}</loc></url>" for blog in BLOGS)
+            return 200, f"<urlset>{''.join(entries)}</urlset>"
+        if path.startswith("/listed/"):
+            return 200, "<h1>listed</h1>"
         if host == "brand.localhost":
             return 301, self.url("shop.brand.localhost")
         if host not in BLOGS:
@@ -63,6 +71,22 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def item_urls(nodes: list[Node]) -> list[str]:
+    paths = [path for node in nodes for path in node.data.glob("runs/*/items.jsonl")]
+    return sorted(json.loads(line)["url"] for path in paths for line in path.read_text().splitlines())
+
+
+def test_sitemaps_across_shards(lab: Lab) -> None:
+    sites = Sites(lab)
+    start = [{"sitemap": sites.url(BLOGS[0], "/index.xml")}]
+    config = {"modules": [site_module("pages", start=start, options={"hosts": BLOGS})]}
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    for nodes in ([lab.node("alone", config).start()], cluster.nodes):
+        nodes[0].wait_for_run(nodes[0].dispatch("pages"))
+        assert item_urls(nodes) == [sites.url(blog, f"/listed/{other}") for blog in BLOGS for other in BLOGS]
+
+
 def test_redirects_across_shards(lab: Lab) -> None:
     sites = Sites(lab)
     config = {
@@ -73,14 +97,13 @@ def test_redirects_across_shards(lab: Lab) -> None:
     wait_balanced(cluster)
     run = cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
 
-    paths = [path for node in cluster.nodes for path in node.data.glob("runs/*/items.jsonl")]
-    found = [json.loads(line)["url"] for path in paths for line in path.read_text().splitlines()]
+    found = item_urls(cluster.nodes)
     shop = [sites.url("shop.brand.localhost", f"/{path}") for path in ["", *BLOGS]]
-    assert sorted(found) == sorted([*map(sites.url, BLOGS), *shop]), found
+    assert found == sorted([*map(sites.url, BLOGS), *shop]), found
     assert run["figures"]["skipped"] == {"robots": len(BLOGS)}, run
     gaps = [later - earlier for earlier, later in itertools.pairwise(sites.rules_times)]
     assert len(gaps) == len(BLOGS) - 1 and min(gaps) > DELAY_MS / 2000, gaps
 
 
 if __name__ == "__main__":
-    main([test_redirects_across_shards])
+    main([test_sitemaps_across_shards, test_redirects_across_shards])
