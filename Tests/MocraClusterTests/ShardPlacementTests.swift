@@ -36,15 +36,17 @@ import Testing
     @Test(arguments: [false, true]) func aRestartedNodeGetsItsShardsBack(isKilled: Bool) {
         var table = ShardTable(count: 12, key: [])
         let all: Set<MemberID> = [1, 2, 3]
-        _ = settle(&table, live: all, accepting: all)
-        let before = table.shards.map(\.owner)
-        for member in all.sorted() {
-            for accepting in [all.subtracting([member]), all] {
-                for (index, shard) in table.shards.enumerated() {
-                    _ = table.apply(.acquire(shard: index, member: shard.owner!), epoch: epoch(1))
-                }
-                _ = settle(&table, live: isKilled ? accepting : all, accepting: accepting)
+        func place(on accepting: Set<MemberID>) {
+            _ = settle(&table, live: isKilled ? accepting : all, accepting: accepting)
+            for (index, shard) in table.shards.enumerated() {
+                _ = table.apply(.acquire(shard: index, member: shard.owner!), epoch: epoch(1))
             }
+        }
+        for accepting in [[1], [1, 2], all] { place(on: accepting) }
+        let before = table.shards.map(\.owner)
+        for member: MemberID in [2, 1, 2, 3, 1, 3] {
+            place(on: all.subtracting([member]))
+            place(on: all)
             #expect(table.shards.map(\.owner) == before)
         }
     }

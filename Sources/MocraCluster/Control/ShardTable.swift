@@ -11,6 +11,8 @@ package struct ControlShard: Codable, Sendable, Equatable {
     package var isSuccessorReady: Bool = false
     /// The last node that gave the shard up or lost it, and may still have a copy.
     var formerOwner: MemberID?
+    /// The table's `handovers` at that time. The higher it is, the more recent is the copy.
+    var formerUntil: Int?
     /// How long no request had been sent when the last owner released it. 0 once it is acquired.
     package var restedMs: Int = 0
     /// The journal has at least this many records.
@@ -104,12 +106,17 @@ package struct ShardTable: Codable, Sendable, Equatable {
         }
         for member in members {
             guard let own = assigned[member], let free = capacity[member], free < 0 else { continue }
-            // The cheapest move redirects a handover, and the next one returns a shard to its copy.
-            func cost(_ index: Int) -> Int {
-                guard shards[index].owner == member else { return 0 }
-                return shards[index].formerOwner.flatMap { capacity[$0] } ?? 0 > 0 ? 1 : 2
+            // The cheapest move redirects a handover. The next ones return a shard to its copy: first one
+            // that its owner could not open, and then the most recent.
+            func ease(_ index: Int) -> (Int, Int, Int) {
+                let shard = shards[index]
+                guard shard.owner == member else { return (3, 0, index) }
+                guard let former = shard.formerOwner, capacity[former, default: 0] > 0 else {
+                    return (0, 0, index)
+                }
+                return (shard.epoch == nil ? 2 : 1, shard.formerUntil ?? 0, index)
             }
-            unplaced += own.sorted { (cost($1), $0) < (cost($0), $1) }.suffix(-free)
+            unplaced += own.sorted { ease($0) < ease($1) }.suffix(-free)
         }
         place(unplaced, on: members, capacity: capacity.mapValues { max(0, $0) })
     }
@@ -154,7 +161,9 @@ package struct ShardTable: Codable, Sendable, Equatable {
 
     private mutating func promoteSuccessor(of index: Int) {
         // An owner that never opened the shard has no complete copy.
-        if shards[index].epoch != nil { shards[index].formerOwner = shards[index].owner }
+        if shards[index].epoch != nil {
+            (shards[index].formerOwner, shards[index].formerUntil) = (shards[index].owner, handovers)
+        }
         (shards[index].owner, shards[index].epoch) = (shards[index].successor, nil)
         setSuccessor(nil, of: index)
         handovers += 1
