@@ -31,7 +31,7 @@ package enum JournalError: Error, Sendable, Equatable, CustomStringConvertible {
         case .unavailable(let reason): reason
         case .fenced: "another node has taken over the shard"
         case .damaged(let reason):
-            "\(reason). The shard stays stopped until the broker has its whole journal again"
+            "\(reason). This node cannot open the shard until the broker has its whole journal again"
         case .store(let error): "\(error)"
         }
     }

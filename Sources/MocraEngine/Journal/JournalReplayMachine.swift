@@ -46,7 +46,8 @@ struct JournalReplayMachine {
         } catch {
             guard position.isPartial else { throw error }
             (position, chunks, defect) = (JournalPosition(offset: offset), [], error)
-            _ = try read(record)
+            // The record may start the next snapshot.
+            _ = try self.read(record)
             return .discard
         }
         position.offset += 1

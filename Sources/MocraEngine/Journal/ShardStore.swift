@@ -21,11 +21,12 @@ package final class ShardStore: RunStoreHost {
     private let thread: GroupCommitter
     private let writer: StoreWriter
     private let prefixes: Mutex<(byRun: [String: KeyPrefix], lastNumber: UInt64)>
+    private let countURLs: @Sendable (any Store) -> Int
     /// The URLs of the runs that were deleted since the journal last shrank for that reason.
     private let removedURLs: Atomic<Int> = Atomic(0)
 
-    /// - Parameter journal: It must have been acquired.
-    package init(_ journal: ShardJournal) throws(StoreError) {
+    /// - Parameter countURLs: Gets the view of a run.
+    init(_ journal: ShardJournal, countURLs: @escaping @Sendable (any Store) -> Int) throws(StoreError) {
         let rows = JournaledStore(journal)
         let start = journal.keys.lowerBound + Array("run/".utf8)
         var found: [String: KeyPrefix] = [:]
@@ -38,7 +39,7 @@ package final class ShardStore: RunStoreHost {
             found[id] = prefix
             return true
         }
-        (self.rows, self.journal) = (rows, journal)
+        (self.rows, self.journal, self.countURLs) = (rows, journal, countURLs)
         prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
         thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
         writer = StoreWriter(owning: thread)
@@ -159,10 +160,7 @@ package final class ShardStore: RunStoreHost {
         writer.perform { [journal] in journal.shrink() }
     }
 
-    private func urlCount(of id: String) -> Int {
-        // Counters that cannot be read must not keep a run from being deleted.
-        (try? view(of: id).map(PartitionRows.init))?.total?.ledger.discovered ?? 0
-    }
+    private func urlCount(of id: String) -> Int { view(of: id).map(countURLs) ?? 0 }
 
     // MARK: RunStoreHost
 

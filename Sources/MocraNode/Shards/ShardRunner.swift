@@ -280,8 +280,8 @@ actor ShardRunner {
         guard found else { return context.log.info("the journal of shard \(index) is complete again") }
         context.log.error(
             """
-            the journal of shard \(index) was truncated, and this node is rewriting it from its copy: keep the \
-            node running, and remove the broker's retention limits
+            the journal of shard \(index) was truncated, and this node is rewriting it from its copy: keep \
+            the node running, and remove the broker's retention limits
             """)
     }
 
