@@ -59,6 +59,7 @@ def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
     node.start()
     for shard, text in enumerate(["was deleted", "was truncated", "is corrupt", "lacks the record"]):
         wait_for_error(node, shard, text)
+    assert node.metric("mocra_shards_unavailable") == SHARDS
     waited = node.cli("cluster", "wait-healthy", "--timeout", 0, check=False)
     assert waited.returncode == 1 and "shard 0 is unavailable" in waited.stderr, waited
     run = node.dispatch("pages")

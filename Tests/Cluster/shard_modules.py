@@ -205,6 +205,7 @@ def test_large_requests_reach_their_shards_or_fail_the_run(lab: Lab) -> None:
     assert crawl(nodes, "uploads") == sorted(f"/order/{number}" for number in range(3 * 7))
     ended = nodes[1].wait_for_run(nodes[0].dispatch("huge-uploads"), "failed")
     assert "the limit is 12 MiB" in ended["reason"], ended
+    wait_until("the metric", lambda: sum(node.metric("mocra_runs_failed_total") for node in nodes) == 1)
 
 
 def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> int:

@@ -71,6 +71,8 @@ def check_dead_letters(nodes: list[Node], web: Web) -> None:
     letters = third.get("/dlq/messages")["messages"]
     assert sorted(letter["url"] for letter in letters) == sorted(web.url(*page) for page in web.broken)
     assert first.get("/dlq/stats") == {"kinds": {"parse": web.hosts}}
+    for metric, total in (("mocra_runs", 1), ("mocra_dlq_messages", web.hosts)):
+        wait_until(metric, lambda m=metric, n=total: sum(node.metric(m) for node in nodes) == n)
     for node in nodes:
         [found] = node.get(f"/why?url={web.url(5, 2)}")["runs"]
         assert (found["run"], found["histories"][0]["fate"]) == (run, "dead"), found

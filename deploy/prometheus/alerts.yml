@@ -152,6 +152,14 @@ groups:
           summary: "{{ $value }} runs wait for a node in the cluster of {{ $labels.instance }}"
           runbook: docs/guides/operations.md#mocrarunsunplaced
 
+      - alert: MocraShardUnavailable
+        expr: mocra_shards_unavailable > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot open {{ $value }} of its shards"
+          runbook: docs/guides/operations.md#mocrashardunavailable
+
       - alert: MocraBrokerDown
         expr: mocra_broker_up == 0
         for: 2m

@@ -271,7 +271,18 @@ tests:
         values: 1x58 0x1
       - series: mocra_broker_up{instance="b", broker="kafka"}
         values: 1x49 0x10
+      - series: mocra_shards_unavailable{instance="a"}
+        values: 0x58 1x1
+      - series: mocra_shards_unavailable{instance="b"}
+        values: 0x49 2x10
     alert_rule_test:
+      - eval_time: 1h
+        alertname: MocraShardUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: b cannot open 2 of its shards
+              runbook: docs/guides/operations.md#mocrashardunavailable
       - eval_time: 1h
         alertname: MocraBrokerDown
         exp_alerts:

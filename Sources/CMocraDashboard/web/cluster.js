@@ -49,7 +49,8 @@ function renderShards(shards, handovers) {
   setText(byId('sharding-summary'), `${open} of ${shards.length} available, ${handovers} handovers`);
   renderTable('shards', shards.map(shard => [
     String(shard.shard),
-    [shard.shard, wide(shard.node || '–'), availability(shard), shard.journal_records, shard.in_transit],
+    [shard.shard, wide(shard.node || '–'), availability(shard), shard.journal_records,
+      shard.state === 'unavailable' ? { text: '–', style: 'number' } : shard.in_transit],
   ]));
 }
 

@@ -183,8 +183,8 @@ extension NodeRoutes {
 
     private func view() async -> View {
         let (table, look) = (await office.table, pulse.last)
-        var states: [String: Int] = [:]
-        for record in table.runs.values { states[record.state.rawValue, default: 0] += 1 }
+        let counts = runCounts(table, look)
+        let states = Dictionary(uniqueKeysWithValues: counts.states.map { ($0.rawValue, $1) })
         let runs = look.runs.sorted { $0.key > $1.key }.map { id, run in
             ShownRun(
                 id: id, modules: run.modules, pages: run.progress.counters.pages,
@@ -207,7 +207,7 @@ extension NodeRoutes {
             time: WallClockInstant.now().description, name: name, version: Engine.version,
             paused: await pausedScopes(), states: states, pages: look.totals.pages,
             pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
-            deadLetters: deadLetters(table, look).values.reduce(0, +),
+            deadLetters: counts.deadLetters.values.reduce(0, +),
             errors: Dictionary(uniqueKeysWithValues: look.totals.errors.map { ($0.key.rawValue, $0.value) }),
             skipped: Dictionary(uniqueKeysWithValues: look.totals.skips.map { ($0.key.rawValue, $0.value) }),
             runs: runs, queues: queues(table, look),

@@ -112,26 +112,31 @@ struct NodeRoutes: Sendable {
 
     func metrics() async -> NodeMetrics {
         let (table, enforced) = (await office.table, await office.enforced)
-        var states: [RunRecord.State: Int] = [:]
-        for record in table.runs.values { states[record.state, default: 0] += 1 }
+        let runs = runCounts(table, pulse.last)
         return NodeMetrics(
-            look: pulse.last, states: states, failedRuns: table.failedCount, paused: table.paused,
-            deadLetters: deadLetters(table, pulse.last),
+            look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
+            deadLetters: runs.deadLetters,
             enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
             accounts: Set(table.runs.values.filter { $0.state == .running }.map(\.account)).count,
             breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:],
             api: meter.reading,
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
-            cluster: cluster?.report, tasks: await tasks?.figures())
+            cluster: cluster?.report, tasks: await tasks?.figures(),
+            unavailableShards: await shards?.unavailableCount ?? 0)
     }
 
-    /// Those of all runs, also of those that go on, by the modules of the run.
-    func deadLetters(_ table: RunTableMachine, _ look: NodePulse.Look) -> [String: Int] {
-        let counts = table.runs.values.map { record in
-            (record.modules.joined(separator: "+"), look.runs[record.id]?.deadLetters ?? record.deadLetters)
+    /// The counts of the node's own runs and of sharded ones together.
+    func runCounts(_ table: RunTableMachine, _ look: NodePulse.Look) -> ShardedRunCounts.Reading {
+        var counts = shards?.context.runCounts.read() ?? ShardedRunCounts.Reading()
+        counts.failures += table.failedCount
+        for record in table.runs.values {
+            counts.states[record.state, default: 0] += 1
+            counts.deadLetters[record.modules.joined(separator: "+"), default: 0] +=
+                look.runs[record.id]?.deadLetters ?? record.deadLetters
         }
         // A count that appears with its first letters is no rise to Prometheus.
-        return Dictionary(counts + office.setup.modules.map { ($0.name, 0) }) { $0 + $1 }
+        counts.deadLetters.merge(office.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)
+        return counts
     }
 
     // MARK: Pages of lists

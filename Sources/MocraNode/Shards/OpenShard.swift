@@ -34,8 +34,9 @@ actor OpenShard {
     private static let retryMs: Int = 2_000
     /// How long an operator's change waits for the engine.
     private static let startMs: Int = 10_000
-    /// A coordinator that has not polled for this long may have ended the run.
-    private static let pollMs: Int = 1_500
+    /// A coordinator that has not polled for this long may have ended the run. A slow node makes a round
+    /// take 3 s.
+    private static let pollMs: Int = 3_500
 
     nonisolated let index: Int
     nonisolated let epoch: FencingToken

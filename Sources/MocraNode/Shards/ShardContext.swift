@@ -16,6 +16,7 @@ final class ShardContext: Sendable {
     let outputs: ShardOutputs
     let courier: LinkCourier
     let shares: LimitShares
+    let runCounts: ShardedRunCounts
     let handover: HandoverWindow = HandoverWindow()
     /// Ends the node.
     let fail: @Sendable (NodeError) -> Void
@@ -50,6 +51,7 @@ final class ShardContext: Sendable {
         outputs = ShardOutputs(office)
         courier = LinkCourier(client)
         shares = LimitShares(client)
+        runCounts = ShardedRunCounts(client, courier)
         fail = onFailure
     }
 

@@ -200,6 +200,17 @@ actor ShardHost {
         }
     }
 
+    /// The shards that this node owns and cannot work in.
+    nonisolated var unavailableCount: Int {
+        get async {
+            guard let member = context.client.raft.status.memberID, let table = context.table else {
+                return 0
+            }
+            let open = Set(await openShards.map(\.index))
+            return table.shards.indices.count { table.shards[$0].owner == member && !open.contains($0) }
+        }
+    }
+
     /// Whether the cluster has a sharded run that is not over.
     nonisolated var hasWork: Bool {
         context.client.replica.read { $0.runs.open.contains { $0.isSharded == true && $0.isUnfinished } }

@@ -21,6 +21,8 @@ struct ShardedRun {
     private var totals: [PartTotals?]
     private var pages: PageBudgetMachine?
     private let bytesMax: Int?
+    /// By shard. One that is unavailable keeps its last figure.
+    private var spentBytes: [Int: Int] = [:]
     private var rounds: Int = 0
     private var end: PartEnd?
     private var cancelledAt: LoopInstant?
@@ -68,6 +70,7 @@ struct ShardedRun {
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
         (record.isInPostProcess, record.endedAt) = (nil, WallClockInstant.now().description)
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
+        if end.state == .failed { context.runCounts.runFailed() }
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
         log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
@@ -127,7 +130,8 @@ struct ShardedRun {
         if pages?.isUsed == true, !round.contains(where: { $0?.isActive == true }) {
             return PartEnd(state: .limited, reason: RunOutcome.Limit.maxPages.rawValue)
         }
-        guard let bytesMax, round.reduce(0, { $0 + ($1?.bytes ?? 0) }) >= bytesMax else { return nil }
+        for case (let shard, let spending?) in round.enumerated() { spentBytes[shard] = spending.bytes }
+        guard let bytesMax, spentBytes.values.reduce(0, +) >= bytesMax else { return nil }
         return PartEnd(state: .limited, reason: RunOutcome.Limit.maxBytes.rawValue)
     }
 

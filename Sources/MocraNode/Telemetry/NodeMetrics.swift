@@ -26,6 +26,7 @@ struct NodeMetrics {
     var startedAt: Double
     var cluster: ClusterReport?
     var tasks: TaskQueueFigures?
+    var unavailableShards: Int = 0
 
     var text: String {
         var writer = MetricsWriter()
@@ -39,6 +40,9 @@ struct NodeMetrics {
         writeStore(&writer)
         writeAPI(&writer)
         cluster?.writeMetrics(&writer)
+        writer.single(
+            "mocra_shards_unavailable", .gauge, "Shards that this node owns but cannot work in.",
+            Double(unavailableShards))
         tasks?.writeFamilies(&writer)
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {
