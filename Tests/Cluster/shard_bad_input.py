@@ -4,6 +4,7 @@
 usage: shard_bad_input.py MOCRA
 """
 
+import itertools
 import shutil
 
 from harness import Cluster, Config, Lab, Node, main, wait_until
@@ -67,6 +68,34 @@ def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
     assert node.run(run)["state"] == "running"
     node.post(f"/runs/{run}/cancel")
     node.wait_for_run(run, "cancelled")
+
+
+def test_why_names_the_shard_in_which_the_referrers_are_lost(lab: Lab) -> None:
+    cluster, broker, web = start(lab)
+    [node] = cluster.nodes
+    node.wait_for_run(node.dispatch("pages"))
+
+    def histories() -> dict[str, Config]:
+        responses = {url: node.request("GET", f"/why?url={url}") for url in web.urls()[:: web.pages]}
+        return {url: r.body["runs"][0]["histories"][0] for url, r in responses.items() if r.status == 200}
+
+    before = histories()
+    assert [history["reaches_start"] for history in before.values()] == [True] * web.hosts
+    node.stop()
+    broker.delete("journal.0")
+    node.start()
+    wait_for_error(node, 0, "was deleted")
+    wait_until(
+        "the other shards",
+        lambda: all(shard["state"] == "open" for shard in node.get("/cluster/shards")["shards"][1:]),
+    )
+    after = histories()
+    assert any("referrer_shard" in history for history in after.values())
+    for url, history in after.items():
+        whole = before[url]["discovered_from"]
+        readable = list(itertools.takewhile(after.__contains__, whole))
+        assert history["discovered_from"] == readable, history
+        assert history.get("referrer_shard") == (None if readable == whole else 0), history
 
 
 def test_an_owner_rewrites_a_purged_journal_for_its_successor(lab: Lab) -> None:

@@ -75,7 +75,9 @@ def check_dead_letters(nodes: list[Node], web: Web) -> None:
         wait_until(metric, lambda m=metric, n=total: sum(node.metric(m) for node in nodes) == n)
     for node in nodes:
         [found] = node.get(f"/why?url={web.url(5, 2)}")["runs"]
-        assert (found["run"], found["histories"][0]["fate"]) == (run, "dead"), found
+        [history] = found["histories"]
+        assert (found["run"], history["fate"], history["reaches_start"]) == (run, "dead", True), found
+        assert history["discovered_from"][history["depth"] - 1 :] == [web.url()], found
     assert len(second.get(f"/runs/{run}/logs?limit=7")["fetches"]) == 7
 
     if len(nodes) > 1:
@@ -123,6 +125,14 @@ def check_limits(nodes: list[Node], web: Web) -> None:
     before = len(web.log)
     run = third.wait_for_run(first.dispatch("pages", account="free"), "limited")
     assert (run["reason"], run["figures"]["items"], len(web.log) - before) == ("max_pages", 17, 17), run
+
+    # The blocked host keeps the run from completing, and no shard reaches the limit alone.
+    first.call("PATCH", f"/frontier/{web.addresses[-1]}", {"block_secs": 3600})
+    bytes_max = run["figures"]["bytes"]
+    first.call("PUT", "/config/accounts/small", {"settings": {"frontier.max_bytes": bytes_max}})
+    run = third.wait_for_run(first.dispatch("pages", account="small"), "limited")
+    assert run["reason"] == "max_bytes" and run["figures"]["bytes"] >= bytes_max, run
+    first.call("PATCH", f"/frontier/{web.addresses[-1]}", {"reset": True})
 
     before = len(web.log)
     for run in [node.dispatch("paced") for node in (first, second)]:

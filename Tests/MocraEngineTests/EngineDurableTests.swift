@@ -252,6 +252,20 @@ struct EngineDeadLetterTests {
         return (try await engine.run(downloader: FakeDownloader(site, lanes: 2)), sink.lines)
     }
 
+    @Test func `a history lists at most 64 referrers and says so`() async throws {
+        let directory = try TemporaryDirectory()
+        let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/65": .page()])
+        for page in 1..<65 { site.set("http://a.test/\(page)", .page(["/\(page + 1)"])) }
+        #expect(try await run(site, directory.path).summary.pages == 66)
+        let stored = try KeptRun(reading: directory.path)
+        for (page, isCut) in [(64, false), (65, true)] {
+            let history = try #require(try stored.history(of: WebURL("http://a.test/\(page)")).first)
+            #expect(history.referrers.pages.count == 64 && history.referrers.reachesSeed != isCut)
+            #expect(history.text().contains("earlier referring pages are not shown") == isCut)
+        }
+        await stored.close()
+    }
+
     @Test func `a page that heals comes back from its letter, and counts once`() async throws {
         let directory = try TemporaryDirectory()
         let site = FakeSite(["http://a.test/": .page(["/1", "/2"]), "http://a.test/2": .page()])
@@ -273,7 +287,7 @@ struct EngineDeadLetterTests {
         let url = try WebURL("http://a.test/1")
         let history = try #require(try kept.history(of: url).first)
         #expect(history.fate == .dead(.http503) && history.fetches.map(\.attempt) == [1, 2])
-        #expect(history.discoveredFrom == ["http://a.test/"] && history.reachesStart)
+        #expect(history.referrers.pages == ["http://a.test/"] && history.referrers.reachesSeed)
         #expect(try await kept.requeue([letter.id]).done == [letter.id])
         #expect(try await kept.requeue([letter.id]).gone == [letter.id], "it was queued twice")
         await kept.close()

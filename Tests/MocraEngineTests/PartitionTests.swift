@@ -187,6 +187,25 @@ import Testing
         #expect(refused > 500)
     }
 
+    @Test(arguments: [[5, 1, 1], [1, 5, 1], [1, 1, 5], [0, 1, 1], [2, 0, 0]])
+    func `the halves of step inputs have each entry once and in order`(counts: [Int]) {
+        func task(_ depth: Int) -> StoredTask {
+            StoredTask(node: 1, depth: depth, parent: nil, input: [0xc0])
+        }
+        func entries(_ content: Transfer.Content) -> [Int] {
+            guard case .steps(let steps) = content else { return [] }
+            return steps.parts.map(\.depth) + steps.followers.map(\.depth) + steps.held.map(\.task.depth)
+        }
+        let parts = (0..<counts[0]).map {
+            JoinPart(node: 1, from: 0, rule: .all, senders: [0], key: "k", value: [1], depth: $0)
+        }
+        let held = (0..<counts[2]).map { HeldInput(task(20 + $0), Approval("?"), since: .now()) }
+        let whole = Transfer.Content.steps(
+            StepInputs(parts: parts, followers: (0..<counts[1]).map { task(10 + $0) }, held: held))
+        #expect(whole.halves.flatMap(entries) == entries(whole))
+        #expect(whole.halves.map(\.count) == [whole.count / 2, (whole.count + 1) / 2])
+    }
+
     @Test func `a reorder buffer releases nothing beyond a gap`() {
         var buffer = ReorderBuffer<String>(after: 4)
         var released: [String] = []

@@ -13,7 +13,7 @@ package final class KeptRun: Sendable {
     private let opening: RunOpening
     private let frontier: FrontierStore
     private let writer: StoreWriter?
-    /// Pages that are named on the way to a start.
+    /// The most fetches that a history lists.
     private static let stepsMax = 64
 
     /// Its dead letters.
@@ -106,6 +106,11 @@ package final class KeptRun: Sendable {
         return histories
     }
 
+    /// Adds the referring pages that this store's log has.
+    package func extend(_ chain: ReferrerChain) throws(StoreError) -> ReferrerChain {
+        try chain.extended(in: frontier)
+    }
+
     /// The number of seeds in the run's streamed lists that it has not queued yet.
     package func unreadSeedCount(of files: [SeedFile.Record]) throws(StoreError) -> Int {
         try SeedCheckpoint.unreadCount(of: files, in: store)
@@ -125,18 +130,8 @@ package final class KeptRun: Sendable {
             last = queued?.lastLog ?? last
             fate = .queued(notBefore: queued?.notBefore, tries: queued?.tries.starts ?? 0)
         }
-        var history = URLHistory(url: url, module: module, fate: fate, depth: row.depth)
-        var parent = row.parentLog
-        while parent > 0, history.discoveredFrom.count < Self.stepsMax,
-            let page = try frontier.logRow(parent)
-        {
-            history.discoveredFrom.append(page.url)
-            parent = page.parentLog
-        }
-        history.reachesStart = parent == 0
-        if parent >= ShardMessage.remoteLogMin {
-            history.referrerShard = Int(parent / ShardMessage.remoteLogMin) - 1
-        }
+        let referrers = try extend(ReferrerChain(from: row.parentLog))
+        var history = URLHistory(url: url, module: module, fate: fate, depth: row.depth, referrers: referrers)
         while last > 0, history.fetches.count < Self.stepsMax {
             guard let fetch = try frontier.logRow(last) else {
                 history.rowsDropped = try frontier.readLogCut().count

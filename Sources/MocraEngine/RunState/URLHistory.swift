@@ -18,12 +18,7 @@ package struct URLHistory: Sendable {
     package var module: String
     package var fate: Fate
     package var depth: Int
-    /// The pages that led here, the nearest first, up to a start; fewer where the log has been cut.
-    package var discoveredFrom: [String] = []
-    /// Whether the first of them is known to be a start's.
-    package var reachesStart = false
-    /// Set if the chain continues in another shard.
-    package var referrerShard: Int?
+    package var referrers: ReferrerChain
     /// Its fetches, the first one first.
     package var fetches: [LogRow] = []
     /// Set where the log no longer has all of them: how many rows it has lost to their age.
@@ -33,13 +28,16 @@ package struct URLHistory: Sendable {
     package func text() -> String {
         var lines = ["\(HumanText.printable(url.href)): \(fateText)"]
         lines.append("  module \(module), depth \(depth)")
-        for (index, page) in discoveredFrom.enumerated() {
+        for (index, page) in referrers.pages.enumerated() {
             lines.append("  \(index == 0 ? "found on" : "which was found on") \(HumanText.printable(page))")
         }
-        if discoveredFrom.isEmpty, reachesStart { lines.append("  a seed URL") }
-        if let referrerShard {
-            lines.append("  the referring page is in shard \(referrerShard)")
-        } else if !reachesStart {
+        if referrers.reachesSeed {
+            if referrers.pages.isEmpty { lines.append("  a seed URL") }
+        } else if referrers.isFull {
+            lines.append("  earlier referring pages are not shown")
+        } else if let shard = referrers.continuation?.shard {
+            lines.append("  the referring page is in shard \(shard), which could not be read in time")
+        } else {
             lines.append("  the referring page is no longer in the log")
         }
         if let rowsDropped {
@@ -84,9 +82,9 @@ extension URLHistory: JSONRepresentable {
             writer.field("fate", "dead")
             writer.field("reason", kind.rawValue)
         }
-        writer.field("discovered_from", discoveredFrom)
-        writer.field("reaches_start", reachesStart)
-        if let referrerShard { writer.field("referrer_shard", referrerShard) }
+        writer.field("discovered_from", referrers.pages)
+        writer.field("reaches_start", referrers.reachesSeed)
+        if let shard = referrers.continuation?.shard { writer.field("referrer_shard", shard) }
         writer.field("log_dropped", rowsDropped != nil)
         writer.key("fetches")
         writer.beginArray()

@@ -226,6 +226,8 @@ extension NodeRoutes {
 
     /// Each is a store that is opened; older ones are asked by name.
     private static let runsSearchedMax = 20
+    /// The time for reading referrers in other shards. A node that forwards the request waits 5 s.
+    private static let referrersMs: Int = 3_000
 
     private func why(_ call: APICall) async throws -> APIAnswer {
         let text = call.query["url"] ?? ""
@@ -250,6 +252,7 @@ extension NodeRoutes {
             let found = try run.history(of: url.canonicalized(rules))
             return try found.isEmpty ? run.history(of: url) : found
         }
+        let deadline = LoopInstant.now().advanced(byMs: Self.referrersMs)
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
@@ -258,7 +261,12 @@ extension NodeRoutes {
                 await office.leftOut(id, error)
                 continue
             }
-            guard let histories, !histories.isEmpty else { continue }
+            guard var histories, !histories.isEmpty else { continue }
+            if let peers = shards.map({ ShardPeers(client: $0.context.client) }) {
+                for (index, found) in histories.enumerated() {
+                    histories[index].referrers = await peers.follow(found.referrers, run: id, until: deadline)
+                }
+            }
             isFound = true
             writer.beginObject()
             writer.field("run", id)

@@ -228,6 +228,16 @@ actor ShardHost {
         case .robots:
             guard let call = EngineCall(payload) else { return [] }
             return await shard(call.shard)?.engines[call.run]?.exportRobots() ?? []
+        case .referrers:
+            guard let call = EngineCall(payload) else { return [] }
+            do {
+                let chain = try JSONDecoder().decode(ReferrerChain.self, from: Data(call.request))
+                let extended = try await shard(call.shard)?.reading(call.run) { try $0.extend(chain) }
+                return try extended.map { Array(try JSONEncoder().encode($0)) } ?? []
+            } catch {
+                context.log.warning("cannot read the crawl log of shard \(call.shard): \(error)")
+                return []
+            }
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))

@@ -15,6 +15,8 @@ struct ShardPeers: Sendable {
         case engine = 3
         /// An `EngineCall` without a request, to which the response is a `RobotsHandover`.
         case robots = 4
+        /// An `EngineCall` with a `ReferrerChain`. The response is the extended chain. Both are JSON.
+        case referrers = 5
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -50,6 +52,22 @@ struct ShardPeers: Sendable {
             found[run] = bytes.flatMap { RobotsHandover($0, requestedAt: requestedAt) }
         }
         return found
+    }
+
+    /// Extends a chain from shard to shard, until it ends, a shard does not respond or the deadline passes.
+    func follow(_ chain: ReferrerChain, run: String, until deadline: LoopInstant) async -> ReferrerChain {
+        var chain = chain
+        while let (shard, request) = chain.continuation {
+            let timeoutMs = LoopInstant.now().milliseconds(to: deadline)
+            // After any failure, the chain names the shard in which it continues.
+            guard timeoutMs > 0, let json = try? JSONEncoder().encode(request) else { break }
+            let call = EngineCall(run: run, shard: shard, request: Array(json))
+            guard let response = await send(call, as: .referrers, timeoutMs: timeoutMs),
+                let extended = try? JSONDecoder().decode(ReferrerChain.self, from: Data(response))
+            else { break }
+            chain = extended
+        }
+        return chain
     }
 
     /// Returns a report for every shard. One whose owner does not respond is not open.
