@@ -12,6 +12,7 @@ from sharding import NATS, NATSClient, check_exact, sharded, wait_balanced
 from web import Web
 
 SHARDS = 4
+KEEP_DEAD_LETTERS = {"policy": {"overrides": [{"kind": "parse", "dlq": "always"}]}}
 
 
 def start(lab: Lab, size: int = 1, config: Config | None = None) -> tuple[Cluster, NATS, Web]:
@@ -30,6 +31,17 @@ def wait_for_error(node: Node, shard: int, text: str) -> None:
         return True
 
     wait_until(f"shard {shard} to fail", has_error)
+
+
+def lose_first_shard(node: Node, broker: NATS) -> None:
+    node.stop()
+    broker.delete("journal.0")
+    node.start()
+    wait_for_error(node, 0, "was deleted")
+    wait_until(
+        "the other shards",
+        lambda: all(shard["state"] == "open" for shard in node.get("/cluster/shards")["shards"][1:]),
+    )
 
 
 def test_shards_need_a_broker(lab: Lab) -> None:
@@ -66,6 +78,7 @@ def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
     run = node.dispatch("pages")
     wait_until("the run's reason", lambda: "shard 0 is unavailable" in node.run(run).get("reason", ""))
     assert node.run(run)["state"] == "running"
+    wait_until("the metric", lambda: node.metric('mocra_runs{state="running"}') == 1)
     node.post(f"/runs/{run}/cancel")
     node.wait_for_run(run, "cancelled")
 
@@ -81,14 +94,7 @@ def test_why_names_the_shard_in_which_the_referrers_are_lost(lab: Lab) -> None:
 
     before = histories()
     assert [history["reaches_start"] for history in before.values()] == [True] * web.hosts
-    node.stop()
-    broker.delete("journal.0")
-    node.start()
-    wait_for_error(node, 0, "was deleted")
-    wait_until(
-        "the other shards",
-        lambda: all(shard["state"] == "open" for shard in node.get("/cluster/shards")["shards"][1:]),
-    )
+    lose_first_shard(node, broker)
     after = histories()
     assert any("referrer_shard" in history for history in after.values())
     for url, history in after.items():
@@ -96,6 +102,40 @@ def test_why_names_the_shard_in_which_the_referrers_are_lost(lab: Lab) -> None:
         readable = list(itertools.takewhile(after.__contains__, whole))
         assert history["discovered_from"] == readable, history
         assert history.get("referrer_shard") == (None if readable == whole else 0), history
+
+
+def test_a_run_cancelled_without_a_shard_keeps_its_dead_letters(lab: Lab) -> None:
+    cluster, broker, web = start(lab, 1, KEEP_DEAD_LETTERS)
+    [node] = cluster.nodes
+    web.broken = {(host, 0) for host in range(web.hosts)}
+    for host in web.addresses:
+        node.call("PATCH", f"/frontier/{host}", {"block_secs": 3600})
+    run = node.dispatch("pages", seeds=[web.url(*page) for page in web.broken])
+    wait_until("the seed URLs", lambda: node.run(run)["figures"]["ledger"]["queued"] == web.hosts)
+    lose_first_shard(node, broker)
+    available = [
+        page for page in web.broken if node.request("GET", f"/why?url={web.url(*page)}").status == 200
+    ]
+    for host in web.addresses:
+        node.call("PATCH", f"/frontier/{host}", {"reset": True})
+    expected = {"kinds": {"parse": len(available)}, "unavailable": ["shard 0"]}
+    wait_until("the dead letters", lambda: node.get("/dlq/stats") == expected)
+    node.post(f"/runs/{run}/cancel")
+    assert "shard 0 was unavailable" in node.wait_for_run(run, "cancelled")["figures"]["notices"][-1]
+    assert node.get("/dlq/stats") == expected
+
+
+def test_the_leader_counts_runs_and_shards_without_a_node(lab: Lab) -> None:
+    cluster, _, web = start(lab, 3, KEEP_DEAD_LETTERS)
+    web.broken = {(0, 0)}
+    lost = cluster.named(cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))["node"])
+    survivors = cluster.others(lost)
+    for node in survivors:
+        node.cli("pause")
+    wait_balanced(cluster, [lost])
+    lost.wipe()
+    for metric, total in (("mocra_shards_unavailable", SHARDS), ("mocra_runs", 1), ("mocra_dlq_messages", 1)):
+        wait_until(metric, lambda m=metric, n=total: sum(node.metric(m) for node in survivors) == n)
 
 
 def test_an_owner_rewrites_a_purged_journal_for_its_successor(lab: Lab) -> None:

@@ -84,8 +84,10 @@ def check_dead_letters(nodes: list[Node], web: Web) -> None:
         check_requeue_in_a_pause(nodes, run, letters[0])
     web.broken = set()
     first.call("DELETE", f"/dlq/messages/{letters[0]['id']}")
+    assert third.run(run)["dead_letters"] == web.hosts - 1
     assert second.post("/dlq/requeue", {})["done"] == web.hosts - 1
     wait_until("the requeued pages", lambda: third.wait_for_run(run)["figures"]["ledger"]["dead"] == 1)
+    assert third.run(run)["dead_letters"] == 0
     lines = [
         line for node in nodes for path in node.data.glob(f"runs/{run}/items.jsonl") for line in open(path)
     ]
@@ -109,6 +111,8 @@ def check_pause_and_cancel(nodes: list[Node], web: Web) -> None:
         hosts = node.get("/frontier")["hosts"]
         assert sorted(host["host"] for host in hosts if host["runs"] == [run]) == sorted(web.addresses), hosts
         assert node.get(f"/frontier/{web.addresses[-1]}")["runs"] == [run]
+    wait_until("the status", lambda: max(node.get("/status")["running"] for node in nodes) == 1)
+    wait_until("the account", lambda: sum(node.metric("mocra_accounts_active") for node in nodes) == 1)
     second.post("/control/pause", {"scope": "module:pages"})
     assert third.wait_for_run(run, "queued")["paused"] == "module:pages"
     third.post("/control/resume", {"scope": "module:pages"})

@@ -157,7 +157,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} cannot open {{ $value }} of its shards"
+          summary: "{{ $labels.instance }} reports {{ $value }} unavailable shards"
           runbook: docs/guides/operations.md#mocrashardunavailable
 
       - alert: MocraBrokerDown

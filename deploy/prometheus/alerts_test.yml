@@ -281,7 +281,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: b }
             exp_annotations:
-              summary: b cannot open 2 of its shards
+              summary: b reports 2 unavailable shards
               runbook: docs/guides/operations.md#mocrashardunavailable
       - eval_time: 1h
         alertname: MocraBrokerDown

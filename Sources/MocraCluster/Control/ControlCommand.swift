@@ -28,6 +28,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case setBusyRuns(member: MemberID, runs: [String])
     /// Queues a sharded run again, because an operator is giving it more work. It gets a new coordinator.
     case reopen(run: String)
+    /// Corrects the count of a sharded run, which has no coordinator to do so unless it is active.
+    case removedLetters(run: String, count: Int)
 }
 
 /// What a command did.

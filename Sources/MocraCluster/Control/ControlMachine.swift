@@ -100,6 +100,10 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             (run.phase, run.owner, run.epoch, run.endedAtMs) = (.queued, nil, nil, nil)
             run.isReopened = true
             runs.put(run)
+        case .removedLetters(let id, let count):
+            guard var run = runs[id], run.phase != .active else { return .stale }
+            run.removedLetters = (run.removedLetters ?? 0) + count
+            runs.put(run)
         }
         return .done
     }
@@ -272,6 +276,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         }
         (run.phase, run.hasStarted, run.record) = (report.phase, report.hasStarted, report.record)
         (run.waitsFor, run.isReopened) = (report.phase == .active ? report.waitsFor : nil, nil)
+        run.removedLetters = nil
         if report.phase == .ended { run.cancellation = nil }
         if run.cancellation != nil, run.phase != .active { run.phase = .ended }
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil

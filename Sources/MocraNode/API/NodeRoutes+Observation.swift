@@ -170,7 +170,11 @@ extension NodeRoutes {
     }
 
     private func status() async -> Status {
-        let counts = await office.counts
+        var counts = await office.counts
+        if let sharded = shards?.context.runCounts.read().states {
+            counts.running += sharded[.running] ?? 0
+            counts.waiting += sharded[.queued] ?? 0
+        }
         let runs = pulse.last.runs.values
         let raft = cluster?.report.summary
         return Status(

@@ -117,7 +117,7 @@ struct NodeRoutes: Sendable {
             look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
             deadLetters: runs.deadLetters,
             enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
-            accounts: Set(table.runs.values.filter { $0.state == .running }.map(\.account)).count,
+            accounts: runs.accounts.count,
             breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:],
             api: meter.reading,
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
@@ -131,6 +131,7 @@ struct NodeRoutes: Sendable {
         counts.failures += table.failedCount
         for record in table.runs.values {
             counts.states[record.state, default: 0] += 1
+            if record.state == .running { counts.accounts.insert(record.account) }
             counts.deadLetters[record.modules.joined(separator: "+"), default: 0] +=
                 look.runs[record.id]?.deadLetters ?? record.deadLetters
         }

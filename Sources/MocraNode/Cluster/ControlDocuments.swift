@@ -58,6 +58,7 @@ extension RunRecord {
             return nil
         }
         self = decoded
+        deadLetters = max(0, deadLetters - (run.removedLetters ?? 0))
         if run.isUnfinished, epoch != run.epoch || run.phase == .queued {
             state = .queued
             if run.owner == nil { (node, epoch) = (nil, nil) }

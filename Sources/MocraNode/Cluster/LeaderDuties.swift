@@ -64,7 +64,9 @@ actor LeaderDuties {
             guard last.at.milliseconds(to: now) >= node.profile.leaseMs,
                 try await client.send(.expire(member: member, renewals: last.renewals)) == .done
             else { continue }
-            let effect = "its runs move unless it returns within raft.grace_ms"
+            let effect =
+                node.profile.shards == nil
+                ? "its runs move unless it returns within raft.grace_ms" : "its shards move to other nodes"
             log.warning("the lease of node \(node.profile.name) expired: \(effect)")
         }
     }

@@ -134,12 +134,12 @@ struct NodeLetters: Sendable {
 
     /// Runs that may have letters, the newest first.
     private func runs(_ only: String?) async -> [RunRecord] {
-        let records = await Array(office.table.runs.values) + (shards?.records ?? [])
-        return records.filter { record in
+        let own = await office.table.runs.values.filter { record in
             // What a crash kept from being counted may be there.
             let mayHave = record.deadLetters > 0 || (!record.state.isOver && record.starts > 0)
             return (only ?? record.id) == record.id && mayHave
-        }.sorted { $0.id > $1.id }
+        }
+        return await (own + (shards?.runsWithLetters(only: only) ?? [])).sorted { $0.id > $1.id }
     }
 
     /// `isOne`: it alone was asked for. Of many, one that cannot be read must not hide the others.

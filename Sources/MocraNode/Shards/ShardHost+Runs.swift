@@ -1,5 +1,6 @@
 // The data of sharded runs in this node's shards, for the API.
 
+import Logging
 import MocraCluster
 import MocraEngine
 import MocraFastPath
@@ -12,11 +13,26 @@ extension ShardHost {
 
     /// The sharded runs that have rows in this node's shards.
     nonisolated var records: [RunRecord] {
-        get async {
-            let ids = Set(await openShards.flatMap(\.store.runs))
-            return context.client.replica.read { state in ids.compactMap { state.runs[$0] } }.compactMap(
-                RunRecord.init)
+        get async { records(of: Set(await openShards.flatMap(\.store.runs))) }
+    }
+
+    /// Those that have dead letters there. A record's own count may lack a shard that was unavailable.
+    @concurrent nonisolated func runsWithLetters(only: String?) async -> [RunRecord] {
+        var first = DeadLetter.Filter()
+        first.limit = 1
+        var ids: Set<String> = []
+        for store in await openShards.map(\.store) {
+            for id in only.map({ [$0] }) ?? store.runs where !ids.contains(id) {
+                guard let view = store.view(of: id) else { continue }
+                // The caller reports a run that cannot be read.
+                if (try? DeadLetterStore(view).list(first))?.isEmpty != true { ids.insert(id) }
+            }
         }
+        return records(of: ids)
+    }
+
+    private nonisolated func records(of ids: Set<String>) -> [RunRecord] {
+        context.client.replica.read { state in ids.compactMap { state.runs[$0] } }.compactMap(RunRecord.init)
     }
 
     /// The running engines, each with its run's id.
@@ -103,6 +119,13 @@ extension ShardHost {
                 done += change.done
             } else {
                 done += try await shard.reading(id) { try await $0.remove(own).done } ?? []
+            }
+        }
+        if !requeues, !done.isEmpty {
+            do {
+                try await context.client.send(.removedLetters(run: id, count: done.count))
+            } catch {
+                context.log.warning("run \(id) may still count \(done.count) deleted dead letters: \(error)")
             }
         }
         var change = DeadLetterChange()

@@ -200,14 +200,13 @@ actor ShardHost {
         }
     }
 
-    /// The shards that this node owns and cannot work in.
+    /// The shards that this node owns and cannot work in. The leader adds those without an owner.
     nonisolated var unavailableCount: Int {
         get async {
-            guard let member = context.client.raft.status.memberID, let table = context.table else {
-                return 0
-            }
+            let status = context.client.raft.status
+            guard let member = status.memberID, let shards = context.table?.shards else { return 0 }
             let open = Set(await openShards.map(\.index))
-            return table.shards.indices.count { table.shards[$0].owner == member && !open.contains($0) }
+            return shards.indices.count { shards[$0].owner ?? status.leader == member && !open.contains($0) }
         }
     }
 

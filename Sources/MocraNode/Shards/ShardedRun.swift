@@ -117,8 +117,12 @@ struct ShardedRun {
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
         if let cancelledAt {
-            return !parts.contains { $0?.isRunning == true }
-                || cancelledAt.milliseconds(to: .now()) > Self.cancelMs
+            let isRunning = parts.contains { $0?.isRunning == true }
+            guard !isRunning || cancelledAt.milliseconds(to: .now()) > Self.cancelMs else { return false }
+            if let missing = reports.first(where: { !$0.isOpen })?.shard {
+                record.figures.notices.append("shard \(missing) was unavailable: the figures may be too low")
+            }
+            return true
         }
         guard end == nil else { return parts.allSatisfy { $0?.observation.isClosed == true } }
         end = parts.lazy.compactMap { $0?.end }.first ?? usedBudget(parts.map { $0?.spending })
@@ -137,9 +141,11 @@ struct ShardedRun {
 
     private mutating func update(from reports: [ShardReport]) {
         for report in reports { totals[report.shard] = report.part?.totals ?? totals[report.shard] }
-        // A sum without some shards would go backwards.
-        if !totals.contains(nil) {
-            let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
+        let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
+        // A sum without some shards must not replace an earlier coordinator's higher one.
+        let growing: [KeyPath<RunFigures, Int>] = [\.requests, \.pages, \.items, \.ledger.discovered]
+        let isHigher = growing.allSatisfy { sum.figures[keyPath: $0] >= record.figures[keyPath: $0] }
+        if isHigher || !totals.contains(nil) {
             (record.figures, record.deadLetters) = (sum.figures, sum.deadLetters)
         }
         record.figures.durationMs = earlierMs + startedAt.milliseconds(to: .now())

@@ -8,6 +8,8 @@ final class ShardedRunCounts: Sendable {
         var states: [RunRecord.State: Int] = [:]
         /// By the modules of the run.
         var deadLetters: [String: Int] = [:]
+        /// The accounts of running runs.
+        var accounts: Set<String> = []
         /// Since the process started.
         var failures: Int = 0
     }
@@ -16,7 +18,16 @@ final class ShardedRunCounts: Sendable {
         let run: ControlRun
         let state: RunRecord.State
         let modules: String
+        let account: String
         let deadLetters: Int
+        let isBlocked: Bool
+
+        init?(_ run: ControlRun) {
+            guard let record = RunRecord(run) else { return nil }
+            (self.run, state, modules) = (run, record.state, record.modules.joined(separator: "+"))
+            (account, deadLetters) = (record.account, record.deadLetters)
+            isBlocked = record.state == .running && record.reason != nil
+        }
     }
 
     private let client: ControlClient
@@ -29,26 +40,30 @@ final class ShardedRunCounts: Sendable {
 
     func runFailed() { failures.add(1, ordering: .relaxed) }
 
-    /// A run counts on its coordinator, but as running on each node that has work for it: the coordinator
-    /// may have nothing to fetch, and would look stalled.
+    /// A run counts on its coordinator, or on the leader if that node is down. It counts as running on each
+    /// node that has work for it. An idle coordinator would look stalled, so it adds only blocked runs.
     func read() -> Reading {
-        let member = client.raft.status.memberID
-        let own = client.replica.read { $0.runs.all.filter { $1.isSharded == true && $1.owner == member } }
-        var reading = Reading(failures: failures.load(ordering: .relaxed))
-        entries.withLock { entries in
-            entries = own.compactMapValues { [known = entries] run in
-                if let entry = known[run.id], entry.run == run { return entry }
-                return RunRecord(run).map {
-                    let modules = $0.modules.joined(separator: "+")
-                    return Entry(run: run, state: $0.state, modules: modules, deadLetters: $0.deadLetters)
-                }
-            }
-            for entry in entries.values {
-                reading.states[entry.state, default: 0] += 1
-                reading.deadLetters[entry.modules, default: 0] += entry.deadLetters
+        let status = client.raft.status
+        let own = client.replica.read { state in
+            state.runs.all.filter { _, run in
+                let hasOwner = run.owner.flatMap { state.nodes[$0] }?.isLive == true
+                return run.isSharded == true && (hasOwner ? run.owner : status.leader) == status.memberID
             }
         }
-        reading.states[.running] = courier.busyRuns.count
+        var reading = Reading(failures: failures.load(ordering: .relaxed))
+        var running = courier.busyRuns
+        entries.withLock { entries in
+            entries = own.compactMapValues { [known = entries] run in
+                known[run.id]?.run == run ? known[run.id] : Entry(run)
+            }
+            for (id, entry) in entries {
+                reading.states[entry.state, default: 0] += 1
+                reading.deadLetters[entry.modules, default: 0] += entry.deadLetters
+                if entry.state == .running { reading.accounts.insert(entry.account) }
+                if entry.isBlocked { running.insert(id) }
+            }
+        }
+        reading.states[.running] = running.count
         return reading
     }
 }

@@ -41,7 +41,8 @@ struct NodeMetrics {
         writeAPI(&writer)
         cluster?.writeMetrics(&writer)
         writer.single(
-            "mocra_shards_unavailable", .gauge, "Shards that this node owns but cannot work in.",
+            "mocra_shards_unavailable", .gauge,
+            "Shards that this node cannot open. The leader adds those without a node.",
             Double(unavailableShards))
         tasks?.writeFamilies(&writer)
         Self.writeProcess(&writer, startedAt)
