@@ -125,6 +125,18 @@ def test_a_run_cancelled_without_a_shard_keeps_its_dead_letters(lab: Lab) -> Non
     assert node.get("/dlq/stats") == expected
 
 
+def test_a_paused_run_stops_counting_deleted_dead_letters(lab: Lab) -> None:
+    cluster, _, web = start(lab, 1, KEEP_DEAD_LETTERS)
+    [node] = cluster.nodes
+    web.broken, web.busy = {(0, 0)}, {1}
+    run = node.dispatch("pages", seeds=[web.url(0), web.url(1)])
+    [letter] = wait_until("the dead letter", lambda: node.get("/dlq/messages")["messages"])
+    node.post("/control/pause", {"scope": "module:pages"})
+    wait_until("the count", lambda: node.wait_for_run(run, "queued")["dead_letters"] == 1)
+    node.call("DELETE", f"/dlq/messages/{letter['id']}")
+    wait_until("the new count", lambda: node.run(run)["dead_letters"] == 0)
+
+
 def test_the_leader_counts_runs_and_shards_without_a_node(lab: Lab) -> None:
     cluster, _, web = start(lab, 3, KEEP_DEAD_LETTERS)
     web.broken = {(0, 0)}

@@ -226,8 +226,6 @@ extension NodeRoutes {
 
     /// Each is a store that is opened; older ones are asked by name.
     private static let runsSearchedMax = 20
-    /// The time for reading referrers in other shards. A node that forwards the request waits 5 s.
-    private static let referrersMs: Int = 3_000
 
     private func why(_ call: APICall) async throws -> APIAnswer {
         let text = call.query["url"] ?? ""
@@ -241,18 +239,13 @@ extension NodeRoutes {
             $0.starts > 0 && (call.query["run"] ?? $0.id) == $0.id
         }
         let ids = sharded.union(whole.map(\.id)).sorted(by: >)
-        var writer = JSONWriter()
-        writer.beginObject()
-        writer.key("runs")
-        writer.beginArray()
-        var isFound = false
+        var runs: [String: [URLHistory]] = [:]
         let rules = office.setup.configuration.frontier.canonicalization
         @Sendable func search(_ run: KeptRun) throws -> [URLHistory] {
             // As a link, or else as the target of a redirect.
             let found = try run.history(of: url.canonicalized(rules))
             return try found.isEmpty ? run.history(of: url) : found
         }
-        let deadline = LoopInstant.now().advanced(byMs: Self.referrersMs)
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
@@ -261,13 +254,15 @@ extension NodeRoutes {
                 await office.leftOut(id, error)
                 continue
             }
-            guard var histories, !histories.isEmpty else { continue }
-            if let peers = shards.map({ ShardPeers(client: $0.context.client) }) {
-                for (index, found) in histories.enumerated() {
-                    histories[index].referrers = await peers.follow(found.referrers, run: id, until: deadline)
-                }
-            }
-            isFound = true
+            if histories?.isEmpty == false { runs[id] = histories }
+        }
+        guard !runs.isEmpty else { throw APIFault(404, "unknown_url", "no run has found \(url.href)") }
+        if let shards { runs = await ShardPeers(client: shards.context.client).followReferrers(runs) }
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.key("runs")
+        writer.beginArray()
+        for (id, histories) in runs.sorted(by: { $0.key > $1.key }) {
             writer.beginObject()
             writer.field("run", id)
             writer.field("histories", histories)
@@ -276,7 +271,6 @@ extension NodeRoutes {
         }
         writer.endArray()
         writer.endObject()
-        guard isFound else { throw APIFault(404, "unknown_url", "no run has found \(url.href)") }
         return APIAnswer(content: .bytes(writer.bytes))
     }
 

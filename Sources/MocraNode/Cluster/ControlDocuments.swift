@@ -65,6 +65,9 @@ extension RunRecord {
         }
         guard let cancellation = run.cancellation else { return }
         if run.phase == .ended {
+            if run.isSharded == true, state == .running {
+                figures.notices.append("its coordinator was unavailable: the figures may be too low")
+            }
             (state, endedAt, reason, isCancelled) = (.cancelled, cancellation.time, cancellation.reason, nil)
         } else {
             isCancelled = true

@@ -269,6 +269,12 @@ actor OpenShard {
 
     // MARK: Operators' changes
 
+    /// Corrects the totals of a paused run, which has no engine to count its dead letters.
+    func subtractLetters(_ count: Int, of id: String) {
+        guard let before = parts[id]?.totals?.deadLetters else { return }
+        parts[id]?.totals?.deadLetters = max(0, before - count)
+    }
+
     /// Lets `change` add work through the run's engine. A run that has ended, or is ending, is reopened.
     ///
     /// - Parameter change: Returns nil if the engine has stopped meanwhile.

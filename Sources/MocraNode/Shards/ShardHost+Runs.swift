@@ -118,7 +118,9 @@ extension ShardHost {
             } else if let change = try await shard.engines[id]?.removeLetters(own) {
                 done += change.done
             } else {
-                done += try await shard.reading(id) { try await $0.remove(own).done } ?? []
+                let removed = try await shard.reading(id) { try await $0.remove(own).done } ?? []
+                await shard.subtractLetters(removed.count, of: id)
+                done += removed
             }
         }
         if !requeues, !done.isEmpty {

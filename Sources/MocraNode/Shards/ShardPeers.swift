@@ -21,6 +21,8 @@ struct ShardPeers: Sendable {
 
     private static let linksTimeoutMs: Int = 5_000
     private static let pollTimeoutMs: Int = 2_000
+    /// A node that forwards an API request waits 5 s.
+    private static let referrersTimeoutMs: Int = 3_000
 
     let client: ControlClient
 
@@ -54,8 +56,23 @@ struct ShardPeers: Sendable {
         return found
     }
 
-    /// Extends a chain from shard to shard, until it ends, a shard does not respond or the deadline passes.
-    func follow(_ chain: ReferrerChain, run: String, until deadline: LoopInstant) async -> ReferrerChain {
+    /// Completes the histories of each run concurrently, so that a slow shard holds up only its own.
+    func followReferrers(_ runs: [String: [URLHistory]]) async -> [String: [URLHistory]] {
+        await withTaskGroup(of: (run: String, index: Int, chain: ReferrerChain).self) { group in
+            for (run, histories) in runs {
+                for (index, history) in histories.enumerated() {
+                    group.addTask { (run, index, await follow(history.referrers, run: run)) }
+                }
+            }
+            var runs = runs
+            for await (run, index, chain) in group { runs[run]?[index].referrers = chain }
+            return runs
+        }
+    }
+
+    /// Extends a chain from shard to shard, until it ends, a shard does not respond or the time is up.
+    private func follow(_ chain: ReferrerChain, run: String) async -> ReferrerChain {
+        let deadline = LoopInstant.now().advanced(byMs: Self.referrersTimeoutMs)
         var chain = chain
         while let (shard, request) = chain.continuation {
             let timeoutMs = LoopInstant.now().milliseconds(to: deadline)
