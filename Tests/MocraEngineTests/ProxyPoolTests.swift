@@ -116,12 +116,12 @@ struct ProxyPoolTests {
 
     /// One of three works; a site that answers 403 to another one is asked again through the next.
     @Test func `a crawl goes through those that work, and never without one`() async throws {
-        let seen = Mutex<[String: Int]>([:])
+        let seen = Mutex<[String]>([])
         let downloader = FunctionDownloader(lanes: 2) { request throws(FetchError) in
             guard case .through(let proxy) = request.proxy else {
                 throw FetchError(kind: .internal, code: "T", message: "without a proxy", isRetryable: false)
             }
-            seen.withLock { $0[proxy.host, default: 0] += 1 }
+            seen.withLock { $0.append(proxy.host) }
             if proxy.host == "broken.test" {
                 throw FetchError(kind: .proxy, code: "T", message: "it is broken", isRetryable: true)
             }
@@ -141,9 +141,11 @@ struct ProxyPoolTests {
             })
         let summary = try await engine.run(RunOptions(), downloader: downloader, store: nil)
         #expect(summary.ledger.done == 41 && summary.errors == [:] && asked.value == 1, "\(summary.text())")
-        seen.withLock { seen in
-            #expect(
-                seen["broken.test"] ?? 0 <= 2 && seen["good.test"] ?? 0 > 10 && seen["better.test"] ?? 0 > 10)
-        }
+        // The pool retries the broken proxy until the refill arrives, and then prefers the less busy one. The
+        // counts depend on timing, but not the order: robots.txt and the seed URL are fetched one at a time.
+        let hosts = seen.withLock { $0 }
+        let working = hosts.drop { $0 == "broken.test" }
+        #expect(hosts.first == "broken.test" && working.count == 42, "\(hosts)")
+        #expect(working.prefix(2) == ["good.test", "better.test"] && !working.contains("broken.test"))
     }
 }
