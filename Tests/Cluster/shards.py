@@ -7,7 +7,7 @@ usage: shards.py MOCRA
 import json
 from urllib.parse import urlsplit
 
-from harness import Config, Lab, Node, main, merged, wait_until
+from harness import Config, Lab, Node, main, merged, site_module, wait_until
 from sharding import NATS, STOPPED, Kafka, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -206,5 +206,19 @@ def test_runs_and_their_data_are_served_by_any_node(lab: Lab) -> None:
     assert items == workflow_items(alone)
 
 
+def test_nodes_divide_the_delay_of_an_address(lab: Lab) -> None:
+    origin, delay_ms = lab.origin("127.0.0"), 50
+    seeds = [origin.url(1, pages=9).replace("127.0.0.1", f"blog{number}.localhost") for number in range(24)]
+    config = {"modules": [site_module("pages", *seeds)], "politeness": {"per_address_delay_ms": delay_ms}}
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    assert cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))["figures"]["items"] == 24 * 9
+    assert all(node.metric("mocra_fetch_requests_total") for node in cluster.nodes)
+    # The nodes learn of each other within 2 s, in which they cannot send more than 120 of the 216 requests.
+    # After that, a separate delay on each node would take less than half the time.
+    times = [request.time for request in origin.log[130:]]
+    assert max(times) - min(times) > 0.8 * (len(times) - 1) * delay_ms / 1000, times
+
+
 if __name__ == "__main__":
-    main([test_a_crawl_survives_a_lost_disk_and_a_handover, test_runs_and_their_data_are_served_by_any_node])
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])

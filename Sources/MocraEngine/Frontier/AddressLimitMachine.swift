@@ -19,14 +19,17 @@ struct AddressLimitMachine: Sendable {
         case idle
     }
 
+    /// Among the nodes that use the address. It divides the concurrency and multiplies the delay.
+    var share: NodeShare = .whole
+
     private var inFlight = 0
-    private var nextStart = LoopInstant(nanoseconds: 0)
+    private var lastStart: (at: LoopInstant, delayMs: Int) = (LoopInstant(nanoseconds: 0), 0)
     /// A run's own `AddressPlaces` lets only a few of its requests get this far.
     private var waiting: [(ticket: Int, limits: Limits)] = []
 
     /// Starts a request if it need not wait.
     mutating func start(_ limits: Limits, at now: LoopInstant) -> Bool {
-        guard waiting.isEmpty, inFlight < limits.concurrency, now >= nextStart else { return false }
+        guard waiting.isEmpty, hasCapacity(limits), now >= nextStart else { return false }
         started(limits, at: now)
         return true
     }
@@ -42,7 +45,7 @@ struct AddressLimitMachine: Sendable {
 
     /// Call after every event, until it no longer returns `start`.
     mutating func next(at now: LoopInstant) -> Action {
-        guard let first = waiting.first, inFlight < first.limits.concurrency else { return .idle }
+        guard let first = waiting.first, hasCapacity(first.limits) else { return .idle }
         guard now >= nextStart else { return .wait(until: nextStart) }
         waiting.removeFirst()
         started(first.limits, at: now)
@@ -52,8 +55,12 @@ struct AddressLimitMachine: Sendable {
     /// Whether nothing is lost if the address is forgotten.
     func isIdle(at now: LoopInstant) -> Bool { inFlight == 0 && waiting.isEmpty && now >= nextStart }
 
+    private var nextStart: LoopInstant { lastStart.at.advanced(byMs: lastStart.delayMs * share.count) }
+
+    private func hasCapacity(_ limits: Limits) -> Bool { inFlight < share.portion(of: limits.concurrency) }
+
     private mutating func started(_ limits: Limits, at now: LoopInstant) {
         inFlight += 1
-        nextStart = now.advanced(byMs: limits.delayMs)
+        lastStart = (now, limits.delayMs)
     }
 }

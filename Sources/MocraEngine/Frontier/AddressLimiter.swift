@@ -1,4 +1,4 @@
-import MocraFastPath
+package import MocraFastPath
 import Synchronization
 
 /// Enforces the per-IP limits across the runs of a process; the driver of `AddressLimitMachine`.
@@ -6,7 +6,7 @@ import Synchronization
 /// A slot belongs to one fetch, never to a queue, so a paused or finished run holds none.
 ///
 /// Isolation: any thread.
-final class AddressLimiter: Sendable {
+package final class AddressLimiter: Sendable {
     /// The slot of one fetch, which must release it once.
     struct Permit: Sendable {
         fileprivate let limiter: AddressLimiter
@@ -33,6 +33,8 @@ final class AddressLimiter: Sendable {
         var entries: [InternetAddress: Entry] = [:]
         /// Entries that were left only for their delay are dropped when the table reaches this size.
         var sweepAt = 1_024
+        /// Nil unless the limits are divided among nodes.
+        var recent: RecentAddresses?
     }
 
     private let state = Mutex(State())
@@ -48,6 +50,9 @@ final class AddressLimiter: Sendable {
             if state.entries.count >= state.sweepAt {
                 state.entries = state.entries.filter { !$0.value.machine.isIdle(at: now) }
                 state.sweepAt = max(1_024, state.entries.count * 2)
+            }
+            if let share = state.recent?.use(address, at: now) {
+                state.entries[address, default: Entry()].machine.share = share
             }
             return state.entries[address, default: Entry()].machine.start(limits, at: now)
         }
@@ -76,6 +81,23 @@ final class AddressLimiter: Sendable {
             entry.owners.filter { $0.value == owner }.keys.compactMap { entry.cancel($0) }
         }
         for waiter in waiters { waiter.resume(returning: false) }
+    }
+
+    /// The addresses of which this node wants a share. They are recorded from the first call on.
+    package func recentAddresses() -> [InternetAddress] {
+        state.withLock { state in
+            let now = LoopInstant.now()
+            var recent = state.recent.take() ?? RecentAddresses()
+            defer { state.recent = recent }
+            return recent.expire(at: now) { state.entries[$0]?.machine.isIdle(at: now) == false }
+        }
+    }
+
+    package func setShares(_ shares: [NodeShare], of addresses: [InternetAddress]) {
+        let changed = state.withLock { state in
+            zip(addresses, shares).filter { state.recent?.setShare($1, of: $0) == true }
+        }
+        for (address, share) in changed { update(address) { $0.machine.share = share } }
     }
 
     /// Applies an event, then starts the requests that can start.

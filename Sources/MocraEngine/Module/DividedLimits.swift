@@ -29,7 +29,7 @@ package final class DividedLimits: Sendable {
     /// - Parameter position: This node's place among the nodes that have work for a run, or for any run of a
     ///   module if the run is nil. It returns nil if this node is not among them.
     package func divide(
-        activeRuns: Set<String>, position: (_ run: String?, _ module: String) -> (rank: Int, count: Int)?
+        activeRuns: Set<String>, position: (_ run: String?, _ module: String) -> NodeShare?
     ) {
         let (paces, places) = state.withLock { state in
             let before = (state.paces, state.places)
@@ -40,10 +40,7 @@ package final class DividedLimits: Sendable {
         }
         for (key, pace) in paces { pace.setDivisor(position(key.run, key.module)?.count ?? 0) }
         for (key, places) in places {
-            let share = position(key.run, key.module).map { rank, count in
-                max(1, places.count / count + (rank < places.count % count ? 1 : 0))
-            }
-            places.setLimit(share ?? 0)
+            places.setLimit(position(key.run, key.module)?.portion(of: places.count) ?? 0)
         }
     }
 

@@ -4,7 +4,7 @@ package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
-    let addresses = AddressLimiter()
+    package let addresses = AddressLimiter()
 
     /// Opens the store in the node's data directory. Loops start with the first run.
     ///

@@ -9,6 +9,16 @@ public struct InternetAddress: Hashable, Sendable {
     /// Whether it is an IPv4 address.
     public let isIPv4: Bool
 
+    /// A hash that is the same in every process, unlike `hashValue`.
+    package var fingerprint: UInt64 {
+        let odd: UInt64 = 0x9E37_79B9_7F4A_7C15
+        func mix(_ value: UInt64) -> UInt64 {
+            let product = value.multipliedFullWidth(by: odd)
+            return product.high ^ product.low
+        }
+        return mix(mix(high) ^ low)
+    }
+
     /// Reads `192.0.2.1` or `2001:db8::1`; nil for anything else.
     public init?(_ text: String) {
         var address = mocra_address()

@@ -28,7 +28,7 @@ actor LimitShares {
         limits.divide(activeRuns: busy.union(active.map(\.id))) { run, module in
             let runs = run.map { [$0] } ?? Set(active.filter { $0.versions[module] != nil }.map(\.id))
             let members = announced.filter { !runs.isDisjoint(with: $0.value) }.keys.sorted()
-            return members.firstIndex(of: member).map { ($0, members.count) }
+            return members.firstIndex(of: member).map { NodeShare(rank: $0, count: members.count) }
         }
         let runs = busyAt.keys.sorted()
         guard !isAnnouncing, announced[member] ?? runs != runs else { return }

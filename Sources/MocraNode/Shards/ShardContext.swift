@@ -16,6 +16,7 @@ final class ShardContext: Sendable {
     let outputs: ShardOutputs
     let courier: LinkCourier
     let shares: LimitShares
+    let addressShares: AddressShares
     let runCounts: ShardedRunCounts
     let handover: HandoverWindow = HandoverWindow()
     /// Ends the node.
@@ -51,6 +52,7 @@ final class ShardContext: Sendable {
         outputs = ShardOutputs(office)
         courier = LinkCourier(client)
         shares = LimitShares(client)
+        addressShares = AddressShares(client, office.runtime.addresses)
         runCounts = ShardedRunCounts(client, courier)
         fail = onFailure
     }

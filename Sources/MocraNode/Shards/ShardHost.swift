@@ -30,6 +30,7 @@ actor ShardHost {
     func start() {
         loops = [
             ClusterMember.repeating { await self.tick() }, Task.detached { await self.context.courier.run() },
+            Task.detached { await self.context.addressShares.run() },
         ]
         let setup = context.office.setup
         if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {
@@ -221,6 +222,7 @@ actor ShardHost {
     nonisolated func respond(to call: ShardPeers.Call, _ payload: [UInt8]) async -> [UInt8] {
         switch call {
         case .links: return await receive(LinkBatch.decode(payload) ?? [])
+        case .addresses: return context.addressShares.respond(to: payload)
         case .engine:
             guard let call = EngineCall(payload), let shard = await shard(call.shard) else { return [] }
             return await shard.engine(of: call.run)?.respond(to: call.request) ?? []

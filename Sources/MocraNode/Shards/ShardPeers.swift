@@ -17,6 +17,8 @@ struct ShardPeers: Sendable {
         case robots = 4
         /// An `EngineCall` with a `ReferrerChain`. The response is the extended chain. Both are JSON.
         case referrers = 5
+        /// An `AddressClaim`.
+        case addresses = 6
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -33,6 +35,14 @@ struct ShardPeers: Sendable {
         let receipts = try? await client.raft.call(member, payload, timeoutMs: Self.linksTimeoutMs)
         guard let receipts, receipts.count == batches.count else { return batches.map { _ in false } }
         return receipts.map { $0 == 1 }
+    }
+
+    /// Nil if the node did not respond.
+    func send(_ claim: AddressClaim, to member: MemberID) async -> [NodeShare]? {
+        let payload = [Call.addresses.rawValue] + claim.bytes
+        // The next round claims the addresses again.
+        let response = try? await client.raft.call(member, payload, timeoutMs: Self.pollTimeoutMs)
+        return response.flatMap(claim.shares)
     }
 
     /// Nil if the shard's engine did not respond.
