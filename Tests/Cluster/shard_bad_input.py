@@ -177,9 +177,13 @@ def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
 
 def test_a_second_cluster_with_the_same_name_is_refused(lab: Lab) -> None:
     cluster, broker, web = start(lab)
-    [intruder] = lab.cluster(1, sharded(broker, SHARDS, {"modules": [web.module()]})).nodes
-    wait_for_error(intruder, 0, "another cluster with the same name")
-    cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
+    [node] = cluster.nodes
+    node.stop()
+    broker.publish([b'{"module": "pages"}'] * 3)
+    intruder = Cluster(lab, sharded(broker, SHARDS, {"modules": [web.module()]})).add().start(wait=False)
+    assert intruder.wait_exit() != 0 and "another cluster with the same name" in intruder.log, intruder.log
+    node.start()
+    wait_until("the tasks", lambda: [run["state"] for run in node.get("/runs")["runs"]] == ["completed"] * 3)
 
 
 def test_a_node_with_another_module_version_waits(lab: Lab) -> None:

@@ -109,7 +109,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             switch failure {
             case .fenced: counts["fenced", default: 0] += 1
             case .unavailable: break
-            case .damaged, .store, nil: violation = error
+            case .damaged, .foreign, .store, nil: violation = error
             }
         }
     }

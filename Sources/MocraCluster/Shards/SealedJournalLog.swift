@@ -64,10 +64,7 @@ final class SealedJournalLog: JournalLog {
     private func unseal(_ bytes: [UInt8], at offset: Int64) throws(JournalError) -> [UInt8] {
         let corrupt = JournalError.damaged("the journal's record at offset \(offset) is corrupt")
         guard bytes.count >= Self.headerBytes + Self.tagBytes, bytes[0] == 1 else { throw corrupt }
-        guard bytes.starts(with: prefix) else {
-            throw .unavailable(
-                "the journal belongs to another cluster with the same name: give each cluster its own name")
-        }
+        guard bytes.starts(with: prefix) else { throw .foreign }
         var tag = Array(bytes.suffix(Self.tagBytes))
         let sealed = Array(bytes.dropFirst(Self.headerBytes).dropLast(Self.tagBytes))
         guard

@@ -21,6 +21,8 @@ package enum JournalError: Error, Sendable, Equatable, CustomStringConvertible {
     case unavailable(String)
     /// Another owner has appended a marker with a higher epoch.
     case fenced
+    /// A record was written by another cluster.
+    case foreign
     /// Records are missing or unreadable, so the shard's state is not known.
     case damaged(String)
     /// The local copy cannot be read or written.
@@ -30,6 +32,8 @@ package enum JournalError: Error, Sendable, Equatable, CustomStringConvertible {
         switch self {
         case .unavailable(let reason): reason
         case .fenced: "another node has taken over the shard"
+        case .foreign:
+            "the journal belongs to another cluster with the same name: give each cluster its own name"
         case .damaged(let reason):
             "\(reason). This node cannot open the shard until the broker has its whole journal again"
         case .store(let error): "\(error)"

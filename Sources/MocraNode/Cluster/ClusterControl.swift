@@ -20,6 +20,12 @@ struct ClusterControl: RunDispatcher {
 
     var isReplicated: Bool { true }
 
+    /// A sharded cluster knows that its name is its own once it has written to every journal.
+    var mayTakeTasks: Bool {
+        client.replica.read { $0.shards?.shards.allSatisfy { $0.sequence > 0 } }
+            ?? (office.setup.configuration.raft.shards == 0)
+    }
+
     /// The modules of this node and of all others.
     var moduleNames: [String] {
         Set(client.replica.read(\.moduleNames) + office.setup.modules.map(\.name)).sorted()

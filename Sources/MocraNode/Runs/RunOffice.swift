@@ -112,6 +112,7 @@ actor RunOffice: RunDispatcher {
     deinit { thread.stop() }
 
     nonisolated var isReplicated: Bool { false }
+    nonisolated var mayTakeTasks: Bool { true }
 
     /// Cheaper than reading `table`: while a caller holds that, the next change copies every record.
     var counts: (running: Int, waiting: Int) { (table.runningCount, table.waitingCount) }

@@ -24,6 +24,9 @@ protocol RunDispatcher: Sendable {
     /// Whether an accepted run survives the loss of this node.
     var isReplicated: Bool { get }
 
+    /// False while the task topic may be that of another cluster with the same name.
+    var mayTakeTasks: Bool { get }
+
     /// Returns once the run is persistent. A repeated id or idempotency key returns the earlier run.
     ///
     /// Errors: `noModule` and `state` for a bad request; `full`, `tooOften`, `stopping` and `store` if the

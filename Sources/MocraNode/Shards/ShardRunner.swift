@@ -169,6 +169,10 @@ actor ShardRunner {
 
     private func failed(_ error: any Error) {
         if case .store(let cause)? = error as? JournalError { context.fail(.store(cause)) }
+        // This cluster came second. Its nodes would hold partitions of the first one's task topic.
+        if error as? JournalError == .foreign, context.table?.shards[index].sequence == 0 {
+            context.fail(.configuration("shard \(index): \(error)"))
+        }
         // A node that is no longer to have the shard has cancelled its own replay.
         guard wasOwner || wasFollower else { return }
         if problem != "\(error)", !isStopped {

@@ -89,7 +89,7 @@ final class TaskQueue: Sendable {
         guard let group = await connect() else { return }
         defer { state.withLock { $0.consumer = nil } }
         let consumer = TaskConsumer(name: name, group, runs, letters, log) {
-            self.state.withLock { $0.isOpen }
+            self.state.withLock { $0.isOpen } && self.runs.dispatcher.mayTakeTasks
         }
         let isWanted = state.withLock { state in
             guard !state.isClosed else { return false }
