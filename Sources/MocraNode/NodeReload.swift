@@ -52,7 +52,7 @@ public struct NodeReload: Sendable, Equatable {
                 })
         }
         func digests(_ setup: RunOffice.Setup) -> [String: String] {
-            Dictionary(uniqueKeysWithValues: setup.modules.map { ($0.name, $0.digest) })
+            Dictionary(uniqueKeysWithValues: setup.modules.map { ($0.name, $0.definition ?? $0.digest) })
         }
         if digests(old) != digests(new) { applied.append("modules") }
         if times(old) != times(new), !old.configuration.raft.isEnabled {

@@ -6,8 +6,9 @@ usage: shard_bad_input.py MOCRA
 
 import itertools
 import shutil
+import signal
 
-from harness import Cluster, Config, Lab, Node, main, wait_until
+from harness import Cluster, Config, Lab, Node, main, site_module, wait_until
 from sharding import NATS, NATSClient, check_exact, sharded, wait_balanced
 from web import Web
 
@@ -203,6 +204,24 @@ def test_a_node_with_another_module_version_waits(lab: Lab) -> None:
         "the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", "")
     )
     restart(1)
+    check_exact(first.wait_for_run(run), web, postgres)
+
+
+def test_nodes_with_different_seed_lists_wait(lab: Lab) -> None:
+    web, postgres, seeds = Web(lab, hosts=20, pages=7), lab.postgres(), lab.directory / "seeds.txt"
+    whole = "".join(f"{web.url(host)}\n" for host in range(web.hosts))
+    seeds.write_text(whole)
+    config = {"modules": [site_module("pages", start=[{"from": str(seeds)}])], "sinks": [postgres.sink()]}
+    cluster = lab.cluster(3, sharded(NATS(lab), SHARDS, config))
+    first, _, third = cluster.nodes
+    third.stop()
+    seeds.write_text(web.url())
+    third.start()
+    wait_balanced(cluster)
+    run = first.dispatch("pages")
+    wait_until("the run's reason", lambda: "definitions or seed lists" in first.run(run).get("reason", ""))
+    seeds.write_text(whole)
+    third.signal(signal.SIGHUP)
     check_exact(first.wait_for_run(run), web, postgres)
 
 

@@ -3,6 +3,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
     /// What placement and cron need to know about a module.
     package struct Module: Codable, Sendable, Equatable {
         package var version: Int
+        /// A digest of a declared module with its seed lists, which can differ within one version.
+        package var definition: String?
         package var cron: String?
         package var isLocked = false
         package var hasRateLimit = false

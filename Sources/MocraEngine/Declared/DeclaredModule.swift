@@ -52,6 +52,16 @@ public struct DeclaredModule: Sendable {
         return modules
     }
 
+    /// Like `digest`, but also changes with the contents of its seed lists. Complexity: O(seed URLs).
+    package var digestWithSeeds: String {
+        var hasher = ContentHasher()
+        for line in [digest] + (nodes.first?.starts?.urls.map(\.href) ?? []) {
+            let bytes = Array("\(line)\n".utf8)
+            hasher.update(bytes.span)
+        }
+        return "\(hasher.finish())"
+    }
+
     /// What was guessed or skipped while reading its seed lists and requests.
     package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
 

@@ -74,6 +74,7 @@ extension ControlNode.Profile {
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
         for module in setup.modules {
             var entry = ControlNode.Module(version: module.version)
+            entry.definition = module.definition
             entry.cron = module.cron
             entry.isLocked = module.traits.isLocked
             entry.hasRateLimit = module.traits.hasRateLimit

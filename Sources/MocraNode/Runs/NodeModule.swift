@@ -13,6 +13,8 @@ public struct NodeModule: Sendable {
     /// Changes with what it does, as far as that can be told: a file's module by its text, another one by its
     /// version.
     let digest: String
+    /// A declared module's text together with its seed lists. Nil for a compiled module.
+    private(set) var definition: String?
     /// Nil for a compiled module, whose fields are not known in advance.
     private(set) var itemFields: [String]?
     /// A declared module runs no code of its own that could block a loop.
@@ -27,6 +29,7 @@ public struct NodeModule: Sendable {
         cron = module.cron
         graph = module.graph
         digest = module.digest
+        definition = module.digestWithSeeds
         itemFields = module.itemFields
         isDeclared = true
         traits = ModuleTraits(module)

@@ -16,7 +16,22 @@ extension RunOffice {
             return "the run needs version \(wanted) of module \(name), and node \(setup.nodeID) has"
                 + " \(own.map { "version \($0)" } ?? "none"): give all nodes the same modules"
         }
-        return nil
+        return run.versions.keys.sorted().lazy.compactMap { self.conflict(in: $0, state) }.first
+    }
+
+    /// Each node derives a module's scope from its own seed URLs, so one with other seeds would drop links.
+    private nonisolated func conflict(in name: String, _ state: ControlMachine) -> String? {
+        guard let own = setup.modules.first(where: { $0.name == name }) else { return nil }
+        let others = state.nodes.values.filter { node in
+            guard node.isLive, node.profile.shards != nil, node.profile.name != setup.nodeID,
+                let module = node.profile.modules[name]
+            else { return false }
+            return module.version == own.version && module.definition != own.definition
+        }
+        return others.map(\.profile.name).min().map { other in
+            "nodes \(setup.nodeID) and \(other) have different definitions or seed lists for version"
+                + " \(own.version) of module \(name): give all nodes the same modules"
+        }
     }
 
     /// Calls the modules' `postProcess` with the totals of a run that has ended. Returns the failures.
