@@ -166,6 +166,16 @@ def test_an_owner_rewrites_a_purged_journal_for_its_successor(lab: Lab) -> None:
         assert new.get(f"/why?url={web.url(host)}")["runs"][0]["histories"][0]["fate"] == "done"
 
 
+def test_an_idle_owner_notices_a_deleted_journal(lab: Lab) -> None:
+    cluster, broker, _ = start(lab)
+    broker.delete("journal.0")
+    broker.delete("journal.1")
+    with NATSClient(broker.port) as client:
+        client.request("$JS.API.STREAM.CREATE.j", {"name": "j", "subjects": ["test.journal.1"]})
+    for shard in (0, 1):
+        wait_for_error(cluster.nodes[0], shard, "was deleted")
+
+
 def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
     web, broker = Web(lab, 1, 1), NATS(lab)
     with NATSClient(broker.port) as client:

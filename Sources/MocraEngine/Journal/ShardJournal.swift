@@ -219,9 +219,19 @@ package final class ShardJournal: Sendable {
 
     /// Returns whether the broker has dropped records that a node without a copy needs. The owner's copy
     /// still has their effects, so this requests the snapshot that makes the journal complete again.
+    ///
+    /// A journal that was deleted or has lost its end cannot be repaired, and sets `failure`.
     package func repairTruncation() throws(JournalError) -> Bool {
         try state.withLock { state throws(JournalError) in
-            let first = try log.offsets().lowerBound
+            let first: Int64
+            do throws(JournalError) {
+                let stored = try log.offsets()
+                guard stored.upperBound >= state.position.offset else { throw Self.lostTail }
+                first = stored.lowerBound
+            } catch {
+                if case .damaged = error { fail(error, &state) }
+                throw error
+            }
             guard first > state.position.baseOffset else { return false }
             if first > state.position.snapshotOffset ?? -1 {
                 (state.snapshot, state.isSnapshotRequested) = (nil, true)
@@ -237,11 +247,15 @@ package final class ShardJournal: Sendable {
             do throws(JournalError) {
                 try body(&state)
             } catch {
-                state.failure = error
-                summary.withLock { $0.failure = error }
+                fail(error, &state)
                 throw error
             }
         }
+    }
+
+    private func fail(_ error: JournalError, _ state: inout State) {
+        state.failure = error
+        summary.withLock { $0.failure = error }
     }
 
     private func append(

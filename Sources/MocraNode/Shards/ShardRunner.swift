@@ -276,7 +276,7 @@ actor ShardRunner {
     }
 
     private func checkForTruncation(_ journal: ShardJournal) async {
-        // The next commit reports a broker that does not respond.
+        // The next commit reports a broker that does not respond, and the next tick a damaged journal.
         let found = try? await BlockingCall.complete { () throws(JournalError) in
             try journal.repairTruncation()
         }
