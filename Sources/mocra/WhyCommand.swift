@@ -100,6 +100,12 @@ enum StatePath {
                     "\(named) links to a node's store that is not there: to copy a run out of its data"
                         + " directory, use `mocra backup snapshot`")
             }
+            guard !FileManager.default.fileExists(atPath: named + "/sharded") else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "\(named) has only the output of a sharded run: read its state through a node's API, with"
+                        + " GET /why, /dlq/messages or /runs/ID/logs")
+            }
             let isNode = FileManager.default.fileExists(atPath: named + "/runs")
             let hint = isNode ? "it is a node's data directory, so use --state \(named)/runs/ID" : known
             throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(hint)")

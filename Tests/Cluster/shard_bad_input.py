@@ -59,6 +59,23 @@ def test_a_changed_shard_count_ends_the_node(lab: Lab) -> None:
     node.start().wait_for_run(node.dispatch("pages"))
 
 
+def test_a_run_says_why_no_node_crawls_it(lab: Lab) -> None:
+    cluster, _, web = start(lab)
+    [node] = cluster.nodes
+    web.busy = {0}
+    run = node.dispatch("pages")
+    wait_until("the first fetch", lambda: web.log)
+    node.cli("pause")
+    wait_until("the run's reason", lambda: f"node {node.name} is paused" in node.run(run).get("reason", ""))
+    node.cli("resume")
+    refused = lab.mocra("dlq", "export", "--state", node.data / "runs" / run, check=False)
+    assert refused.returncode != 0 and "sharded run" in refused.stderr, refused
+    node.stop()
+    node.configure({"raft": {"shards": None}})
+    run = node.start().dispatch("pages")
+    wait_until("the run's reason", lambda: "no node sets raft.shards" in str(node.run(run)))
+
+
 def test_damaged_journals_stop_their_shards(lab: Lab) -> None:
     cluster, broker, _ = start(lab)
     [node] = cluster.nodes

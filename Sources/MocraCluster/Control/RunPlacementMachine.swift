@@ -57,6 +57,9 @@ package struct RunPlacementMachine {
         let capable = capableNodes(for: run)
         guard !capable.isEmpty else {
             guard run.owner == nil else { return .wait(reason: "the node that has its state is unavailable") }
+            if run.isSharded == true, !nodes.values.contains(where: { $0.profile.shards != nil }) {
+                return .wait(reason: "the cluster has shards, but no node sets raft.shards")
+            }
             let wanted = run.versions.sorted { $0.key < $1.key }.map { "\($0.key) version \($0.value)" }
             return .wait(reason: "no available node has \(wanted.joined(separator: " and "))")
         }

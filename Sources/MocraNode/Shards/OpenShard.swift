@@ -239,12 +239,14 @@ actor OpenShard {
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
+        let isPaused = context.isPaused.load(ordering: .relaxed)
+        let pause = isPaused ? "node \(context.office.setup.nodeID) is paused" : nil
         let refusal = part.session?.value.part.outbox?.refusal
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
             totals: part.session?.value.totals ?? part.totals, spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
-            problem: part.problem ?? part.refusals.values.min())
+            problem: part.problem ?? part.refusals.values.min() ?? pause)
     }
 
     private func setCeiling(_ budget: ShardPoll.Budget, of id: String) {
