@@ -146,6 +146,6 @@ struct ProxyPoolTests {
         let hosts = seen.withLock { $0 }
         let working = hosts.drop { $0 == "broken.test" }
         #expect(hosts.first == "broken.test" && working.count == 42, "\(hosts)")
-        #expect(working.prefix(2) == ["good.test", "better.test"] && !working.contains("broken.test"))
+        #expect(Set(working) == ["good.test", "better.test"], "\(hosts)")
     }
 }
