@@ -29,15 +29,17 @@ import Testing
     }
 
     @Test func theNodesTogetherKeepAnAddressesConcurrency() {
-        func started(on count: Int) -> [Int] {
-            (0..<count).map { rank in
+        func started(on count: Int, perHost: Int = 1) -> [Int] {
+            let limits = AddressLimitMachine.Limits(concurrency: 8, delayMs: 0, hostConcurrency: perHost)
+            return (0..<count).map { rank in
                 var machine = AddressLimitMachine()
                 machine.share = share(rank, of: count)
-                return (0..<20).count { _ in machine.start(.init(concurrency: 8, delayMs: 0), at: at(0)) }
+                return (0..<20).count { _ in machine.start(limits, at: at(0)) }
             }
         }
         #expect(started(on: 1) == [8] && started(on: 3) == [3, 3, 2])
         #expect(started(on: 10) == Array(repeating: 1, count: 10))
+        #expect(started(on: 3, perHost: 4) == [4, 4, 4])
     }
 
     @Test func aNewShareChangesTheDelayThatIsRunning() {

@@ -9,6 +9,8 @@ struct AddressLimitMachine: Sendable {
         var concurrency: Int
         /// The time from a request's start to the next start.
         var delayMs: Int
+        /// The concurrency of one host, below which a node's share does not fall.
+        var hostConcurrency: Int = 1
     }
 
     enum Action: Sendable, Equatable {
@@ -57,7 +59,9 @@ struct AddressLimitMachine: Sendable {
 
     private var nextStart: LoopInstant { lastStart.at.advanced(byMs: lastStart.delayMs * share.count) }
 
-    private func hasCapacity(_ limits: Limits) -> Bool { inFlight < share.portion(of: limits.concurrency) }
+    private func hasCapacity(_ limits: Limits) -> Bool {
+        inFlight < max(limits.hostConcurrency, share.portion(of: limits.concurrency))
+    }
 
     private mutating func started(_ limits: Limits, at now: LoopInstant) {
         inFlight += 1

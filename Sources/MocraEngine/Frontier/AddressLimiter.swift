@@ -20,7 +20,8 @@ package final class AddressLimiter: Sendable {
         var waiters: [Int: CheckedContinuation<Bool, Never>] = [:]
         /// Who may dismiss a waiter, by ticket.
         var owners: [Int: ObjectIdentifier] = [:]
-        var hasTimer = false
+        /// When the earliest timer fires.
+        var timer: LoopInstant?
 
         mutating func cancel(_ ticket: Int) -> CheckedContinuation<Bool, Never>? {
             machine.cancel(ticket: ticket)
@@ -116,7 +117,10 @@ package final class AddressLimiter: Sendable {
                 if let waiter = entry.waiters.removeValue(forKey: ticket) { started.append(waiter) }
                 action = entry.machine.next(at: now)
             }
-            if case .wait(let until) = action, !entry.hasTimer { (entry.hasTimer, timer) = (true, until) }
+            // A larger share shortens a delay whose timer is already set.
+            if case .wait(let until) = action, entry.timer.map({ until < $0 }) ?? true {
+                (entry.timer, timer) = (until, until)
+            }
             if !entry.machine.isIdle(at: now) { state.entries[address] = entry }
             return result
         }
@@ -132,7 +136,7 @@ package final class AddressLimiter: Sendable {
             if instant > now {
                 try? await Task.sleep(for: .nanoseconds(instant.nanoseconds - now.nanoseconds))
             }
-            update(address) { $0.hasTimer = false }
+            update(address) { if $0.timer == instant { $0.timer = nil } }
         }
     }
 }

@@ -9,7 +9,7 @@ import Synchronization
 /// Isolation: any thread.
 final class AddressPlaces: Sendable {
     /// Fetches at an address at a time.
-    let fetchesMax: Int
+    private let fetchesMax: Int
     private let delayMs: Int
     private let restartedAt: LoopInstant?
     private let state = Mutex(State())
@@ -44,9 +44,6 @@ final class AddressPlaces: Sendable {
         self.delayMs = delayMs
         self.restartedAt = restartedAt
     }
-
-    /// What the run's fetches ask of the process's `AddressLimiter`.
-    var limits: AddressLimitMachine.Limits { .init(concurrency: fetchesMax, delayMs: delayMs) }
 
     /// The same object for the same address, for as long as any host refers to it.
     func place(at address: InternetAddress, now: LoopInstant) -> AddressPlace {

@@ -109,7 +109,7 @@ extension CrawlLane {
         awaitedAddresses[address, default: 0] += 1
         defer { awaitedAddresses[address] = awaitedAddresses[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
         return await limiter.acquire(
-            address, context.politeness.addressPlaces.limits, owner: isPage ? ObjectIdentifier(self) : nil)
+            address, context.politeness.addressLimits, owner: isPage ? ObjectIdentifier(self) : nil)
     }
 
     /// Looks the host up each time, because that of a login can be evicted while the login waits.

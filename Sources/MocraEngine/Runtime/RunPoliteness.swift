@@ -8,6 +8,8 @@ struct RunPoliteness: Sendable {
     let pageRobots: [PageRobotsPolicy]
     /// Limits the fetches per IP address.
     let addressPlaces: AddressPlaces
+    /// What the run's fetches ask of `addressLimiter`.
+    let addressLimits: AddressLimitMachine.Limits
     /// Limits them across the runs of the process. Nil without a shared runtime.
     let addressLimiter: AddressLimiter?
     /// Nil without a shared runtime, and in a run with an archive, which must record robots.txt itself.
@@ -33,9 +35,11 @@ struct RunPoliteness: Sendable {
                 obeysDirectives: (module.robots ?? politeness.robots) == .obey, productToken: productToken)
         }
         // The limit per address must not lower the concurrency that is configured for one host.
+        addressLimits = AddressLimitMachine.Limits(
+            concurrency: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),
+            delayMs: politeness.perAddressDelayMs, hostConcurrency: politeness.perHostConcurrency)
         addressPlaces = AddressPlaces(
-            fetchesMax: max(politeness.perAddressConcurrency, politeness.perHostConcurrency),
-            delayMs: politeness.perAddressDelayMs, restartedAt: restartedAt)
+            fetchesMax: addressLimits.concurrency, delayMs: addressLimits.delayMs, restartedAt: restartedAt)
         addressLimiter = options.runtime?.addresses
         self.robotsCache = robotsCache
         domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
