@@ -100,7 +100,7 @@ enum StatePath {
                     "\(named) links to a node's store that is not there: to copy a run out of its data"
                         + " directory, use `mocra backup snapshot`")
             }
-            guard !FileManager.default.fileExists(atPath: named + "/sharded") else {
+            guard !FileManager.default.fileExists(atPath: RunDirectory(named).shardedMarkerPath) else {
                 throw Ending(
                     Ending.wrongUse,
                     "\(named) has only the output of a sharded run: read its state through a node's API, with"

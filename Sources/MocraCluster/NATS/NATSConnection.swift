@@ -101,14 +101,14 @@ import MocraEngine
         }
     }
 
-    /// The library's text without its `(file.c:123): ` prefix.
+    /// The library's text without its `(file.c:123): ` prefix, or else the name of the status.
     private static func lastError(_ status: natsStatus) -> String {
+        let statusText = unsafe String(cString: natsStatus_GetText(status))
         var last = NATS_OK
-        guard let pointer = unsafe nats_GetLastError(&last), last == status else {
-            return unsafe String(cString: natsStatus_GetText(status))
-        }
+        guard let pointer = unsafe nats_GetLastError(&last), last == status else { return statusText }
         let text = unsafe String(cString: pointer)
-        return Redaction.text(String(text.firstRange(of: "): ").map { text[$0.upperBound...] } ?? text[...]))
+        let cause = text.firstRange(of: "): ").map { text[$0.upperBound...] } ?? text[...]
+        return cause.isEmpty ? statusText : Redaction.text(String(cause))
     }
 
     private static func configure(

@@ -12,6 +12,8 @@ package struct RunDirectory: Sendable {
 
     var storePath: String { path + "/store" }
     var recordPath: String { path + "/run.json" }
+    /// Marks the directory of a sharded run, which has only output. The marker's time is the last use.
+    package var shardedMarkerPath: String { path + "/sharded" }
 
     /// A node names the directory after the run.
     var id: String {

@@ -108,6 +108,8 @@ extension ShardHost {
         -> DeadLetterChange
     {
         var done: [UUIDv7] = []
+        // An engine reports its own removals, so they must not be subtracted again when its run ends.
+        var unreported = 0
         for shard in await openShards {
             let own = try await shard.reading(id) { run in
                 try ids.filter { try run.letters.letter($0) != nil }
@@ -121,13 +123,14 @@ extension ShardHost {
                 let removed = try await shard.reading(id) { try await $0.remove(own).done } ?? []
                 await shard.subtractLetters(removed.count, of: id)
                 done += removed
+                unreported += removed.count
             }
         }
-        if !requeues, !done.isEmpty {
+        if unreported > 0 {
             do {
-                try await context.client.send(.removedLetters(run: id, count: done.count))
+                try await context.client.send(.removedLetters(run: id, count: unreported))
             } catch {
-                context.log.warning("run \(id) may still count \(done.count) deleted dead letters: \(error)")
+                context.log.warning("run \(id) may still count \(unreported) deleted dead letters: \(error)")
             }
         }
         var change = DeadLetterChange()

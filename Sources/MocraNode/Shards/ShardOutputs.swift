@@ -13,9 +13,6 @@ actor ShardOutputs {
         var warnings: [CrawlWarning] = []
     }
 
-    /// Marks a run's directory as that of a sharded run, which has no `run.json`. Its time is the last use.
-    private static let markerName: String = "sharded"
-
     private let office: RunOffice
     private var open: [String: (handle: Handle, users: Int)] = [:]
     private var closing: [String: Task<Closing, Never>] = [:]
@@ -58,7 +55,7 @@ actor ShardOutputs {
         // Whatever cannot be listed or removed now is tried again at the next call.
         for id in (try? manager.contentsOfDirectory(atPath: files.path + "/runs")) ?? [] where !isKnown(id) {
             let marker = try? manager.attributesOfItem(
-                atPath: "\(files.directory(of: id))/\(Self.markerName)")
+                atPath: RunDirectory(files.directory(of: id)).shardedMarkerPath)
             guard open[id] == nil, let usedAt = marker?[.modificationDate] as? Date, usedAt < limit else {
                 continue
             }
@@ -69,7 +66,7 @@ actor ShardOutputs {
     private func markUsed(_ id: String) throws(StoreError) {
         let directory = office.files.directory(of: id)
         try OwnedFile.makeDirectory(directory)
-        try OwnedFile.replace("\(directory)/\(Self.markerName)", [])
+        try OwnedFile.replace(RunDirectory(directory).shardedMarkerPath, [])
     }
 
     private func openSinks(of record: RunRecord) async throws -> SharedSinks {
