@@ -215,6 +215,7 @@ class NATS:
 class NATSCluster:
     """Three nats-servers. `stop` kills the next one in turn, and `start` starts those that are down."""
 
+    FORM_ATTEMPTS = 5
     name = "test"
 
     def __init__(self, lab: Lab, host: str) -> None:
@@ -223,7 +224,7 @@ class NATSCluster:
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.stops = 0
         lab.callback(lambda: [self._kill(server) for server in list(self.processes)])
-        self.start()
+        self._form()
 
     @property
     def config(self) -> Config:
@@ -253,6 +254,29 @@ class NATSCluster:
     def stop(self) -> None:
         self._kill(self.stops % 3)
         self.stops += 1
+
+    def _form(self) -> None:
+        """Servers that start together sometimes form a cluster that cannot place three replicas."""
+        for attempt in range(1, self.FORM_ATTEMPTS + 1):
+            self.start()
+            try:
+                wait_until("a stream with three replicas", self._place_stream, timeout=10)
+                return
+            except AssertionError:
+                if attempt == self.FORM_ATTEMPTS:
+                    raise
+            for server in list(self.processes):
+                self._kill(server)
+                shutil.rmtree(self.directory / f"nats{server}")
+
+    def _place_stream(self) -> bool:
+        try:
+            with NATSClient(self.ports[0][0], self.host) as client:
+                client.socket.settimeout(3)
+                stream = {"name": "probe", "num_replicas": 3}
+                return bool(client.request("$JS.API.STREAM.CREATE.probe", stream))
+        except OSError:
+            return False
 
     def _kill(self, server: int) -> None:
         process = self.processes.pop(server)
