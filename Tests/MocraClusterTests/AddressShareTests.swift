@@ -71,6 +71,23 @@ import Testing
         first.release()
     }
 
+    /// The small share's delay is over an hour, so its timer cannot be what starts the request.
+    @Test(.timeLimit(.minutes(2))) func aLargerShareReplacesALaterTimer() async throws {
+        let (limiter, limits) = (AddressLimiter(), AddressLimitMachine.Limits(concurrency: 2, delayMs: 500))
+        #expect(limiter.recentAddresses().isEmpty)
+        let first = try #require(await limiter.acquire(address(1), limits, owner: nil))
+        limiter.setShares([share(0, of: 10_000)], of: [address(1)])
+        first.release()
+        let waiter = Task.immediate { await limiter.acquire(address(1), limits, owner: nil) }
+        limiter.setShares([.whole], of: [address(1)])
+        let second = await withTaskCancellationHandler {
+            await waiter.value
+        } onCancel: {
+            waiter.cancel()
+        }
+        try #require(second).release()
+    }
+
     @Test func addressesAreRememberedWhileInUseAndUpToALimit() {
         var recent = RecentAddresses()
         for number in 0...RecentAddresses.countMax { _ = recent.use(address(number), at: at(0)) }
