@@ -63,7 +63,7 @@ def test_a_run_says_why_no_node_crawls_it(lab: Lab) -> None:
     cluster, _, web = start(lab)
     [node] = cluster.nodes
     web.busy = {0}
-    run = node.dispatch("pages")
+    run = node.dispatch("pages", seeds=[web.url(host) for host in range(web.hosts)])
     wait_until("the first fetch", lambda: web.log)
     node.cli("pause")
     wait_until("the run's reason", lambda: f"node {node.name} is paused" in node.run(run).get("reason", ""))
@@ -152,6 +152,22 @@ def test_a_paused_run_stops_counting_deleted_dead_letters(lab: Lab) -> None:
     node.post("/control/pause", {"scope": "module:pages"})
     wait_until("the count", lambda: node.wait_for_run(run, "queued")["dead_letters"] == 1)
     node.call("DELETE", f"/dlq/messages/{letter['id']}")
+    wait_until("the new count", lambda: node.run(run)["dead_letters"] == 0)
+
+
+def test_a_shard_that_moved_during_a_pause_stops_counting_deleted_dead_letters(lab: Lab) -> None:
+    cluster, _, web = start(lab, 1, KEEP_DEAD_LETTERS)
+    [node] = cluster.nodes
+    web.broken, web.busy = {(host, 0) for host in range(1, web.hosts)}, {0}
+    run = node.dispatch("pages", seeds=[web.url(host) for host in range(web.hosts)])
+    wait_until("the dead letters", lambda: len(node.get("/dlq/messages")["messages"]) == len(web.broken))
+    node.post("/control/pause", {"scope": "module:pages"})
+    wait_until("the count", lambda: node.wait_for_run(run, "queued")["dead_letters"] == len(web.broken))
+    cluster.add().start()
+    cluster.wait_healthy()
+    wait_balanced(cluster)
+    for letter in node.get("/dlq/messages")["messages"]:
+        node.call("DELETE", f"/dlq/messages/{letter['id']}")
     wait_until("the new count", lambda: node.run(run)["dead_letters"] == 0)
 
 

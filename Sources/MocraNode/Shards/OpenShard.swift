@@ -17,6 +17,8 @@ actor OpenShard {
         /// Both are of the latest engine.
         var activity: RunPart.Activity?
         var totals: PartTotals?
+        /// Counts its dead letters if no engine has. Nil once they have changed.
+        var letterCount: Task<Int, Never>?
         /// The latest request that set its page ceiling.
         var budget: ShardPoll.Budget?
         var end: PartEnd?
@@ -159,7 +161,7 @@ actor OpenShard {
         idleSince = .now()
         guard var part = parts[id] else { return }
         defer { parts[id] = part }
-        (part.session, part.activity) = (nil, session.part.activity)
+        (part.session, part.activity, part.letterCount) = (nil, session.part.activity, nil)
         part.totals = result.totals ?? part.totals
         switch result.end {
         case .outcome(.limited(let limit)):
@@ -236,6 +238,7 @@ actor OpenShard {
         {
             await part.engine?.startRemainingSteps()
         }
+        let storedLetters = await letterCount(of: id)?.value
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
@@ -244,9 +247,17 @@ actor OpenShard {
         let refusal = part.session?.value.part.outbox?.refusal
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
-            totals: part.session?.value.totals ?? part.totals, spending: part.session?.value.part.spending,
+            totals: part.session?.value.totals ?? part.totals, storedLetters: storedLetters,
+            spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min() ?? pause)
+    }
+
+    /// Nil if an engine has counted the dead letters, or is about to.
+    private func letterCount(of id: String) -> Task<Int, Never>? {
+        guard let part = parts[id], part.session == nil, part.totals == nil else { return nil }
+        parts[id]?.letterCount = part.letterCount ?? Task.detached { [store] in store.letterCount(of: id) }
+        return parts[id]?.letterCount
     }
 
     private func setCeiling(_ budget: ShardPoll.Budget, of id: String) {
@@ -273,6 +284,7 @@ actor OpenShard {
 
     /// Corrects the totals of a paused run, which has no engine to count its dead letters.
     func subtractLetters(_ count: Int, of id: String) {
+        parts[id]?.letterCount = nil
         guard let before = parts[id]?.totals?.deadLetters else { return }
         parts[id]?.totals?.deadLetters = max(0, before - count)
     }

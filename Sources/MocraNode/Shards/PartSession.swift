@@ -72,7 +72,7 @@ final class PartSession: Sendable {
             if reason != nil { engine.cancel() }
             office.pulse.began(
                 record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew,
-                deadLetters: letterCount(in: store))
+                deadLetters: store.letterCount(of: record.id))
             context.courier.add(part)
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
@@ -96,7 +96,7 @@ final class PartSession: Sendable {
             end = .waits("\(error)")
         }
         var result = Result(
-            end: end, totals: progress.map { totals($0, deadLetters: letterCount(in: store)) })
+            end: end, totals: progress.map { totals($0, deadLetters: store.letterCount(of: record.id)) })
         result.totals?.add(closing.warnings)
         return result
     }
@@ -106,10 +106,12 @@ final class PartSession: Sendable {
         figures.ledger.inTransit = part.outbox?.inTransit
         return PartTotals(figures: figures, deadLetters: deadLetters)
     }
+}
 
-    private func letterCount(in store: ShardStore) -> Int {
+extension ShardStore {
+    func letterCount(of id: String) -> Int {
         // The dead-letter routes report a store that cannot be read.
-        let counts = try? store.view(of: record.id).map { try DeadLetterStore($0).counts() }
+        let counts = try? view(of: id).map { try DeadLetterStore($0).counts() }
         return counts?.values.reduce(0, +) ?? 0
     }
 }

@@ -26,6 +26,8 @@ struct ShardReport: Codable, Sendable {
         var isRunning: Bool = false
         /// Nil until its engine has reported.
         var totals: PartTotals?
+        /// The dead letters in its store. Set only without `totals`, as in a shard that moved during a pause.
+        var storedLetters: Int?
         /// Nil unless its engine runs, or it has no rows.
         var spending: RunPart.Spending?
         var end: PartEnd?
@@ -55,6 +57,7 @@ struct PartTotals: Codable, Sendable, Equatable {
     var figures: RunFigures = RunFigures()
     var deadLetters: Int = 0
 
+    /// Adds the figures. A coordinator sums dead letters apart, since a shard without totals has them too.
     mutating func add(_ other: PartTotals) {
         let counters: [WritableKeyPath<RunFigures, Int>] = [
             \.pages, \.requests, \.retries, \.items, \.bytes, \.suspended, \.ledger.discovered, \.ledger.done,
@@ -67,7 +70,6 @@ struct PartTotals: Codable, Sendable, Equatable {
         figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)
         figures.notices = Array((figures.notices + other.figures.notices).prefix(Self.noticesMax))
         add(other.figures.warnings ?? [])
-        deadLetters += other.deadLetters
     }
 
     mutating func add(_ warnings: [CrawlWarning]) {

@@ -19,6 +19,7 @@ struct ShardedRun {
     private var termination: RunTerminationMachine
     /// The latest of each shard.
     private var totals: [PartTotals?]
+    private var letterCounts: [Int?]
     private var pages: PageBudgetMachine?
     private let bytesMax: Int?
     /// By shard. One that is unavailable keeps its last figure.
@@ -41,6 +42,7 @@ struct ShardedRun {
         (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         totals = Array(repeating: nil, count: context.count)
+        letterCounts = Array(repeating: nil, count: context.count)
         earlierMs = record.figures.durationMs
         let frontier = context.office.configuration(of: record).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
@@ -140,14 +142,20 @@ struct ShardedRun {
     }
 
     private mutating func update(from reports: [ShardReport]) {
-        for report in reports { totals[report.shard] = report.part?.totals ?? totals[report.shard] }
+        for report in reports {
+            guard let part = report.part else { continue }
+            totals[report.shard] = part.totals ?? totals[report.shard]
+            if let count = part.totals?.deadLetters ?? part.storedLetters {
+                letterCounts[report.shard] = count
+            }
+        }
         let sum = totals.compactMap(\.self).reduce(into: PartTotals()) { $0.add($1) }
         // A sum without some shards must not replace an earlier coordinator's higher one.
         let growing: [KeyPath<RunFigures, Int>] = [\.requests, \.pages, \.items, \.ledger.discovered]
         let isHigher = growing.allSatisfy { sum.figures[keyPath: $0] >= record.figures[keyPath: $0] }
-        if isHigher || !totals.contains(nil) {
-            (record.figures, record.deadLetters) = (sum.figures, sum.deadLetters)
-        }
+        if isHigher || !totals.contains(nil) { record.figures = sum.figures }
+        let letters = letterCounts.compactMap(\.self).reduce(0, +)
+        record.deadLetters = letterCounts.contains(nil) ? max(letters, record.deadLetters) : letters
         record.figures.durationMs = earlierMs + startedAt.milliseconds(to: .now())
         let problems = reports.compactMap { report -> String? in
             if report.isOpen { return report.part?.problem.map { "shard \(report.shard) is waiting: \($0)" } }
