@@ -186,6 +186,19 @@ struct HTTPSinkTests {
         #expect(throws: SinkError.self) { try HTTPSink(try WebURL("https://user:secret@hook.test/")) }
     }
 
+    /// The server recovers after far more attempts than fit into `closeMs`, but within the default limit.
+    @Test func closeGivesUpAtItsLimit() async throws {
+        let attempts = Locked(0)
+        let origin = try ScriptedOrigin { _ in
+            attempts.update { $0 += 1 }
+            return .response(attempts.value > 500 ? 200 : 503)
+        }
+        let url = try WebURL("http://127.0.0.1:\(origin.port)/")
+        let sink = try HTTPSink(url, options: HTTPSink.Options(), sending: quick()) { _ in }
+        try await sink.write(items(0..<1))
+        await #expect(throws: SinkError.self) { try await sink.close() }
+    }
+
     /// A server that is down is somebody's trouble, holds writers up, and does not hold up an end.
     @Test func aServerThatIsDown() async throws {
         let port = try FreePort.next(address: "127.0.0.1")
