@@ -18,7 +18,7 @@ actor OpenShard {
         var activity: RunPart.Activity?
         var totals: PartTotals?
         /// Counts its dead letters if no engine has. Nil once they have changed.
-        var letterCount: Task<Int, Never>?
+        var letterCount: Task<Int?, Never>?
         /// The latest request that set its page ceiling.
         var budget: ShardPoll.Budget?
         var end: PartEnd?
@@ -239,6 +239,7 @@ actor OpenShard {
             await part.engine?.startRemainingSteps()
         }
         let storedLetters = await letterCount(of: id)?.value
+        if storedLetters == nil { parts[id]?.letterCount = nil }
         if parts[id]?.engine != nil { parts[id]?.problem = nil }
         if let budget = poll.budget { setCeiling(budget, of: id) }
         let part = parts[id] ?? Part()
@@ -254,7 +255,7 @@ actor OpenShard {
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.
-    private func letterCount(of id: String) -> Task<Int, Never>? {
+    private func letterCount(of id: String) -> Task<Int?, Never>? {
         guard let part = parts[id], part.session == nil, part.totals == nil else { return nil }
         parts[id]?.letterCount = part.letterCount ?? Task.detached { [store] in store.letterCount(of: id) }
         return parts[id]?.letterCount

@@ -72,7 +72,7 @@ final class PartSession: Sendable {
             if reason != nil { engine.cancel() }
             office.pulse.began(
                 record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew,
-                deadLetters: store.letterCount(of: record.id))
+                deadLetters: store.letterCount(of: record.id) ?? 0)
             context.courier.add(part)
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
@@ -96,7 +96,7 @@ final class PartSession: Sendable {
             end = .waits("\(error)")
         }
         var result = Result(
-            end: end, totals: progress.map { totals($0, deadLetters: store.letterCount(of: record.id)) })
+            end: end, totals: progress.map { totals($0, deadLetters: store.letterCount(of: record.id) ?? 0) })
         result.totals?.add(closing.warnings)
         return result
     }
@@ -109,9 +109,9 @@ final class PartSession: Sendable {
 }
 
 extension ShardStore {
-    func letterCount(of id: String) -> Int {
-        // The dead-letter routes report a store that cannot be read.
-        let counts = try? view(of: id).map { try DeadLetterStore($0).counts() }
-        return counts?.values.reduce(0, +) ?? 0
+    /// Nil if the store cannot be read, which the dead-letter routes report.
+    func letterCount(of id: String) -> Int? {
+        guard let view = view(of: id) else { return 0 }
+        return try? DeadLetterStore(view).counts().values.reduce(0, +)
     }
 }
