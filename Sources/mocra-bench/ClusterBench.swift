@@ -22,7 +22,8 @@ struct ClusterBench {
 
     let options: CrawlBenchOptions
     let shards: Int
-    let seconds: Int
+    /// The number of pages in a measurement of `overhead`.
+    let pages: Int
     /// The number of queued URLs at which a node is killed.
     let queued: Int
     let web: BroadWeb = BroadWeb(slowPercent: 0, deadPercent: 0, isUniform: true)
@@ -92,7 +93,8 @@ struct ClusterBench {
 
     private static var nowMs: Int { Int(Date().timeIntervalSince1970 * 1_000) }
 
-    /// Measures after a warm-up of a third as long.
+    /// Measures after a warm-up of a third as many pages. A page yields fewer new URLs as the crawl goes on, so
+    /// equal times would give the slower cluster costlier pages.
     private func measureRate(_ turn: Turn, share: Double? = nil) async throws -> CrawlSample {
         let cluster = turn.cluster
         func counters() async throws -> [Double] {
@@ -101,11 +103,11 @@ struct ClusterBench {
                 Double(try await cluster.brokerBytes()), MeasuredProcess.cpuSeconds(of: turn.origin.server),
             ]
         }
-        // Without the limit, or a slow cluster would still be in the costly start of the crawl.
-        try await cluster.run(seconds: seconds / 3)
-        if share != nil { try await cluster.run(seconds: seconds / 3, share: share) }
+        let count = Int(Double(pages) * (share ?? 1))
+        let progress = try BroadOrigin.Progress(in: turn.folder)
+        try await cluster.run(share: share) { try progress.hasReached(pages: count / 3) }
         let (before, startMs) = (try await counters(), Self.nowMs)
-        try await cluster.run(seconds: seconds, share: share)
+        try await cluster.run(share: share) { try progress.hasReached(pages: count / 3 + count) }
         let (used, window) = (zip(try await counters(), before).map(-), startMs..<Self.nowMs)
         let (urls, stored) = (Double(try await turn.ledger().discovered), try cluster.storedBytes())
 
@@ -115,16 +117,17 @@ struct ClusterBench {
             let isNew = fetched.insert(host: request.host, page: request.page)
             if isNew, window.contains(request.latestMs) { pages += 1 }
         }
-        guard pages > 0 else { throw BenchFailure("no page was fetched; increase --seconds") }
+        guard pages > 0 else { throw BenchFailure("no page was fetched; increase --pages") }
         let elapsed = Double(window.count) / 1_000
         sample.figures[.pagesPerSecond] = pages / elapsed
         sample.figures[.cpuUsPerPage] = used[0] / pages
         sample.figures[.peakMiB] = cluster.nodes.values.map(\.peakMiB).max()
         sample.figures[.originBusy] = used[3] / elapsed
-        guard cluster.broker != nil, share == nil else { return sample }
+        guard share == nil else { return sample }
+        sample.figures[.urlsPerPage] = urls / Double(fetched.count)
+        guard cluster.broker != nil else { return sample }
         sample.figures[.brokerCPUUsPerPage] = used[1] / pages
         sample.figures[.brokerBytesPerPage] = used[2] / pages
-        sample.figures[.urlsPerPage] = urls / Double(fetched.count)
         sample.figures[.brokerDiskBytesPerURL] = stored.broker / urls
         sample.figures[.nodeDiskBytesPerURL] = stored.nodes / urls
         return sample
@@ -146,7 +149,8 @@ struct ClusterBench {
             let startMs = Self.nowMs
             try cluster.stop(node, signal: signal)
             try await cluster.waitUntilBalanced()
-            try await cluster.run(seconds: 5)
+            let end = ContinuousClock.now + .seconds(5)
+            try await cluster.run { .now >= end }
             events.append((metric, Set(owned.map(\.offset)), startMs..<Self.nowMs))
         }
 

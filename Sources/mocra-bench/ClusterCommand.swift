@@ -24,15 +24,15 @@ struct ClusterCommand: AsyncParsableCommand {
     var only: [Name] = []
     @Option(help: "Number of shards.")
     var shards: Int = 12
-    @Option(help: "Duration of each measurement, after a warm-up of a third as long.")
-    var seconds: Int = 30
+    @Option(help: "Pages that cpu measures, after a warm-up of a third as many. scaling uses a fifth.")
+    var pages: Int = 30_000
     @Option(help: "Number of queued URLs at which failover stops the nodes.")
     var queued: Int = 1_000_000
     @OptionGroup var options: CrawlBenchOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("shards", shards, in: 4...256)
-        try CrawlBenchOptions.require("seconds", seconds, in: 3...3_600)
+        try CrawlBenchOptions.require("pages", pages, in: 1_000...10_000_000)
         try CrawlBenchOptions.require("queued", queued, in: 1...10_000_000)
         guard options.against == nil else { throw ValidationError("cluster does not support --against.") }
     }
@@ -40,7 +40,7 @@ struct ClusterCommand: AsyncParsableCommand {
     func run() async throws {
         try BroadOrigin.requireLua()
         _ = try ChildProcess.require("nats-server", package: "nats-server")
-        let bench = ClusterBench(options: options, shards: shards, seconds: seconds, queued: queued)
+        let bench = ClusterBench(options: options, shards: shards, pages: pages, queued: queued)
         let workloads: [CrawlWorkload] = (only.isEmpty ? Name.allCases : only).map { name in
             switch name {
             case .cpu: bench.overhead

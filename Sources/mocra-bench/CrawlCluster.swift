@@ -98,18 +98,18 @@ final class CrawlCluster {
         }
     }
 
-    /// Lets the nodes work for a time.
+    /// Lets the nodes work until a condition is met.
     ///
     /// - Parameter share: Limits each node to this part of a core. It is suspended whenever it has used more.
-    func run(seconds: Int, share: Double? = nil) async throws {
+    func run(share: Double? = nil, until isMet: () throws -> Bool) async throws {
         let pids = nodes.values.map(\.pid)
         defer { for pid in pids { kill(pid, SIGCONT) } }
         var allowed = pids.map(Self.preciseCPUSeconds)
         var isSuspended = pids.map { _ in false }
         var last = ContinuousClock.now
-        let deadline = last + .seconds(seconds)
-        while last < deadline {
-            try await Task.sleep(for: .milliseconds(share == nil ? 250 : 10))
+        while try !isMet() {
+            try checkNodes()
+            try await Task.sleep(for: .milliseconds(share == nil ? 50 : 10))
             let now = ContinuousClock.now
             defer { last = now }
             guard let share else { continue }
@@ -122,7 +122,6 @@ final class CrawlCluster {
                 kill(pid, isSuspended[index] ? SIGSTOP : SIGCONT)
             }
         }
-        try checkNodes()
     }
 
     /// Sends a signal to a node, and waits for its exit.
