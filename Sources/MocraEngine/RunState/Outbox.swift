@@ -25,6 +25,8 @@ final class Outbox: Sendable {
 
     /// What one sink has not got yet.
     private struct Line {
+        /// Other shards on the node write to the sink too.
+        let isShared: Bool
         var entries: [Entry] = []
         var progress = SinkProgress()
         var hasFailed = false
@@ -34,6 +36,7 @@ final class Outbox: Sendable {
         var drain: CheckedContinuation<Void, Never>?
 
         var isFull: Bool { progress.waitingBytes > SinkProgress.waitingBytesMax }
+        var hasGatheredEnough: Bool { isShared && progress.waitingBytes >= Outbox.sharedGatherBytes }
 
         mutating func take() -> [Entry] {
             defer { (entries, progress.waitingBytes) = ([], 0) }
@@ -44,6 +47,7 @@ final class Outbox: Sendable {
             guard !hasFailed else { return }
             entries.append(entry)
             progress.waitingBytes += entry.items.lines.count
+            if hasGatheredEnough { pause.take()?.cancel() }
         }
     }
 
@@ -85,6 +89,10 @@ final class Outbox: Sendable {
     static let key = Array("outbox".utf8)
     /// How long items gather after a commit.
     private static let gatherMs = 50
+    /// A shared sink's commit also costs a position file and a journal record. The shards of a node therefore
+    /// deliver together at this interval, or once they have `sharedGatherBytes`.
+    private static let sharedGather: Duration = .seconds(1)
+    private static let sharedGatherBytes: Int = 1 << 20
     /// How long they wait for others where a sink has `commitBytes`.
     private static let commitMs = 10_000
 
@@ -111,7 +119,7 @@ final class Outbox: Sendable {
         self.openedAt = openedAt
         self.run = run
         self.writer = writer
-        state = Mutex(State(lines: self.sinks.map { _ in Line() }, position: opening))
+        state = Mutex(State(lines: self.sinks.map { Line(isShared: $0 is SinkShare) }, position: opening))
     }
 
     /// By sink.
@@ -314,9 +322,14 @@ final class Outbox: Sendable {
     /// A commit waits for the disk, so those of a busy run are for many pages.
     private func gather(_ index: Int) async {
         let pause = state.withLock { state -> Task<Void, Never>? in
-            guard !state.isClosed, !Task.isCancelled else { return nil }
+            guard !state.isClosed, !Task.isCancelled, !state.lines[index].hasGatheredEnough else {
+                return nil
+            }
             // A cancelled sleep only ends the pause.
-            state.lines[index].pause = Task { try? await Task.sleep(for: .milliseconds(Self.gatherMs)) }
+            state.lines[index].pause =
+                state.lines[index].isShared
+                ? Task { try? await Ticks.next(every: Self.sharedGather) }
+                : Task { try? await Task.sleep(for: .milliseconds(Self.gatherMs)) }
             return state.lines[index].pause
         }
         await pause?.value

@@ -145,11 +145,11 @@ private actor SinkQueue {
 }
 
 /// One engine's use of a shared sink. It holds the engine's items until their commit.
-private final class SinkShare: Sink {
+final class SinkShare: Sink {
     private let queue: SinkQueue
     private let batches: Mutex<[ItemBatch]> = Mutex([])
 
-    init(_ queue: SinkQueue) { self.queue = queue }
+    fileprivate init(_ queue: SinkQueue) { self.queue = queue }
 
     var name: String { queue.name }
     var commitBytes: ClosedRange<Int> { queue.sink.commitBytes }

@@ -79,7 +79,7 @@ final class ClusterMember: Sendable {
     static func repeating(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
         Task {
             // The sleep fails only when the task is cancelled.
-            repeat { await body() } while (try? await Task.sleep(for: tick)) != nil
+            repeat { await body() } while (try? await Ticks.next(every: tick)) != nil
         }
     }
 }

@@ -96,7 +96,7 @@ actor TaskConsumer {
             let isPaused = await office.isNodePaused
             machine.reconfigure(.init(office.setup.configuration))
             handle(.accepting(isOpen() && !isPaused))
-        } while (try? await Task.sleep(for: .milliseconds(Self.tickMs))) != nil
+        } while (try? await Ticks.next(every: .milliseconds(Self.tickMs))) != nil
     }
 
     private func take(_ message: BrokerMessage) {
