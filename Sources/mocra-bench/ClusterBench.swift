@@ -101,13 +101,17 @@ struct ClusterBench {
             [
                 cluster.cpuSeconds * 1e6, MeasuredProcess.cpuSeconds(of: cluster.broker?.pid) * 1e6,
                 Double(try await cluster.brokerBytes()), MeasuredProcess.cpuSeconds(of: turn.origin.server),
+                Double(try await turn.ledger().discovered),
             ]
         }
         let count = Int(Double(pages) * (share ?? 1))
+        // A limited cluster warms up at full speed, and then again under its limit.
+        let first = pages / 3 + (share == nil ? 0 : count / 6)
         let progress = try BroadOrigin.Progress(in: turn.folder)
-        try await cluster.run(share: share) { try progress.hasReached(pages: count / 3) }
+        try await cluster.run { try progress.hasReached(pages: pages / 3) }
+        try await cluster.run(share: share) { try progress.hasReached(pages: first) }
         let (before, startMs) = (try await counters(), Self.nowMs)
-        try await cluster.run(share: share) { try progress.hasReached(pages: count / 3 + count) }
+        try await cluster.run(share: share) { try progress.hasReached(pages: first + count) }
         let (used, window) = (zip(try await counters(), before).map(-), startMs..<Self.nowMs)
         let (urls, stored) = (Double(try await turn.ledger().discovered), try cluster.storedBytes())
 
@@ -123,9 +127,8 @@ struct ClusterBench {
         sample.figures[.cpuUsPerPage] = used[0] / pages
         sample.figures[.peakMiB] = cluster.nodes.values.map(\.peakMiB).max()
         sample.figures[.originBusy] = used[3] / elapsed
-        guard share == nil else { return sample }
-        sample.figures[.urlsPerPage] = urls / Double(fetched.count)
-        guard cluster.broker != nil else { return sample }
+        sample.figures[.urlsPerPage] = used[4] / pages
+        guard cluster.broker != nil, share == nil else { return sample }
         sample.figures[.brokerCPUUsPerPage] = used[1] / pages
         sample.figures[.brokerBytesPerPage] = used[2] / pages
         sample.figures[.brokerDiskBytesPerURL] = stored.broker / urls
