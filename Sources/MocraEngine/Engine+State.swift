@@ -236,6 +236,19 @@ extension Engine {
         }
     }
 
+    /// Ends the deliveries of a cancelled engine. A shard first gets a moment for the items that it has gathered.
+    static func cancel(_ draining: Task<EngineError?, Never>?, isShard: Bool) {
+        guard let draining else { return }
+        guard isShard else { return draining.cancel() }
+        Task {
+            // Nobody cancels this task.
+            try? await Task.sleep(for: shardDeliveryGrace)
+            draining.cancel()
+        }
+    }
+
+    private static let shardDeliveryGrace: Duration = .milliseconds(500)
+
     /// How long sinks are waited for once the run's time is over, or once it has failed. Units: milliseconds.
     private static let overtimeMs = 10_000
 

@@ -246,7 +246,9 @@ public final class Engine: Sendable {
 
         context.coordinator.beforeCompletion(nil)
         // Workers that wait for a sink which takes nothing would never end.
-        if end.isCancelled { context.durable?.outbox.close() }
+        if end.isCancelled, let outbox = context.durable?.outbox {
+            if options.part == nil { outbox.close() } else { outbox.letPass() }
+        }
         // Workers end first, since they use everything else; sinks only then, so that no item comes too late.
         guard let isHeld = await context.laneWatch.unlessStuck({ await Self.close(lanes) }) else {
             throw await leave(context, sinks)
@@ -256,7 +258,7 @@ public final class Engine: Sendable {
         context.durable?.connect([])
         context.durable?.outbox.close()
         // What a cancelled run's sinks did not take is kept for the next start.
-        if end.isCancelled { draining?.cancel() }
+        if end.isCancelled { Self.cancel(draining, isShard: options.part != nil) }
         self.state.withLock { $0.draining = draining }
         let (sinkError, isLate) = await Self.end(
             draining, end, within: options.maxTimeMs.map { $0 - startedAt.milliseconds(to: .now()) })

@@ -206,6 +206,21 @@ def test_runs_and_their_data_are_served_by_any_node(lab: Lab) -> None:
     assert items == workflow_items(alone)
 
 
+def test_items_arrive_during_a_run_and_at_its_cancellation(lab: Lab) -> None:
+    web = Web(lab, hosts=12, pages=2000)
+    cluster = lab.cluster(
+        1, sharded(NATS(lab), 4, {"modules": [web.module()], "politeness": {"delay_ms": 50}})
+    )
+    [node] = cluster.nodes
+    wait_balanced(cluster)
+    run = node.dispatch("pages")
+    path = node.data / f"runs/{run}/items.jsonl"
+    wait_until("items", lambda: path.exists() and path.read_text().count("\n") > 200)
+    node.post(f"/runs/{run}/cancel")
+    counted = node.wait_for_run(run, "cancelled")["figures"]["items"]
+    wait_until("all counted items", lambda: path.read_text().count("\n") == counted)
+
+
 def test_nodes_divide_the_delay_of_an_address(lab: Lab) -> None:
     origin, delay_ms = lab.origin("127.0.0"), 50
     seeds = [origin.url(1, pages=9).replace("127.0.0.1", f"blog{number}.localhost") for number in range(24)]
