@@ -104,11 +104,11 @@ struct ClusterBench {
                 Double(try await turn.ledger().discovered),
             ]
         }
-        let count = Int(Double(pages) * (share ?? 1))
+        let count = Int(Double(self.pages) * (share ?? 1))
         // A limited cluster warms up at full speed, and then again under its limit.
-        let first = pages / 3 + (share == nil ? 0 : count / 6)
+        let first = self.pages / 3 + (share == nil ? 0 : count / 6)
         let progress = try BroadOrigin.Progress(in: turn.folder)
-        try await cluster.run { try progress.hasReached(pages: pages / 3) }
+        try await cluster.run { try progress.hasReached(pages: self.pages / 3) }
         try await cluster.run(share: share) { try progress.hasReached(pages: first) }
         let (before, startMs) = (try await counters(), Self.nowMs)
         try await cluster.run(share: share) { try progress.hasReached(pages: first + count) }
