@@ -134,8 +134,11 @@ def check_limits(nodes: list[Node], web: Web) -> None:
     first.call("PATCH", f"/frontier/{web.addresses[-1]}", {"block_secs": 3600})
     bytes_max = run["figures"]["bytes"]
     first.call("PUT", "/config/accounts/small", {"settings": {"frontier.max_bytes": bytes_max}})
+    before = len(web.log)
     run = third.wait_for_run(first.dispatch("pages", account="small"), "limited")
-    assert run["reason"] == "max_bytes" and run["figures"]["bytes"] >= bytes_max, run
+    # The limit counts response headers, which the run's `bytes` omits.
+    sent = sum(len(web.response(hit.host, hit.page)) for hit in web.log[before:])
+    assert run["reason"] == "max_bytes" and sent >= bytes_max, (sent, run)
     first.call("PATCH", f"/frontier/{web.addresses[-1]}", {"reset": True})
 
     before = len(web.log)

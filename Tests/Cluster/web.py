@@ -63,7 +63,7 @@ class Web:
             (first, second) for first, second in pairs if second.time - first.time < (delay_ms - 1) / 1000
         ]
 
-    def _response(self, host: int, page: int) -> bytes:
+    def response(self, host: int, page: int) -> bytes:
         if host in self.busy:
             return b"HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\nContent-Length: 0\r\n\r\n"
         links = [(host, number) for number in (2 * page + 1, 2 * page + 2) if number < self.pages]
@@ -94,7 +94,7 @@ class Web:
                 seconds, nanoseconds = struct.unpack("qq", ancillary[0][2])
                 page = int(request.split()[1][1:].partition(b"?")[0])
                 self.log.append(Hit(seconds + nanoseconds / 1e9, host, page, client))
-                connection.sendall(self._response(host, page))
+                connection.sendall(self.response(host, page))
                 return True
         return False
 
