@@ -235,18 +235,19 @@ def test_a_node_with_another_module_version_waits(lab: Lab) -> None:
     cluster, _, web = start(lab, 3, {"sinks": [postgres.sink()]})
     first, _, third = cluster.nodes
 
-    def restart(version: int) -> None:
+    def restart(module: Config) -> None:
         third.stop()
-        third.configure({"modules": [web.module(version=version)]})
+        third.configure({"modules": [module]})
         third.start()
 
-    restart(2)
+    restart(web.module(version=2))
     wait_balanced(cluster)
     run = first.dispatch("pages")
     wait_until(
         "the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", "")
     )
-    restart(1)
+    # The same text as on the other nodes: an explicit `version = 1` would be a different definition.
+    restart(web.module())
     check_exact(first.wait_for_run(run), web, postgres)
 
 
