@@ -105,6 +105,27 @@ struct EngineLeaseTests {
         }
     }
 
+    @Test(arguments: [true, false])
+    func `a shard delivers to a shared sink only under its lease`(isValid: Bool) async throws {
+        let (folder, sink) = (try TemporaryDirectory(), KeepingSink())
+        let shared = try await SharedSinks(
+            [("kept", sink)], run: RunIdentifier(high: 1, low: 2), directory: folder.path,
+            escapesFormulas: false
+        ) { _ in }
+        let shares = shared.makeShares()
+        let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
+        let watch = RunFence(isValid ? lease(ms: 3_600_000) : LeaseDeadline(), coordinator).watch(shares) {}
+        defer { watch.cancel() }
+        try await shares[0].write(ItemBatch(lines: Array("1\n".utf8), count: 1))
+        if isValid {
+            _ = try await shares[0].commit()
+        } else {
+            await #expect(throws: SinkError.self) { try await shares[0].commit() }
+        }
+        #expect(await shared.close() == nil)
+        #expect(sink.lines.count == (isValid ? 1 : 0))
+    }
+
     @Test func `the lease is checked after the last wait before a request`() async throws {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.robots = .ignore })
         let lease = lease(ms: 500)

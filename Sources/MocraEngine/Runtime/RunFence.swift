@@ -31,6 +31,9 @@ final class RunFence: Sendable {
     func watch(_ sinks: [any Sink], cancel: @escaping @Sendable () -> Void) -> Task<Void, Never> {
         let senders = sinks.compactMap { ($0 as? any ServerSink)?.sender }
         for sender in senders { sender.guardDeliveries { [self] in permitsSending() } }
+        for case let share as SinkShare in sinks {
+            share.permitsSending.callback = { [self] in permitsSending() }
+        }
         return Task {
             while true {
                 // Read first: a renewal after a failed check must not prolong the sleep.

@@ -148,6 +148,8 @@ private actor SinkQueue {
 final class SinkShare: Sink {
     private let queue: SinkQueue
     private let batches: Mutex<[ItemBatch]> = Mutex([])
+    /// Asked before each delivery, which fails if it returns false.
+    let permitsSending: CallbackSlot<@Sendable () -> Bool> = CallbackSlot()
 
     fileprivate init(_ queue: SinkQueue) { self.queue = queue }
 
@@ -158,7 +160,9 @@ final class SinkShare: Sink {
 
     func commit() async throws(SinkError) -> UInt64? {
         let taken = batches.withLock { exchange(&$0, with: []) }
-        if !taken.isEmpty { try await queue.deliver(taken) }
+        guard !taken.isEmpty else { return nil }
+        guard permitsSending.callback?() ?? true else { throw .closed(path: name) }
+        try await queue.deliver(taken)
         return nil
     }
 
