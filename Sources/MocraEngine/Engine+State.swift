@@ -236,7 +236,12 @@ extension Engine {
         }
     }
 
-    /// Ends the deliveries of a cancelled engine. A shard first gets a moment for the items that it has gathered.
+    /// Frees a cancelled engine's waiting workers. A shard's outbox stays open for commits in flight.
+    static func release(_ outbox: Outbox?, isShard: Bool) {
+        if isShard { outbox?.letPass() } else { outbox?.close() }
+    }
+
+    /// Ends the deliveries of a cancelled engine. A shard first gets a moment for its gathered items.
     static func cancel(_ draining: Task<EngineError?, Never>?, isShard: Bool) {
         guard let draining else { return }
         guard isShard else { return draining.cancel() }

@@ -246,9 +246,7 @@ public final class Engine: Sendable {
 
         context.coordinator.beforeCompletion(nil)
         // Workers that wait for a sink which takes nothing would never end.
-        if end.isCancelled, let outbox = context.durable?.outbox {
-            if options.part == nil { outbox.close() } else { outbox.letPass() }
-        }
+        if end.isCancelled { Self.release(context.durable?.outbox, isShard: options.part != nil) }
         // Workers end first, since they use everything else; sinks only then, so that no item comes too late.
         guard let isHeld = await context.laneWatch.unlessStuck({ await Self.close(lanes) }) else {
             throw await leave(context, sinks)

@@ -93,8 +93,8 @@ struct ClusterBench {
 
     private static var nowMs: Int { Int(Date().timeIntervalSince1970 * 1_000) }
 
-    /// Measures after a warm-up of a third as many pages. A page yields fewer new URLs as the crawl goes on, so
-    /// equal times would give the slower cluster costlier pages.
+    /// Measures after a warm-up of a third as many pages. A page yields fewer new URLs as the crawl goes
+    /// on, so equal times would give the slower cluster costlier pages.
     private func measureRate(_ turn: Turn, share: Double? = nil) async throws -> CrawlSample {
         let cluster = turn.cluster
         func counters() async throws -> [Double] {
