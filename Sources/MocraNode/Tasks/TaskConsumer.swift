@@ -86,6 +86,7 @@ actor TaskConsumer {
     }
 
     private func tick() async {
+        // The sleep fails only when the task is cancelled.
         repeat {
             let office = runs.office
             let started = deliveries.compactMapValues(\.run?.id)
