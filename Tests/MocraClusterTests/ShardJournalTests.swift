@@ -166,6 +166,23 @@ import Testing
         #expect(try owner(log, 2).contents() == journal.contents())
     }
 
+    @Test func aJournalGetsNoSnapshotWhileItIsSmallForItsURLs() async throws {
+        let log = MemoryLog()
+        let journal = try owner(log, 1)
+        let store = try ShardStore(journal) { _ in 100 }
+        try store.add(run: "run")
+        func grow(byKB count: Int) async throws {
+            for number in 0..<count { try put(0, number, bytes: 1_000, in: journal) }
+            repeat { #expect(await store.snapshotStep() == nil) } while journal.wantsSnapshot
+        }
+        try await grow(byKB: 20)
+        #expect(log.offsets().lowerBound == 0)
+        try await grow(byKB: 20)
+        #expect(log.offsets().count < 20)
+        await store.close()
+        #expect(try owner(log, 2).contents() == journal.contents())
+    }
+
     @Test func aRestartedNodeReadsOnlyWhatItsCopyLacks() throws {
         let (log, local) = (MemoryLog(), MemoryStore())
         let first = try owner(log, 1, local: local)

@@ -27,6 +27,8 @@ package final class ShardJournal: Sendable {
         var snapshot: ShardScan?
         /// A snapshot is to start, however little the journal has grown.
         var isSnapshotRequested: Bool = false
+        /// Up to this size the journal is mostly live rows, which a snapshot would only copy.
+        var compactBytes: Int = 0
         /// After a failed write, the journal may or may not have the change.
         var failure: JournalError?
 
@@ -159,7 +161,10 @@ package final class ShardJournal: Sendable {
         let position = state.position
         let isDue =
             state.isSnapshotRequested
-            || position.bytesSinceSnapshot > max(options.snapshotBytesMin, 2 * position.snapshotBytes)
+            || position.bytesSinceSnapshot
+                > max(
+                    options.snapshotBytesMin, 2 * position.snapshotBytes,
+                    state.compactBytes - position.snapshotBytes)
         summary.withLock { summary in
             summary.sequence = position.sequence
             summary.wantsSnapshot = isDue || position.snapshotOffset != nil
@@ -187,7 +192,16 @@ package final class ShardJournal: Sendable {
 
     /// Appends the next piece of a snapshot, and trims the journal after the last one. Only a failed trim
     /// leaves the journal usable.
-    package func snapshotStep() throws(JournalError) {
+    ///
+    /// - Parameter compactBytes: The size up to which the journal's growth does not start a snapshot.
+    package func snapshotStep(compactBytes: () -> Int = { 0 }) throws(JournalError) {
+        if wantsSnapshot {
+            state.withLock { state in
+                guard state.snapshot == nil else { return }
+                state.compactBytes = compactBytes()
+                summarize(state)
+            }
+        }
         guard wantsSnapshot else { return }
         var start: Int64?
         try write { state throws(JournalError) in

@@ -15,6 +15,8 @@ package final class ShardStore: RunStoreHost {
     package static let cacheDirectoryName: String = "shard-cache"
     /// A busy shard pauses this long between commits, because each costs a round trip to the broker.
     private static let gatherUs: UInt32 = 200_000
+    /// Three times the rows of a short URL. A journal with less per URL is not worth a snapshot.
+    private static let compactBytesPerURL: Int = 384
 
     let rows: any Store
     private let journal: ShardJournal
@@ -60,9 +62,9 @@ package final class ShardStore: RunStoreHost {
     /// Runs `ShardJournal.snapshotStep` between two commits. Returns its error.
     package func snapshotStep() async -> JournalError? {
         await withCheckedContinuation { continuation in
-            let isRunning = writer.perform { [journal] in
+            let isRunning = writer.perform { [self] in
                 do throws(JournalError) {
-                    try journal.snapshotStep()
+                    try journal.snapshotStep { urlCount * Self.compactBytesPerURL }
                     continuation.resume(returning: nil)
                 } catch {
                     continuation.resume(returning: error)
@@ -154,11 +156,12 @@ package final class ShardStore: RunStoreHost {
     /// Requests a snapshot once deleted runs make up most of the journal, whose growth alone may never bring
     /// one. Complexity: O(runs).
     package func shrinkJournal() {
-        let remaining = runs.reduce(0) { $0 + urlCount(of: $1) }
-        guard removedURLs.load(ordering: .relaxed) > remaining else { return }
+        guard removedURLs.load(ordering: .relaxed) > urlCount else { return }
         removedURLs.store(0, ordering: .relaxed)
         writer.perform { [journal] in journal.shrink() }
     }
+
+    private var urlCount: Int { runs.reduce(0) { $0 + urlCount(of: $1) } }
 
     private func urlCount(of id: String) -> Int { view(of: id).map(countURLs) ?? 0 }
 
