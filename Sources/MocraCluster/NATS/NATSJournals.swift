@@ -25,9 +25,6 @@ struct NATSJournals: JournalTopics {
 
 /// A stream's sequence numbers start at 1, so each is its offset plus 1.
 private struct NATSJournalLog: JournalLog {
-    /// Each record costs a round trip, and a replay can be cancelled only between reads.
-    private static let readRecords: Int = 50
-
     let connector: NATSConnector
     let subject: String
 
@@ -53,9 +50,22 @@ private struct NATSJournalLog: JournalLog {
     }
 
     func read(from offset: Int64) throws(JournalError) -> [[UInt8]] {
-        try withStreams { streams throws(BrokerError) in
-            try streams.read(subject, from: offset + 1, limit: Self.readRecords)
-        }.journalRecords(from: offset + 1)
+        let first = offset + 1
+        func stream(_ streams: NATSStreams) throws(BrokerError) -> NATSStreams.Stream {
+            let stream = try streams.stream(of: subject)
+            try Brokers.check(first, in: stream.offsets, of: subject, place: streams.connection.place)
+            return stream
+        }
+        let stored = try withStreams(stream)
+        guard first < stored.offsets.upperBound else { return [] }
+        let records = try withStreams { streams throws(BrokerError) in
+            try NATSJournalRead(streams.connection, stream: stored.name, topic: subject)
+                .run(first..<stored.offsets.upperBound)
+        }
+        guard records.isEmpty else { return records }
+        // A record that the owner has just trimmed is no sign of damage.
+        _ = try withStreams(stream)
+        throw .damaged("the journal lacks the record at offset \(first)")
     }
 
     func trim(before offset: Int64) throws(JournalError) {

@@ -1,0 +1,28 @@
+import MocraEngine
+import TestSupport
+import Testing
+
+@testable import MocraCluster
+
+struct NATSJournalTests {
+    @Test func recordsOfAnySizeAreReadInOrderAndInBoundedPieces() async throws {
+        let sizes = Array(0..<300) + Array(repeating: 500_000, count: 20) + [1, 2, 3]
+        let records = sizes.enumerated().map { [UInt8](repeating: UInt8($0.offset % 256), count: $0.element) }
+        let reads = try await onThread {
+            let server = try NATSServer()
+            defer { server.stop() }
+            let journals = NATSJournals(NATSConfiguration(server.url), topic: "journal", timeoutMs: 30_000)
+            defer { journals.close() }
+            let log = try journals.open(shard: 0, creates: true).log
+            for record in records { _ = try log.append(record) }
+            var reads: [[[UInt8]]] = []
+            while case let read = try log.read(from: Int64(reads.joined().count)), !read.isEmpty {
+                reads.append(read)
+            }
+            return reads
+        }
+        let isEqual = reads.joined().elementsEqual(records)
+        #expect(isEqual)
+        #expect(reads.count >= 3 && reads.first?.count == 256)
+    }
+}
