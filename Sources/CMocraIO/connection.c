@@ -201,6 +201,10 @@ void connection_handshake(mocra_loop *loop, connection *item) {
 
 static void start_request(mocra_loop *loop, connection *item) {
     fetch *owner = fetch_at(loop, item->fetch);
+    if (!fetch_may_send(owner)) {
+        connection_event(loop, item, (mocra_connection_event){.type = MOCRA_EVENT_CANCEL});
+        return;
+    }
     if (item->machine.reused)
         owner->response.flags |= MOCRA_RESPONSE_REUSED;
     else if (item->tls != NULL)

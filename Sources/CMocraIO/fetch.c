@@ -106,6 +106,8 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->resends = options->resends;
     item->idempotent = options->idempotent;
     item->uses_search = options->uses_search;
+    item->may_send = options->may_send;
+    item->may_send_context = options->may_send_context;
     item->media_bytes_max = options->media_bytes_max;
     item->port = options->port;
     item->streams_body = options->stream_body;

@@ -208,6 +208,7 @@ void http2_submit(mocra_loop *loop, connection *item, fetch *owner) {
     size_t count = 0;
     size_t content = 0;
     int result = http2_request_fields(&owner->request, owner->secure, fields, &count, &content);
+    if (result == MOCRA_OK && !fetch_may_send(owner)) result = MOCRA_ERR_CANCELLED;
     if (result != MOCRA_OK) {
         fail_later(loop, owner, result);
         return;

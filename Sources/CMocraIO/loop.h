@@ -119,6 +119,8 @@ typedef struct fetch {
     fetch_proxy *proxy;              // NULL: none
     uint32_t next;                   // free list, or completion queue
     uint32_t next_noted;
+    bool (*may_send)(void *context);
+    void *may_send_context;
     int32_t stream;        // its number on an HTTP/2 connection
     uint32_t stream_next;  // the connection's streams
     uint32_t stream_previous;
@@ -307,6 +309,9 @@ void fetch_set_phase(mocra_loop *loop, fetch *item, fetch_phase phase);
 void fetch_finish(mocra_loop *loop, fetch *item, int error);
 // The request is queued; it reaches the kernel with the next wait.
 void fetch_note_requested(mocra_loop *loop, fetch *item);
+static inline bool fetch_may_send(const fetch *item) {
+    return item->may_send == NULL || item->may_send(item->may_send_context);
+}
 void fetch_deadline(mocra_loop *loop, fetch *item);
 // Ends a fetch that has not finished, for a fault of ours.
 void fetch_fail(mocra_loop *loop, fetch *item, int error);

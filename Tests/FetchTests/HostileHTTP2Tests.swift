@@ -147,6 +147,28 @@ struct HostileHTTP2Tests {
         }
     }
 
+    @Test("a refused send cancels only its own stream")
+    func refusedSend() async throws {
+        let (origin, caPath, _) = try await Self.origin.value
+        try await withFetcher {
+            $0.caFile = caPath
+        } _: { fetcher in
+            for isAllowed in [false, true, false, true] {
+                var request = FetchRequest(try WebURL(origin.url("ok")))
+                request.maySend = { isAllowed }
+                if isAllowed {
+                    let response = try await fetcher.response(for: request)
+                    #expect(response.isHTTP2 && response.text == "hello")
+                } else {
+                    let error = await #expect(throws: FetchError.self) {
+                        try await fetcher.response(for: request)
+                    }
+                    #expect(error?.kind == .cancelled)
+                }
+            }
+        }
+    }
+
     @Test("a server that says goodbye and keeps the connection does not keep its place")
     func goodbye() async throws {
         let (origin, caPath, _) = try await Self.origin.value

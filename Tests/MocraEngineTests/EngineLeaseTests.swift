@@ -137,6 +137,17 @@ struct EngineLeaseTests {
         #expect(summary.outcome == .cancelled && site.visits.isEmpty && summary.ledger.dead == 0)
     }
 
+    @Test func `a request that is still connecting is not written after expiry`() async throws {
+        site.set("http://a.test/", FakeAnswer(hangs: true))
+        let wasAllowed = Locked<Bool?>(nil)
+        _ = try await run(to: RecordingServerSink()) { [site] in
+            wasAllowed.update { $0 = site.visits.first?.request.maySend?() }
+            return wasAllowed.value != nil
+        }
+        #expect(wasAllowed.value == true)
+        #expect(site.visits.first?.request.maySend?() == false)
+    }
+
     @Test func `expiry aborts a fetch in flight`() async throws {
         site.set("http://a.test/1", FakeAnswer(hangs: true))
         let sink = RecordingServerSink()

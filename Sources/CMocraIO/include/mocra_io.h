@@ -98,6 +98,10 @@ typedef struct mocra_fetch_options {
     uint64_t media_bytes_max;          // a larger media body is not downloaded; 0: no such limit
     bool idempotent;                   // may be retried over HTTP/1.1 after an HTTP/2 protocol error
     bool uses_search;                  // the search domains apply to the host, as they always do to a proxy
+    // Called when the request has a connection and is about to be written. False ends the fetch as CANCELLED.
+    // It must not call the loop. NULL: no check.
+    bool (*may_send)(void *context);
+    void *may_send_context;
 } mocra_fetch_options;
 
 typedef struct mocra_slice {

@@ -13,6 +13,24 @@ extension CrawlLane {
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
+        guard let fence = context.fence else {
+            return try await waitAndFetch(request, for: page, of: module, seat: seat, requested: requested)
+        }
+        // The lease can also expire while the fetch resolves its host or connects.
+        var request = request
+        request.maySend = { fence.holdsLease() }
+        do throws(FetchError) {
+            return try await waitAndFetch(request, for: page, of: module, seat: seat, requested: requested)
+        } catch {
+            try checkLease()
+            throw error
+        }
+    }
+
+    private func waitAndFetch(
+        _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsSeat?,
+        requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || !context.fetchSlots.isEmpty else {
             return try await context.fetchRouter.fetch(

@@ -17,10 +17,16 @@ final class RunFence: Sendable {
     /// Whether a check has found the lease expired.
     var isTripped: Bool { tripped.load(ordering: .acquiring) }
 
-    /// Whether a request or a delivery may be sent now. If not, the run has been cancelled.
-    func permitsSending() -> Bool {
+    /// Like `permitsSending`, but leaves the run's cancellation to the next call of that method.
+    func holdsLease() -> Bool {
         if !isTripped, lease.isValid { return true }
         tripped.store(true, ordering: .releasing)
+        return false
+    }
+
+    /// Whether a request or a delivery may be sent now. If not, the run has been cancelled.
+    func permitsSending() -> Bool {
+        if holdsLease() { return true }
         // Before the caller reports an error, since the first end counts.
         coordinator.end(.cancelled)
         return false

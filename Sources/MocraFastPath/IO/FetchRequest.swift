@@ -82,6 +82,9 @@ public struct FetchRequest: Sendable {
     /// The largest audio, video, image, font, document or archive body to download. A response that declares
     /// a larger one ends after its headers, and one without a length is truncated here. Nil: no such limit.
     package var mediaBytesMax: Int?
+    /// Called on the loop's thread once the request has a connection, before it is written. False cancels the
+    /// fetch. It must not use the loop. Streamed and batched fetches ignore it.
+    package var maySend: (@Sendable () -> Bool)?
 
     /// Only finds out where it would go.
     var isLookup = false

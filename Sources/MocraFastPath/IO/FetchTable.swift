@@ -26,10 +26,13 @@ final class FetchTicket: @unchecked Sendable {
     private let queue: LoopQueue
     /// Called on the loop's thread when the request has left.
     let requested: (@Sendable () -> Void)?
+    /// See `FetchRequest.maySend`.
+    let maySend: (@Sendable () -> Bool)?
 
-    init(queue: LoopQueue, requested: (@Sendable () -> Void)?) {
+    init(queue: LoopQueue, requested: (@Sendable () -> Void)?, maySend: (@Sendable () -> Bool)?) {
         self.queue = queue
         self.requested = requested
+        self.maySend = maySend
     }
 
     /// The loop takes the fetch on. False when it was cancelled before.

@@ -16,7 +16,7 @@ extension RingLoop {
     public func fetch(
         _ request: FetchRequest, requested: (@Sendable () -> Void)? = nil
     ) async throws(FetchError) -> FetchResponse {
-        let ticket = FetchTicket(queue: queue, requested: requested)
+        let ticket = FetchTicket(queue: queue, requested: requested, maySend: request.maySend)
         if isCurrent {
             // The library runs what can be cancelled off the caller's actor. With a preference that is here,
             // and not on the shared pool: two hops between threads a fetch.
@@ -71,7 +71,7 @@ extension RingLoop {
             failure = FetchError(code: MOCRA_ERR_CANCELLED.rawValue)
         } else {
             do {
-                let token = try submit(request, tag: tag, notifies: ticket.requested != nil)
+                let token = try submit(request, tag: tag, ticket: ticket)
                 state.table.started(tag, token: token)
                 state.fetchesInFlight += 1
                 return
@@ -93,7 +93,7 @@ extension RingLoop {
 
     /// Writes the request into a slot of the loop and starts it.
     func submit(
-        _ request: FetchRequest, tag: UInt64, notifies: Bool, streams: Bool = false
+        _ request: FetchRequest, tag: UInt64, ticket: FetchTicket?, streams: Bool = false
     ) throws(FetchError) -> UInt64 {
         var token: UInt64 = 0
         var memory: UnsafeMutablePointer<UInt8>?
@@ -114,7 +114,16 @@ extension RingLoop {
             throw error
         }
         var options = unsafe fetchOptions(request, tag: tag)
-        unsafe options.notify_requested = notifies
+        unsafe options.notify_requested = ticket?.requested != nil
+        if let ticket, ticket.maySend != nil {
+            // The table keeps the ticket until the fetch has ended.
+            unsafe options.may_send_context = Unmanaged.passUnretained(ticket).toOpaque()
+            unsafe options.may_send = { context in
+                guard let context = unsafe context else { return false }
+                return unsafe Unmanaged<FetchTicket>.fromOpaque(context).takeUnretainedValue().maySend?()
+                    == true
+            }
+        }
         unsafe options.stream_body = streams
         if request.expectsContinue, request.contentLength != 0 {
             unsafe options.expect_bytes = UInt32(length.head)
@@ -176,7 +185,8 @@ extension RingLoop {
             body_bytes_max: UInt64(max(request.bodyBytesMax ?? 0, 0)),
             min_bytes_per_s: request.upgrades ? 0 : UInt64(configuration.minRateBytesPerS ?? 0), proxy: nil,
             media_bytes_max: UInt64(max(request.mediaBytesMax ?? 0, 0)), idempotent: isIdempotent,
-            uses_search: request.usesSearchDomains || configuration.usesSearchDomains)
+            uses_search: request.usesSearchDomains || configuration.usesSearchDomains, may_send: nil,
+            may_send_context: nil)
     }
 
     /// RFC 9110 §9.2.2.

@@ -33,7 +33,7 @@ extension RingLoop {
         state.lastStream &+= 1
         let tag = Self.streamBit | UInt64(state.lastStream)
         do throws(FetchError) {
-            let token = try submit(request, tag: tag, notifies: false, streams: true)
+            let token = try submit(request, tag: tag, ticket: nil, streams: true)
             state.streams[tag] = LoopStream(token: token, mailbox: mailbox, upgrades: request.upgrades)
             state.fetchesInFlight += 1
             mailbox.tag = tag
