@@ -149,16 +149,16 @@ struct HostileHTTP2Tests {
 
     @Test("a refused send cancels only its own stream")
     func refusedSend() async throws {
-        let (origin, caPath, _) = try await Self.origin.value
+        let (_, caPath, good) = try await Self.origin.value
         try await withFetcher {
             $0.caFile = caPath
         } _: { fetcher in
             for isAllowed in [false, true, false, true] {
-                var request = FetchRequest(try WebURL(origin.url("ok")))
+                var request = FetchRequest(try WebURL(good.url(0) + "/"))
                 request.maySend = { isAllowed }
                 if isAllowed {
                     let response = try await fetcher.response(for: request)
-                    #expect(response.isHTTP2 && response.text == "hello")
+                    #expect(response.isHTTP2 && response.text == "good")
                 } else {
                     let error = await #expect(throws: FetchError.self) {
                         try await fetcher.response(for: request)
