@@ -147,7 +147,7 @@ struct HostileHTTP2Tests {
         }
     }
 
-    @Test("a refused send cancels only its own stream")
+    @Test("a refused send leaves its connection usable")
     func refusedSend() async throws {
         let (_, caPath, good) = try await Self.origin.value
         try await withFetcher {
@@ -164,6 +164,7 @@ struct HostileHTTP2Tests {
                         try await fetcher.response(for: request)
                     }
                     #expect(error?.kind == .cancelled)
+                    #expect(await fetcher.loops[0].statistics()?.connectionsIdle == 1)
                 }
             }
         }

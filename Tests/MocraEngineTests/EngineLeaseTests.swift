@@ -137,7 +137,7 @@ struct EngineLeaseTests {
         #expect(summary.outcome == .cancelled && site.visits.isEmpty && summary.ledger.dead == 0)
     }
 
-    @Test func `a request that is still connecting is not written after expiry`() async throws {
+    @Test func `a request's send check follows the lease`() async throws {
         site.set("http://a.test/", FakeAnswer(hangs: true))
         let wasAllowed = Locked<Bool?>(nil)
         _ = try await run(to: RecordingServerSink()) { [site] in
