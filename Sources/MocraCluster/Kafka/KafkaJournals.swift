@@ -110,3 +110,13 @@ private struct KafkaJournalLog: JournalLog {
         return stored
     }
 }
+
+extension [BrokerMessage] {
+    /// The values of messages that were read from `offset` on.
+    fileprivate func journalRecords(from offset: Int64) throws(JournalError) -> [[UInt8]] {
+        for (index, message) in enumerated() where message.position.offset != offset + Int64(index) {
+            throw .damaged("the journal lacks the record at offset \(offset + Int64(index))")
+        }
+        return map(\.record.value)
+    }
+}
