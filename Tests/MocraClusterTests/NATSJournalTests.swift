@@ -6,7 +6,7 @@ import Testing
 
 struct NATSJournalTests {
     @Test func recordsOfAnySizeAreReadInOrderAndInSeveralPieces() async throws {
-        let sizes = Array(0..<300) + Array(repeating: 500_000, count: 20) + [1, 2, 3]
+        let sizes = Array(0..<316) + Array(repeating: 500_000, count: 32) + [1, 2, 3]
         let records = sizes.enumerated().map { [UInt8](repeating: UInt8($0.offset % 256), count: $0.element) }
         let reads = try await onThread {
             let server = try NATSServer()
@@ -24,5 +24,7 @@ struct NATSJournalTests {
         let isEqual = reads.joined().elementsEqual(records)
         #expect(isEqual)
         #expect(reads.count >= 3 && reads.first?.count == 256)
+        let largest = reads.map { $0.reduce(0) { $0 + $1.count } }.max()
+        #expect(try #require(largest) <= 12 << 20)
     }
 }

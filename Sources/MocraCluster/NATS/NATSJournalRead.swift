@@ -22,7 +22,8 @@ struct NATSJournalRead {
 
     /// A replay can be cancelled only between reads.
     private static let recordsMax: Int = 256
-    private static let windowMax: Int = 32
+    /// Limits a window to 8 MiB when the largest records follow small ones.
+    private static let windowMax: Int = 16
     /// The expected size of the responses in flight. Commits share the connection, and wait behind them.
     private static let windowBytes: Int = 1 << 20
 
