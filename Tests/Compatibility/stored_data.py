@@ -5,13 +5,15 @@ stored_data.py check MOCRA             resumes the data of every release in this
 stored_data.py record MOCRA VERSION    writes VERSION/data.tar.xz; MOCRA must be that release's build
 
 The data is a crawl and a node that were killed halfway, and a backup of the node. It includes queued URLs,
-a session cookie, a dead letter, and partly written JSON Lines, CSV and WARC files.
+a session cookie, a dead letter, and partly written JSON Lines, CSV and WARC files. From store format 3 on,
+the crawl's shard is exported and dropped, and the node's shared cache has a value.
 """
 
 import contextlib
 import csv
 import fcntl
 import gzip
+import http.client
 import http.server
 import json
 import os
@@ -41,6 +43,7 @@ api = {{ bind = "{ADDRESS}", port = 18001, api_key_file = "key" }}
 download_config.address_policy = "any"
 politeness.delay_ms = 30
 crawler.request_max_retries = 0
+cache.ttl = 0
 [[modules]]
 name = "items"
 start = ["{SITE}{PAGES[0]}"]
@@ -92,6 +95,17 @@ def titles(path):
     return sorted(json.loads(line)["title"] for line in Path(path).read_text().split("\n")[:-1])
 
 
+def cached_value(body=None):
+    connection = http.client.HTTPConnection(ADDRESS, 18001, timeout=30)
+    headers = {"Authorization": f"Bearer {Path('key').read_text()}", "Content-Type": "application/json"}
+    connection.request("PUT" if body else "GET", "/cache/token", body and json.dumps(body), headers)
+    return connection.getresponse().read().decode()
+
+
+def is_format_2():
+    return not Path("site.shard").exists()
+
+
 def record(archive):
     # Output paths are stored as absolute paths; these stay valid wherever the data is unpacked.
     Path("crawl").mkdir()
@@ -99,10 +113,13 @@ def record(archive):
     options = "--allow-private --delay 30 --cookies --state crawl"
     with killed_afterwards(f"crawl {SITE}{PAGES[0]} {options} {outputs}"):
         wait_for(lambda: KILLED_AT in cookies_by_path)
+    mocra(f"shard export --host {ADDRESS} --state crawl site.shard")
+    mocra("shard drop --state crawl site.shard")
     Path("node.toml").write_text(NODE)
     Path("key").write_text("a-key-for-the-stored-data-test")
     with killed_afterwards("run node.toml --set node.data_dir=node"):
         wait_for(lambda: mocra("dispatch items", check=False))
+        cached_value({"value": "stored"})
         wait_for(lambda: KILLED_AT in cookies_by_path)
     mocra("backup snapshot --data-dir node --output backup.tar.zst")
     Path("log").unlink()
@@ -113,6 +130,8 @@ def record(archive):
 
 def check_crawl():
     cookies_by_path.clear()
+    if not is_format_2():
+        mocra("shard import --state crawl site.shard")
     mocra("crawl --resume crawl")
     assert FINISHED not in cookies_by_path, "a finished page was fetched again"
     assert cookies_by_path[PAGES[-1]] == "cart=7", "the session cookie was lost"
@@ -132,6 +151,7 @@ def check_node(directory):
     with killed_afterwards(f"run node.toml --set node.data_dir={directory}"):
         wait_for(lambda: '"completed"' in mocra(f"runs {run.name} --json", check=False))
         assert titles(run / "items.jsonl") == [title for title in TITLES if title != f"={BROKEN}"]
+        assert is_format_2() or '"stored"' in cached_value(), "the shared cache was lost"
         mocra("dlq requeue --all")
         wait_for(lambda: titles(run / "items.jsonl") == TITLES)
     assert FINISHED not in cookies_by_path, "a finished page was fetched again"
@@ -168,7 +188,8 @@ def check(archive):
     check_node("node")
     mocra("restore backup.tar.zst --data-dir restored")
     check_node("restored")
-    check_migration()
+    if is_format_2():
+        check_migration()
 
 
 # Two checkouts take turns at the fixed address.

@@ -164,8 +164,8 @@ class NATS:
     kind = "nats"
     name = "test"
 
-    def __init__(self, lab: Lab) -> None:
-        self.directory, self.port = lab.directory / "nats", free_port()
+    def __init__(self, lab: Lab, port: int | None = None) -> None:
+        self.directory, self.port = lab.directory / "nats", port or free_port()
         self.start()
         lab.callback(self.stop)
 
