@@ -1,14 +1,15 @@
 # The front door: each target is one script, so that all of them also work without make.
 .PHONY: help run run-cluster test test-full build install docs lint format sanitize fuzz
-.PHONY: bench soak package verify size clean
+.PHONY: bench soak dist package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
 	@echo 'make run-cluster            crawl the demo site on three local nodes, and kill the leader'
 	@echo '  [BROKER=nats|HOST:PORT]   as one sharded run, with NATS or with your Kafka broker'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
-	@echo 'make test-full [PART=…]     every check, or the named parts: test drivers crash sites cluster'
-	@echo '                            queues docs api deploy fuzz address thread consumers (or sanitizers)'
+	@echo 'make test-full [PART=…]     every check, or the named parts: test release drivers crash sites'
+	@echo '                            cluster queues docs api deploy dist fuzz address thread consumers'
+	@echo '                            (or sanitizers)'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
 	@echo 'make docs                   API documentation of the fast path, in .build/docs'
@@ -18,6 +19,7 @@ help:
 	@echo 'make fuzz [TIME=60]         fuzz each parser for TIME seconds'
 	@echo 'make bench [ROUNDS=3]       compare the fetch client with wrk, h2load and libcurl'
 	@echo 'make soak                   crawl the demo site through 500 kills (MOCRA_CRASH_KILLS)'
+	@echo 'make dist                   build a relocatable archive of mocra and mocra-bench'
 	@echo 'make package                build the Debian package'
 	@echo 'make verify                 install and run that package in a clean Debian root'
 	@echo 'make size                   size of the packaged binary, by component'
@@ -76,6 +78,10 @@ bench:
 soak:
 	@scripts/bootstrap --test
 	@scripts/soak
+
+dist:
+	@scripts/bootstrap --package
+	@scripts/dist
 
 package:
 	@scripts/bootstrap --package

@@ -1,6 +1,5 @@
 // swift-tools-version: 6.2
-// The house of mocra: one target a layer, arrows point down only (Tests/TidyTests checks them).
-// No unsafeFlags: SwiftPM refuses such a package as a dependency, and MocraFastPath is made to be embedded.
+// One target per layer. Dependencies point downwards only, which Tests/TidyTests checks.
 import PackageDescription
 
 var swiftSettings: [SwiftSetting] = [
@@ -10,6 +9,11 @@ var swiftSettings: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
     .enableExperimentalFeature("Lifetimes"),
     .strictMemorySafety(),
+    // In Swift 6.3.1 this pass deletes the hop back to the caller's actor from an async function that it has
+    // specialized, or that ends by throwing. The caller then uses its state on the wrong thread. Only a
+    // setting here also reaches an embedder's build.
+    // tidy: allow unsafe flags because every SwiftPM that can read this manifest accepts them in a dependency
+    .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
 ]
 
 var cSettings: [CSetting] = [
@@ -22,6 +26,10 @@ var cSettings: [CSetting] = [
 if Context.environment["MOCRA_WARNINGS_AS_ERRORS"] == "1" {
     swiftSettings.append(.treatAllWarnings(as: .error))
     cSettings.append(.treatAllWarnings(as: .error))
+}
+
+func systemLibrary(_ name: String, pkgConfig: String?, apt: String) -> Target {
+    .systemLibrary(name: name, path: "Sources/System/\(name)", pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
 
 let package = Package(
@@ -49,24 +57,23 @@ let package = Package(
         .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
     ],
     targets: [
-        // System libraries.
-        .systemLibrary(name: "CLibURing", pkgConfig: "liburing", providers: [.apt(["liburing-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CCares", pkgConfig: "libcares", providers: [.apt(["libc-ares-dev"])]),
-        .systemLibrary(name: "CNghttp2", pkgConfig: "libnghttp2", providers: [.apt(["libnghttp2-dev"])]),
-        .systemLibrary(name: "CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
-        .systemLibrary(name: "CBrotli", pkgConfig: "libbrotlidec", providers: [.apt(["libbrotli-dev"])]),
-        .systemLibrary(name: "CZstd", pkgConfig: "libzstd", providers: [.apt(["libzstd-dev"])]),
-        .systemLibrary(name: "CDeflate", pkgConfig: "libdeflate", providers: [.apt(["libdeflate-dev"])]),
-        .systemLibrary(name: "CRocksDB", providers: [.apt(["librocksdb-dev"])]),
-        .systemLibrary(name: "CXXHash", pkgConfig: "libxxhash", providers: [.apt(["libxxhash-dev"])]),
-        .systemLibrary(name: "CPSL", pkgConfig: "libpsl", providers: [.apt(["libpsl-dev"])]),
-        .systemLibrary(name: "CPCRE2", pkgConfig: "libpcre2-8", providers: [.apt(["libpcre2-dev"])]),
-        .systemLibrary(name: "CLibXML2", pkgConfig: "libxml-2.0", providers: [.apt(["libxml2-dev"])]),
-        .systemLibrary(name: "CLibPQ", pkgConfig: "libpq", providers: [.apt(["libpq-dev"])]),
-        .systemLibrary(name: "CLibArchive", pkgConfig: "libarchive", providers: [.apt(["libarchive-dev"])]),
-        .systemLibrary(name: "CRdKafka", pkgConfig: "rdkafka", providers: [.apt(["librdkafka-dev"])]),
-        .systemLibrary(name: "CNats", pkgConfig: "libnats", providers: [.apt(["libnats-dev"])]),
+        systemLibrary("CLibURing", pkgConfig: "liburing", apt: "liburing-dev"),
+        systemLibrary("COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+        systemLibrary("CCares", pkgConfig: "libcares", apt: "libc-ares-dev"),
+        systemLibrary("CNghttp2", pkgConfig: "libnghttp2", apt: "libnghttp2-dev"),
+        systemLibrary("CZlib", pkgConfig: "zlib", apt: "zlib1g-dev"),
+        systemLibrary("CBrotli", pkgConfig: "libbrotlidec", apt: "libbrotli-dev"),
+        systemLibrary("CZstd", pkgConfig: "libzstd", apt: "libzstd-dev"),
+        systemLibrary("CDeflate", pkgConfig: "libdeflate", apt: "libdeflate-dev"),
+        systemLibrary("CRocksDB", pkgConfig: nil, apt: "librocksdb-dev"),
+        systemLibrary("CXXHash", pkgConfig: "libxxhash", apt: "libxxhash-dev"),
+        systemLibrary("CPSL", pkgConfig: "libpsl", apt: "libpsl-dev"),
+        systemLibrary("CPCRE2", pkgConfig: "libpcre2-8", apt: "libpcre2-dev"),
+        systemLibrary("CLibXML2", pkgConfig: "libxml-2.0", apt: "libxml2-dev"),
+        systemLibrary("CLibPQ", pkgConfig: "libpq", apt: "libpq-dev"),
+        systemLibrary("CLibArchive", pkgConfig: "libarchive", apt: "libarchive-dev"),
+        systemLibrary("CRdKafka", pkgConfig: "rdkafka", apt: "librdkafka-dev"),
+        systemLibrary("CNats", pkgConfig: "libnats", apt: "libnats-dev"),
 
         // The networking core: io_uring, TCP, TLS, HTTP/1.1 and 2, DNS, pool, buffers.
         .target(
@@ -112,23 +119,43 @@ let package = Package(
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
 
-        // Everything that knows about crawling.
+        // The engine's lower layers. Each re-exports those below it, and MocraEngine re-exports them all.
+        .target(name: "MocraSupport", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
         .target(
-            name: "MocraEngine",
-            dependencies: [
-                "MocraFastPath", "CMocraHTML", "CMocraJSON", "CPCRE2", "CMocraXML", "CRocksDB", "CLibPQ",
-                "CLibArchive", "CTOML", .product(name: "Yams", package: "Yams"),
-            ],
+            name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraExtraction",
+            dependencies: ["MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraXML", "CPCRE2"],
+            swiftSettings: swiftSettings),
+        .target(
+            name: "MocraModel", dependencies: ["MocraStore", "MocraExtraction"],
+            swiftSettings: swiftSettings),
+        .target(name: "MocraSinks", dependencies: ["MocraModel", "CLibPQ"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraConfiguration",
+            dependencies: ["MocraSinks", "CTOML", .product(name: "Yams", package: "Yams")],
+            swiftSettings: swiftSettings),
+
+        // Modules, scheduling and commits.
+        .target(name: "MocraEngine", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
+
+        // Backups, restores and shard files.
+        .target(
+            name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
+
+        // Kafka and NATS, as task queues, sinks and journals.
+        .target(
+            name: "MocraBrokers", dependencies: ["MocraConfiguration", "CRdKafka", "CNats"],
             swiftSettings: swiftSettings),
 
         // The consensus algorithm, without I/O.
         .target(name: "MocraRaft", swiftSettings: swiftSettings),
 
-        // The Raft log and transport, the replicated control state, and the Kafka and NATS adapters.
+        // The Raft log and transport, the replicated control state, and shard journals.
         .target(
             name: "MocraCluster",
             dependencies: [
-                "MocraRaft", "MocraEngine", "MocraFastPath", "CRdKafka", "CNats", "COpenSSL",
+                "MocraRaft", "MocraBrokers", "MocraEngine", "MocraFastPath", "COpenSSL",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -169,23 +196,40 @@ let package = Package(
             ],
             swiftSettings: swiftSettings),
 
-        .executableTarget(
-            name: "mocra",
+        // `mocra crawl` and `mocra demo-site`, and what the other commands share with them.
+        .target(
+            name: "MocraCrawlCommand",
             dependencies: [
-                "MocraEngine", "MocraFastPath", "MocraDemoSite", "MocraNode", "MocraCluster", "MocraRaft",
+                "MocraEngine", "MocraBrokers", "MocraDemoSite",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
+        .executableTarget(
+            name: "mocra",
+            dependencies: [
+                "MocraCrawlCommand", "MocraBackup", "MocraNode", "MocraCluster", "MocraRaft",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+            ],
+            swiftSettings: swiftSettings),
+        // What `make run` builds in place of all of mocra.
+        .executableTarget(
+            name: "mocra-mini", dependencies: ["MocraCrawlCommand"], swiftSettings: swiftSettings),
 
         .target(name: "CAllocationCount", cSettings: cSettings),
+        // The message queues that `mocra-bench queue` measures. A target of its own, for the tests.
+        .target(
+            name: "BenchQueues", dependencies: ["MocraStore"], path: "Sources/mocra-bench/Queue",
+            swiftSettings: swiftSettings),
         .executableTarget(
             name: "mocra-bench",
             dependencies: [
-                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount",
+                "BenchQueues", "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath",
+                "CAllocationCount",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
+            exclude: ["Queue"],
             swiftSettings: swiftSettings),
 
         // Tests, a target a module.
@@ -230,13 +274,14 @@ let package = Package(
             name: "StoreChild", dependencies: ["MocraEngine", "MocraFastPath"], path: "Tests/StoreChild",
             swiftSettings: swiftSettings),
         .testTarget(
-            name: "MocraEngineTests", dependencies: ["MocraEngine", "TestSupport", "StoreChild"],
+            name: "MocraEngineTests",
+            dependencies: ["MocraEngine", "MocraBackup", "BenchQueues", "TestSupport", "StoreChild"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(name: "MocraRaftTests", dependencies: ["MocraRaft"], swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraClusterTests",
-            dependencies: ["MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "TestSupport"],
+            dependencies: ["MocraCluster", "MocraRaft", "MocraBackup", "MocraFastPath", "TestSupport"],
             swiftSettings: swiftSettings),
         // A node with compiled modules, for the cluster tests.
         .executableTarget(
@@ -247,7 +292,7 @@ let package = Package(
             ], path: "Tests/ModuleNode", swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
-            dependencies: ["MocraNode", "MocraCluster", "MocraEngine", "MocraFastPath", "TestSupport"],
+            dependencies: ["MocraNode", "MocraCluster", "MocraBackup", "MocraFastPath", "TestSupport"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(
@@ -258,6 +303,11 @@ let package = Package(
                 .product(name: "NIOPosix", package: "swift-nio"),
             ],
             swiftSettings: swiftSettings),
+        // A program for the release tests, and the part of it that needs mocra's settings.
+        .target(name: "IsolationShapes", path: "Tests/IsolationCheck/Shapes", swiftSettings: swiftSettings),
+        .executableTarget(
+            name: "IsolationCheck", dependencies: ["IsolationShapes", "MocraFastPath"],
+            path: "Tests/IsolationCheck/Embedder", packageAccess: false),
         .testTarget(name: "TidyTests", dependencies: ["TestSupport"], swiftSettings: swiftSettings),
         // Built here for the integration tests. `make test-full` also builds it as its own package.
         .executableTarget(

@@ -21,5 +21,6 @@ VOLUME /var/lib/mocra
 EXPOSE 8080
 # The health check bypasses any proxy configured for crawling.
 HEALTHCHECK CMD no_proxy=127.0.0.1 mocra fetch --allow-private http://127.0.0.1:8080/live
-ENTRYPOINT ["mocra"]
+# With the full path, a crash prints a backtrace.
+ENTRYPOINT ["/usr/bin/mocra"]
 CMD ["run", "/etc/mocra/mocra.toml"]

@@ -6,6 +6,7 @@ set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 logs="$root/.build/logs"
+mocra=${MOCRA_BINARY:-$root/.build/debug/mocra}
 
 say() { printf '%s\n' "$*"; }
 fail() {
@@ -97,18 +98,44 @@ quiet() {
     fi
 }
 
-# Options of every debug build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift)
-# and debug information only slow a test build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
+# Options of every build; changing them rebuilds everything. The editor index (see Tests/XCTMain.swift) and
+# debug information only slow a build down. Set MOCRA_DEBUG_INFO=dwarf to use a debugger.
 build_options=(--disable-index-store -debug-info-format "${MOCRA_DEBUG_INFO:-none}" -Xswiftc -use-ld=lld)
 build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}"; }
 
-# build_release PRODUCT…: builds into $release. The Swift runtime is linked statically, so the same binaries
-# can be installed and packaged.
+# build_optimized_except MODULE,… OPTION…: a release build in which those Swift modules are not optimized,
+# which compiles them in a third of the time.
+# - The Swift runtime is linked statically, so the same binaries can be installed and packaged.
+# - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops. It also
+#   optimizes C++ less, which is only the TOML parser and BoringSSL, whose ciphers are in assembly.
+build_optimized_except() {
+    local module options=(-c release --static-swift-stdlib --toolset "$root/scripts/release-toolset.json")
+    for module in ${1//,/ }; do options+=(-Xswiftc "-DUNOPTIMIZED_$module"); done
+    swift build "${options[@]}" "${build_options[@]}" "${@:2}"
+}
+
+# Code that runs once at start-up or never, or whose generic code is compiled by the module that uses it.
+cold_modules=mocra,ArgumentParser,ArgumentParserToolInfo,Yams
+cold_modules+=,AsyncAlgorithms,OrderedCollections,NIOExtras,NIOEmbedded
+
+# build_release PRODUCT…: builds into $release.
 # shellcheck disable=SC2034
 release=$root/.build/release
 build_release() {
     local product
-    for product in "$@"; do swift build -c release --static-swift-stdlib --product "$product"; done
+    for product in "$@"; do build_optimized_except "$cold_modules" --product "$product"; done
+}
+
+# side_by_side FUNCTION FUNCTION: for two test processes that each keep at most about one core busy.
+side_by_side() {
+    local first second code=0
+    "$1" &
+    first=$!
+    "$2" &
+    second=$!
+    wait "$first" || code=1
+    wait "$second" || code=1
+    return "$code"
 }
 
 # How many tests run at once. Were it all, each would wait for the processor behind hundreds of others, with
@@ -137,4 +164,21 @@ run_tests() {
     fi
     grep -a -E 'Test run with [1-9][0-9]* tests? in .* passed' "$log" \
         || fail "no test ran in $targets (the whole output: $log)"
+}
+
+# The tests that start processes, on the binary $mocra. scripts/test and the release tests share them.
+process_test() { .build/python/bin/python "Tests/$1" "$mocra" "${@:2}"; }
+cluster_tests() { process_test Cluster/quick.py; }
+queue_tests() { process_test Queues/quick.py; }
+shard_tests() { process_test Cluster/shards.py; }
+module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
+stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
+cluster_data() { process_test Compatibility/cluster_data.py; }
+integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
+process_test_steps() {
+    step "integration tests" integration_tests
+    step "clusters and task queues" side_by_side cluster_tests queue_tests
+    step "sharded crawls" side_by_side shard_tests module_tests
+    step "data stored by released versions" side_by_side stored_data cluster_data
+    step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

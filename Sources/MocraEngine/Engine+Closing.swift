@@ -3,7 +3,7 @@
 extension Engine {
     /// Ends what the lanes do, all at once, since each may have to wait for a module. Returns whether one has
     /// not returned all the same.
-    static func close<Lane>(_ lanes: [CrawlLane<Lane>]) async -> Bool {
+    static func close(_ lanes: [CrawlLane]) async -> Bool {
         for lane in lanes { lane.requestStop() }
         return await withTaskGroup(of: Bool.self) { group in
             for lane in lanes { group.addTask { await lane.close() } }

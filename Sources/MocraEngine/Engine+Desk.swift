@@ -116,14 +116,14 @@ extension Engine {
         return try result?.get() ?? nil
     }
 
-    static func hosts<Lane>(_ query: HostQuery, _ lanes: [CrawlLane<Lane>]) async -> [HostLook] {
+    static func hosts(_ query: HostQuery, _ lanes: [CrawlLane]) async -> [HostLook] {
         var all: [HostLook] = []
         for lane in lanes { all += await lane.hosts(query) }
         return query.rank.first(query.limit, of: all)
     }
 
-    static func add<Lane>(
-        _ request: AddedRequest, _ lanes: [CrawlLane<Lane>], _ context: RunContext
+    static func add(
+        _ request: AddedRequest, _ lanes: [CrawlLane], _ context: RunContext
     ) async throws(StoreError) -> AddedURLs? {
         let module =
             request.module.map { name in context.modules.firstIndex { $0.name == name } } ?? 0
@@ -136,7 +136,7 @@ extension Engine {
         return try await lanes[0].add(request.urls, module: module, node: node, refetches: request.isAgain)
     }
 
-    static func statistics<Lane>(of lanes: [CrawlLane<Lane>]) async -> [LoopStatistics] {
+    static func statistics(of lanes: [CrawlLane]) async -> [LoopStatistics] {
         var all: [LoopStatistics] = []
         for lane in lanes {
             if let statistics = await lane.lane.statistics() { all.append(statistics) }
@@ -144,8 +144,8 @@ extension Engine {
         return all
     }
 
-    static func requeue<Lane>(
-        _ ids: [UUIDv7], _ lanes: [CrawlLane<Lane>], _ context: RunContext
+    static func requeue(
+        _ ids: [UUIDv7], _ lanes: [CrawlLane], _ context: RunContext
     ) async throws(StoreError) -> DeadLetterChange? {
         // As for decisions: the run is not to complete before it has what comes of it.
         guard let durable = context.durable, context.coordinator.addOutstandingFromOutside() else {

@@ -3,8 +3,8 @@
 import MocraFastPath
 
 extension Engine {
-    static func report<Lane>(
-        _ lanes: [CrawlLane<Lane>], _ startedAt: LoopInstant, _ context: RunContext
+    static func report(
+        _ lanes: [CrawlLane], _ startedAt: LoopInstant, _ context: RunContext
     ) async -> RunProgress {
         var progress = RunProgress()
         for lane in lanes { progress.add(await lane.report()) }

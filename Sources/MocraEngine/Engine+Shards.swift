@@ -38,7 +38,7 @@ extension Engine {
     /// The bytes of a `RobotsHandover`. Nil if the engine has none.
     package func exportRobots() -> [UInt8]? { currentDesk?.part?.exportRobots() }
 
-    static func partDesk<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> PartDesk? {
+    static func partDesk(_ lanes: [CrawlLane], _ context: RunContext) -> PartDesk? {
         guard let part = context.part, let durable = context.durable else { return nil }
         return PartDesk(
             receive: { batch throws(StoreError) in try await receive(batch, durable, lanes, context) },
@@ -56,8 +56,8 @@ extension Engine {
             })
     }
 
-    private static func receive<Lane>(
-        _ batch: LinkBatch, _ durable: DurableRun, _ lanes: [CrawlLane<Lane>], _ context: RunContext
+    private static func receive(
+        _ batch: LinkBatch, _ durable: DurableRun, _ lanes: [CrawlLane], _ context: RunContext
     ) async throws(StoreError) -> Bool {
         let (frontier, coordinator) = (durable.frontier, context.coordinator)
         guard batch.steps == frontier.modules.digest else {
@@ -99,8 +99,8 @@ extension Engine {
         }
     }
 
-    private static func startRemainingSteps<Lane>(
-        _ durable: DurableRun, _ lanes: [CrawlLane<Lane>], _ context: RunContext
+    private static func startRemainingSteps(
+        _ durable: DurableRun, _ lanes: [CrawlLane], _ context: RunContext
     ) async {
         let rest = WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) }
             .without(context.errorWatch.heldModules)

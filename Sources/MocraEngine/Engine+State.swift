@@ -281,14 +281,14 @@ extension Engine {
     }
 
     /// Hands what an earlier process left to the lanes. One outstanding piece of work stands for this.
-    func beginRestore<Lane>(_ state: RunState, to lanes: [CrawlLane<Lane>], _ context: RunContext) {
+    func beginRestore(_ state: RunState, to lanes: [CrawlLane], _ context: RunContext) {
         state.writer.perform {
             self.restore(state, to: lanes, context)
             context.durable?.open()
         }
     }
 
-    private func restore<Lane>(_ state: RunState, to lanes: [CrawlLane<Lane>], _ context: RunContext) {
+    private func restore(_ state: RunState, to lanes: [CrawlLane], _ context: RunContext) {
         let opening = state.opening
         do throws(StoreError) {
             for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
@@ -327,8 +327,8 @@ extension Engine {
     /// With more queued URLs a start does not count them: `mocra verify` does.
     private static let rowsCounted = 1_000_000
 
-    private func restore<Lane>(
-        _ place: StoredTask.Place, _ task: StoredTask, _ state: RunState, to lanes: [CrawlLane<Lane>],
+    private func restore(
+        _ place: StoredTask.Place, _ task: StoredTask, _ state: RunState, to lanes: [CrawlLane],
         _ context: RunContext
     ) throws(StoreError) {
         do {

@@ -7,7 +7,7 @@ extension Engine {
     // MARK: The end of workflows
 
     /// Lets joins that still wait, and nodes that nobody started, start before the run completes.
-    func watchWorkflows<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) {
+    func watchWorkflows(_ lanes: [CrawlLane], _ context: RunContext) {
         let rest = WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) }
         let isEmpty = Atomic(false)
         // A second look at that moment finds what the first one took counted.
@@ -42,8 +42,8 @@ extension Engine {
         }
     }
 
-    static func begin<Lane>(
-        _ tasks: [(StoredTask, StoredTask.Place?)], _ lanes: [CrawlLane<Lane>], _ context: RunContext
+    static func begin(
+        _ tasks: [(StoredTask, StoredTask.Place?)], _ lanes: [CrawlLane], _ context: RunContext
     ) {
         context.coordinator.addOutstanding(tasks.count)
         for (task, place) in tasks {
@@ -68,7 +68,7 @@ extension Engine {
         await withDesk { await $0.decide(id, decision) } ?? false
     }
 
-    func desk<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> RunDesk {
+    func desk(_ lanes: [CrawlLane], _ context: RunContext) -> RunDesk {
         RunDesk(
             suspensions: {
                 let held = await Self.held(context)
@@ -118,8 +118,8 @@ extension Engine {
     }
 
     /// Lets inputs go on. `then` hears whether the one that was named waited.
-    private static func release<Lane>(
-        _ choice: HeldChoice, _ lanes: [CrawlLane<Lane>], _ context: RunContext,
+    private static func release(
+        _ choice: HeldChoice, _ lanes: [CrawlLane], _ context: RunContext,
         then: @escaping @Sendable (Bool) -> Void = { _ in }
     ) {
         // The run is not to complete between the decision and what comes of it; after its end that would not
@@ -150,7 +150,7 @@ extension Engine {
 
     /// Once a second, until it is cancelled: tells that the run is alive, and decides for those who did not
     /// in time.
-    func watchSuspensions<Lane>(_ lanes: [CrawlLane<Lane>], _ context: RunContext) -> Task<Void, Never> {
+    func watchSuspensions(_ lanes: [CrawlLane], _ context: RunContext) -> Task<Void, Never> {
         Task {
             while !Task.isCancelled {
                 context.storage.heartbeat()

@@ -32,7 +32,7 @@ public final class Engine: Sendable {
         var middleware: [(any Middleware, modules: Set<String>?)] = []
         var cache: (kept: ResponseCache, isShared: Bool)?
         var proxies: ProxyPool?
-        var downloaders: [String: FunctionDownloader.Answer] = [:]
+        var downloaders: [String: FetchRouter.Route] = [:]
         /// Nil: the run starts its own.
         var sharedParsers: ParserPool?
         /// Of the loops that the run has borrowed.
@@ -135,11 +135,23 @@ public final class Engine: Sendable {
     }
 
     /// Lets a function fetch the requests whose `Request.downloader` has that name: through a browser, from
-    /// another protocol. Limits of hosts hold for it as for the run's own downloader.
+    /// another protocol. Per-host limits apply to it, but the address policy and proxies do not: register a
+    /// `DownloaderType` for those.
     ///
     /// Errors: as above.
     public func use(_ answer: @escaping FunctionDownloader.Answer, named name: String) throws(EngineError) {
-        try change { state in state.downloaders[name] = answer }
+        try change { state in state.downloaders[name] = .function(answer) }
+    }
+
+    /// Adds the downloaders of `layers.registry`, with their keys from `[downloaders]`.
+    ///
+    /// Errors: as above.
+    public func useDownloaders(of layers: ConfigurationLayers) throws(EngineError) {
+        try use(layers.downloaders)
+    }
+
+    package func use(_ downloaders: [String: any NamedDownloader]) throws(EngineError) {
+        try change { state in state.downloaders.merge(downloaders.mapValues { .registered($0) }) { $1 } }
     }
 
     /// Validates a task for the registered modules, as `run` would. Starts no thread and opens no store.
@@ -219,8 +231,8 @@ public final class Engine: Sendable {
 
     /// As `run(_:downloader:)`, in a store that is open; it is closed at the end. Nil: as configured.
     /// `freeBytes` says how much room the disk has.
-    package func run<D: Downloader>(
-        _ options: RunOptions, downloader: D, store: (any Store)?,
+    package func run(
+        _ options: RunOptions, downloader: any Downloader, store: (any Store)?,
         freeBytes: @escaping @Sendable (String) -> UInt64? = DiskGuard.freeBytes(of:)
     ) async throws(EngineError) -> RunSummary {
         let (context, state, sinks) = try await open(options, downloader, store, freeBytes)
@@ -291,8 +303,8 @@ public final class Engine: Sendable {
     }
 
     /// What a run needs before it begins. On an error the downloader is shut down.
-    private func open<D: Downloader>(
-        _ options: RunOptions, _ downloader: D, _ store: (any Store)?,
+    private func open(
+        _ options: RunOptions, _ downloader: any Downloader, _ store: (any Store)?,
         _ freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) -> (RunContext, RunState?, [any Sink]) {
         let (modules, sinks): ([CompiledModule], [any Sink])
@@ -466,8 +478,8 @@ public final class Engine: Sendable {
     }
 
     /// Makes the lanes known to one another, then gives each module its start.
-    private func start<Lane>(
-        _ lanes: [CrawlLane<Lane>], _ context: RunContext, _ state: RunState?, _ startedAt: LoopInstant,
+    private func start(
+        _ lanes: [CrawlLane], _ context: RunContext, _ state: RunState?, _ startedAt: LoopInstant,
         _ orders: HostOrders?
     ) async {
         for lane in lanes { await lane.connect(lanes) }
@@ -509,7 +521,7 @@ public final class Engine: Sendable {
             Supervisor.startAgain(
                 since: EngineError.stuck(afterMs: context.limits.moduleTimeoutMs).description)
         } else {
-            _ = await LaneWatch.result(withinMs: 5_000) { await Self.close(sinks) }
+            _ = await TimeLimit.result(withinMs: 5_000) { await Self.close(sinks) }
         }
         finish(RunProgress())
         return .stuck(afterMs: context.limits.moduleTimeoutMs)
@@ -517,7 +529,7 @@ public final class Engine: Sendable {
 
     /// Ends the threads that fetch and parse. `isHeld`: a module does not give its response back, which holds
     /// its loop, and must not hold the run.
-    private func release<D: Downloader>(_ downloader: D, _ context: RunContext, isHeld: Bool) async {
+    private func release(_ downloader: any Downloader, _ context: RunContext, isHeld: Bool) async {
         let ownsParsers = state.withLock { $0.sharedParsers == nil }
         let ending = Task {
             await downloader.shutdown()

@@ -37,10 +37,11 @@ public struct NodeReload: Sendable, Equatable {
                 preconditionFailure("a value is not one of its own key: \(error)")
             }
         }
-        if old.sinks != new.sinks || old.brokerSinks != new.brokerSinks { applied.append("sinks") }
+        if old.sinks != new.sinks { applied.append("sinks") }
         if old.configuration.logger.outputs != new.configuration.logger.outputs {
             applied.append("logger.outputs")
         }
+        if old.downloaderKeys != new.downloaderKeys { applied.append("downloaders") }
         if old.proxy != new.proxy { applied.append("proxy") }
         if old.configuration.limits.accounts != new.configuration.limits.accounts {
             applied.append("limits.accounts")

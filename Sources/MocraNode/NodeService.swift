@@ -3,6 +3,7 @@
 import Foundation
 import HummingbirdCore
 import Logging
+import MocraBrokers
 import MocraCluster
 public import MocraEngine
 import MocraFastPath
@@ -46,6 +47,7 @@ public final class NodeService: Service {
     private let middleware: [String: any Middleware]
     private let setup: RunOffice.Setup
     private let log: NodeLog
+    private let sinkClients = BrokerClients()
     private let state = Mutex(State())
     private let ends: AsyncStream<End>
     private let end: AsyncStream<End>.Continuation
@@ -61,15 +63,17 @@ public final class NodeService: Service {
         log: NodeLog? = nil
     ) throws {
         self.middleware = middleware
-        (name, setup) = try Self.read(layers, modules)
+        (name, setup) = try Self.read(layers, modules, sinkClients)
         self.log = log ?? NodeLog(setup.configuration.logger)
         (ends, end) = AsyncStream.makeStream()
     }
 
     /// Errors: as `init`.
     private static func read(
-        _ layers: ConfigurationLayers, _ modules: [NodeModule]
+        _ layers: ConfigurationLayers, _ modules: [NodeModule], _ sinkClients: BrokerClients
     ) throws -> (name: String, RunOffice.Setup) {
+        var layers = layers
+        layers.registry.linkBrokers(clients: sinkClients)
         let configuration = try layers.finish()
         guard let name = layers.name else {
             throw NodeError.configuration(
@@ -93,9 +97,10 @@ public final class NodeService: Service {
         guard !modules.isEmpty else {
             throw NodeError.configuration("a node needs a module: declare one in [[modules]], or pass it")
         }
-        var setup = RunOffice.Setup(configuration: configuration, sinks: layers.sinks, modules: modules)
+        var setup = RunOffice.Setup(
+            configuration: configuration, sinks: layers.configuredSinks, modules: modules)
         setup.proxy = layers.proxy
-        setup.brokerSinks = layers.brokerSinks
+        (setup.downloaders, setup.downloaderKeys) = (layers.downloaders, layers.downloaderKeys)
         for key in EngineConfiguration.keys where layers.source(of: key.name) != .builtIn {
             setup.sources[key.name] = layers.source(of: key.name).description
         }
@@ -211,7 +216,7 @@ public final class NodeService: Service {
         await cluster?.stop()
         // Not before the runs have drained: a sink's look-up may not heed its cancellation.
         await opening.value
-        await office.sinkClients.close()
+        await sinkClients.close()
         await times.value
         beat.cancel()
         await beat.value
@@ -272,7 +277,7 @@ public final class NodeService: Service {
     ///
     /// Errors: as `init`, and `NodeError.keys`. The node then goes on as before.
     public func reload(_ layers: ConfigurationLayers, modules: [NodeModule]) async throws -> NodeReload {
-        var (name, setup) = try Self.read(layers, modules)
+        var (name, setup) = try Self.read(layers, modules, sinkClients)
         let keys = try APIKeys(setup.configuration.api)
         if let warning = keys.warning { log.logger.warning("\(warning)") }
         try NodeLog.check(setup.configuration.logger)

@@ -1,4 +1,4 @@
-internal import MocraCluster
+internal import MocraBrokers
 internal import MocraEngine
 internal import MocraFastPath
 

@@ -1,5 +1,6 @@
 // One run of the message queue: publishers that wait for the disk, a consumer that leases and acknowledges.
 // Every message is looked at when it arrives; one that is lost or comes twice ends the run.
+internal import BenchQueues
 internal import FoundationEssentials
 internal import Glibc
 internal import MocraEngine

@@ -1,5 +1,6 @@
 // `mocra-bench queue`: what it costs to hand a message on, inside a loop, between two, and over the disk.
 import ArgumentParser
+internal import MocraBrokers
 internal import MocraEngine
 internal import MocraFastPath
 

@@ -2,7 +2,9 @@
 import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import MocraBackup
 internal import MocraCluster
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -69,6 +71,7 @@ struct BackupCommand: ParsableCommand {
         var position: UInt64?
 
         func validate() throws {
+            try LocalPath.check(["--output": output])
             guard output.hasSuffix(".tar.zst") else {
                 throw ValidationError("--output \(output.debugDescription): the name must end in .tar.zst")
             }
@@ -131,6 +134,7 @@ struct BackupCommand: ParsableCommand {
         var keep: Int?
 
         func validate() throws {
+            try LocalPath.check(["--destination": destination])
             guard keep ?? 1 > 0 else { throw ValidationError("--keep must be at least 1") }
         }
 
@@ -204,6 +208,10 @@ struct RestoreCommand: ParsableCommand {
         help: ArgumentHelp(
             "New or empty directory for the Raft state, if raft.data_dir is set.", valueName: "directory"))
     var raftDir: String?
+
+    func validate() throws {
+        try LocalPath.check(["<backup>": backup, "--data-dir": dataDir, "--raft-dir": raftDir])
+    }
 
     func run() throws {
         if let raftDir, let names = try? FileManager.default.contentsOfDirectory(atPath: raftDir),

@@ -1,5 +1,6 @@
 // `mocra check`: what a file of declared modules says, or everything that is wrong with it.
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct CheckCommand: ParsableCommand {

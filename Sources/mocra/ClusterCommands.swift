@@ -1,6 +1,7 @@
 // `mocra cluster`: status and membership through a node's API.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 

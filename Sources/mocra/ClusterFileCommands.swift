@@ -1,6 +1,7 @@
 // The subcommands of `mocra cluster` that work on files, without a running node.
 import ArgumentParser
 internal import MocraCluster
+internal import MocraCrawlCommand
 
 extension ClusterCommand {
     struct Certs: ParsableCommand {
@@ -21,6 +22,8 @@ extension ClusterCommand {
         var days = 825
         @Argument(help: "Node names (crawler.node_id).")
         var nodes: [String]
+
+        func validate() throws { try LocalPath.check(["--dir": dir]) }
 
         func run() throws {
             do throws(ClusterError) {

@@ -1,6 +1,7 @@
 // `mocra config …`: a configuration file is checked, shown with where each value comes from, and described.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct ConfigurationCommand: AsyncParsableCommand {
@@ -117,74 +118,5 @@ struct ConfigurationCommand: AsyncParsableCommand {
             discussion: "Example: mocra config reference | less")
 
         func run() throws { print(EngineConfiguration.reference, terminator: "") }
-    }
-}
-
-extension CrawlPlan {
-    /// What a file, if there is one, and the environment say.
-    static func layers(_ file: String?) throws(FileFaults) -> ConfigurationLayers {
-        let layers = ConfigurationLayers(file: file)
-        _ = try layers.finish()
-        return layers
-    }
-
-    /// As above; errors come out as the command's.
-    static func checkedLayers(_ file: String?) throws -> ConfigurationLayers {
-        do throws(FileFaults) {
-            return try layers(file)
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
-        }
-    }
-
-    /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
-    func settings() throws -> EngineConfiguration {
-        let layers = try Self.checkedLayers(config ?? module)
-        guard layers.proxy == nil else {
-            throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
-        }
-        do throws(FileFaults) {
-            return try layers.finish()
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
-        }
-    }
-}
-
-extension ConfigurationLayers {
-    /// Reads the file, if there is one, and the environment. Flags may still supply a required key, so
-    /// nothing is reported yet.
-    init(file: String?) {
-        self.init()
-        if let file { read(file: file) }
-        read(environment: ProcessInfo.processInfo.environment)
-    }
-
-    /// Each key with its value, secrets masked, and where that is from.
-    func lines(changed: Bool) -> [String] {
-        EngineConfiguration.keys.compactMap { key in
-            let source = source(of: key.name)
-            if changed, source == .builtIn { return nil }
-            return "\(key.name) = \(key.shown(in: configuration))  # \(source)"
-        } + shownProperties.map { "\($0.key) = \($0.value)  # \($0.source)" }
-    }
-
-    /// Applies `--set`, which is the last source, and then reports every error.
-    mutating func set(_ settings: [String]) throws(Ending) {
-        for text in settings {
-            guard case (let key, let value?) = CrawlPlan.setting(text) else {
-                throw Ending(Ending.wrongUse, "--set: missing =, accepted: KEY=VALUE")
-            }
-            do throws(ConfigurationError) {
-                try set(key, value, flag: "--set")
-            } catch {
-                throw Ending(Ending.wrongUse, "--set: \(error)")
-            }
-        }
-        do throws(FileFaults) {
-            _ = try finish()
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
-        }
     }
 }

@@ -3,6 +3,7 @@
 import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 

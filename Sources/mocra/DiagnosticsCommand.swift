@@ -2,6 +2,8 @@
 import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import MocraBackup
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct DiagnosticsCommand: AsyncParsableCommand {

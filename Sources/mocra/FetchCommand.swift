@@ -1,6 +1,7 @@
 // `mocra fetch`: one request through the real fetch core, shown as asked.
 import ArgumentParser
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -194,25 +195,5 @@ struct FetchCommand: AsyncParsableCommand {
         }.joined() + "received    \(response.wireBytes) bytes, \(response.bodyBytes) decoded\n"
             + "protocol    \(response.isHTTP2 ? "HTTP/2" : "HTTP/1.1")"
             + (response.tls.map { ", TLS \($0.version), \($0.cipher)" } ?? "") + "\n"
-    }
-}
-
-/// Bytes to standard output, all or an error.
-enum StandardOutput {
-    static func write(_ bytes: [UInt8]) throws(Ending) {
-        var position = 0
-        while position < bytes.count {
-            let written = unsafe bytes.withUnsafeBytes { memory in
-                unsafe Glibc.write(STDOUT_FILENO, memory.baseAddress! + position, bytes.count - position)
-            }
-            if written >= 0 {
-                position += written
-            } else if errno != EINTR {
-                // Whoever has read enough needs no message.
-                if errno == EPIPE { throw Ending(Ending.failed) }
-                let code = errno == ENOSPC ? Ending.disk : Ending.failed
-                throw Ending(code, unsafe "standard output: \(String(cString: strerror(errno)))")
-            }
-        }
     }
 }

@@ -1,6 +1,7 @@
 // A kept crawl that a command looks at or changes while it does not run.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 /// Which crawl.

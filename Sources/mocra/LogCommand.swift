@@ -1,5 +1,6 @@
 // `mocra log`: the fetches of a kept crawl, also while it runs.
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct LogCommand: AsyncParsableCommand {

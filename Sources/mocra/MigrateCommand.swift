@@ -1,5 +1,6 @@
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
 

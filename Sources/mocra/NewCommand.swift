@@ -1,6 +1,7 @@
 // `mocra new`: a package with a module and its test, to begin with.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 
 struct NewCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,7 @@
 // A node's API as the commands ask it: through the project's own fetch core.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 internal import MocraNode

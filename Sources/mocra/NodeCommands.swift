@@ -2,6 +2,7 @@
 import ArgumentParser
 internal import Foundation
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct StatusCommand: AsyncParsableCommand {

@@ -1,5 +1,6 @@
 // Dead letters of a node, by its API, for `mocra dlq`.
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraFastPath
 
 /// What `mocra dlq` does where a node is named.

@@ -1,5 +1,6 @@
 // One page for commands that look at it: fetched as a crawl would, redirects followed.
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 

@@ -1,6 +1,7 @@
 // `mocra parse`: what a declared module makes of one page.
 import ArgumentParser
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -28,7 +29,7 @@ struct ParseCommand: AsyncParsableCommand {
     @OptionGroup var options: PageOptions
 
     func run() async throws {
-        guard let declared = try CrawlPlan(module: module).declaredModules()?.first else { return }
+        guard let declared = try CrawlPlan(moduleFile: module).declaredModules()?.first else { return }
         let page = try await page(declared)
         let output: ModuleTester.Output
         do {

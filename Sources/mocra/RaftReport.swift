@@ -1,4 +1,5 @@
 internal import MocraCluster
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraRaft
 

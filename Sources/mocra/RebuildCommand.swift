@@ -1,4 +1,5 @@
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct RebuildCommand: AsyncParsableCommand {

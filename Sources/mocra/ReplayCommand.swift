@@ -1,5 +1,6 @@
 // `mocra replay`: the pages of an archive become items again, without the network.
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 
 struct ReplayCommand: AsyncParsableCommand {
@@ -48,9 +49,7 @@ struct ReplayCommand: AsyncParsableCommand {
         guard !warc.isEmpty else {
             throw Ending(Ending.wrongUse, "no archive to read: name one with --warc FILE")
         }
-        let plan = CrawlPlan(
-            output: output.first, select: select,
-            moreOutputs: output.count > 1 ? Array(output.dropFirst()) : nil, fields: fields, module: module)
+        let plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
         let outputs = try CrawlOutputs(plan)
         guard !outputs.hasArchive else {
             throw Ending(Ending.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")

@@ -4,6 +4,7 @@ import ArgumentParser
 internal import Dispatch
 internal import Foundation
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
 internal import Synchronization

@@ -1,4 +1,6 @@
 import ArgumentParser
+internal import MocraBackup
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -62,6 +64,8 @@ struct ShardCommand: AsyncParsableCommand {
         var file: String
 
         @OptionGroup var state: State
+
+        func validate() throws { try LocalPath.check(["<file>": file]) }
 
         func run() async throws {
             let number = try number()

@@ -1,6 +1,7 @@
 // `mocra shell`: one page, and questions about it, line by line.
 import ArgumentParser
 internal import Glibc
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 

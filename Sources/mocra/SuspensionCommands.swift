@@ -1,5 +1,6 @@
 // `mocra suspensions …`: what of a kept crawl waits for a person.
 import ArgumentParser
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 

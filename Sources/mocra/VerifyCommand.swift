@@ -1,6 +1,8 @@
 // `mocra verify`: whether a kept crawl's directory is whole.
 import ArgumentParser
 internal import Foundation
+internal import MocraBackup
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
 
@@ -86,7 +88,7 @@ struct VerifyCommand: AsyncParsableCommand {
     private var defaultRaftDirectory: String? {
         let files = FileManager.default
         if files.fileExists(atPath: directory + "/raft/store") { return directory + "/raft" }
-        let marks = [DirectorySnapshot.Raft.liveMarkerName, DirectorySnapshot.Raft.recordName]
+        let marks = [RaftFiles.liveMarkerName, RaftFiles.recordName]
         return marks.contains { files.fileExists(atPath: directory + "/" + $0) } ? directory : nil
     }
 

@@ -1,6 +1,7 @@
 // `mocra why`: what a kept crawl knows of a URL, also while it runs.
 import ArgumentParser
 internal import Foundation
+internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraFastPath
 
@@ -84,41 +85,5 @@ extension WhyCommand {
                 for line in run["texts"].list.compactMap(\.lines).joined() { print(line) }
             }
         }
-    }
-}
-
-/// Which state directory is meant.
-enum StatePath {
-    /// The one that is named; else that of one of `urls`; else the only one in `.mocra`. Of a crawl that
-    /// comes again at times, its last run.
-    static func find(_ named: String?, near urls: [WebURL] = []) throws -> String {
-        if let named {
-            if let path = CrawlState.newest(in: named) { return path }
-            guard !RunDirectory(named).isShared else {
-                throw Ending(
-                    Ending.wrongUse,
-                    "\(named) links to a node's store that is not there: to copy a run out of its data"
-                        + " directory, use `mocra backup snapshot`")
-            }
-            guard !FileManager.default.fileExists(atPath: RunDirectory(named).shardedMarkerPath) else {
-                throw Ending(
-                    Ending.wrongUse,
-                    "\(named) has only the output of a sharded run: read its state through a node's API, with"
-                        + " GET /why, /dlq/messages or /runs/ID/logs")
-            }
-            let isNode = FileManager.default.fileExists(atPath: named + "/runs")
-            let hint = isNode ? "it is a node's data directory, so use --state \(named)/runs/ID" : known
-            throw Ending(Ending.wrongUse, "no crawl is stored in \(named): \(hint)")
-        }
-        if let path = CrawlState.defaultPath(urls).flatMap(CrawlState.newest) { return path }
-        let all = CrawlState.all()
-        if all.count == 1, let path = CrawlState.newest(in: all[0]) { return path }
-        throw Ending(Ending.wrongUse, "which crawl? Name its directory with --state DIR (\(known))")
-    }
-
-    /// What there is to choose from.
-    static var known: String {
-        let all = CrawlState.all()
-        return all.isEmpty ? "there is none in .mocra" : ".mocra contains \(all.joined(separator: ", "))"
     }
 }

@@ -155,6 +155,33 @@ def test_runs_go_to_nodes_with_their_module_version(lab: Lab) -> None:
     assert upgraded.wait_for_run(new)["node"] == upgraded.name
 
 
+def test_command_version_waits_for_every_member(lab: Lab) -> None:
+    held = {"raft": {"max_command_version": 1}}
+    cluster = lab.cluster(3, {"modules": [site_module("pages", lab.origin().url(1))]} | held)
+
+    def upgrade(node: Node) -> None:
+        node.stop()
+        node.configure({"raft": {"max_command_version": None}})
+        node.start()
+
+    def versions() -> tuple[int, list[int]]:
+        status = cluster.leader().status()
+        return status["command_version"], [member["command_version"] for member in status["nodes"]]
+
+    first, second, last = cluster.nodes
+    for node in (first, second):
+        upgrade(node)
+        cluster.wait_healthy()
+    # A member that is down may return with its old build.
+    last.kill()
+    wait_until("its lease to expire", lambda: not cluster.leader().status()["nodes"][2]["live"])
+    first.wait_for_run(first.dispatch("pages"))
+    assert versions() == (1, [2, 2, 1])
+    last.start()
+    upgrade(last)
+    wait_until("version 2", lambda: versions() == (2, [2, 2, 2]))
+
+
 def test_runs_leave_a_node_that_cannot_start_them(lab: Lab) -> None:
     cluster = Cluster(lab, {"modules": [site_module("pages", lab.origin().url(1, pages=3))]})
     faulty, healthy = cluster.add(), cluster.add()
@@ -242,6 +269,7 @@ if __name__ == "__main__":
             test_stopping_leader_hands_over,
             test_replacement_at_another_address,
             test_runs_go_to_nodes_with_their_module_version,
+            test_command_version_waits_for_every_member,
             test_runs_leave_a_node_that_cannot_start_them,
             test_forgotten_run_stays_cancelled,
             test_join_and_add_commands,

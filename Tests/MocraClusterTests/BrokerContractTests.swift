@@ -1,6 +1,7 @@
-import MocraCluster
 import TestSupport
 import Testing
+
+@testable import MocraBrokers
 
 /// What every adapter promises about the log. `MOCRA_TEST_KAFKA=HOST:PORT` adds a real Kafka broker.
 struct BrokerContractTests {

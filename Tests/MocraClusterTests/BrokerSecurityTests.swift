@@ -1,8 +1,9 @@
 import Foundation
-import MocraCluster
 import MocraEngine
 import TestSupport
 import Testing
+
+@testable import MocraBrokers
 
 /// Credentials, TLS and invalid settings.
 struct BrokerSecurityTests {

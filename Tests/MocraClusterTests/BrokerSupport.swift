@@ -1,8 +1,9 @@
 import Foundation
-import MocraCluster
 import MocraEngine
 import TestSupport
 import Testing
+
+@testable import MocraBrokers
 
 /// The brokers that the contract suite runs against.
 enum BrokerUnderTest: Sendable, CaseIterable {

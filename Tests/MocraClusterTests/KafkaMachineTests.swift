@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import MocraCluster
+@testable import MocraBrokers
 
 struct KafkaMachineTests {
     /// Owners follow each other at random points, and pass on nothing but the committed offset and metadata.

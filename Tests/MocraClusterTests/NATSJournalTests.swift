@@ -2,7 +2,7 @@ import MocraEngine
 import TestSupport
 import Testing
 
-@testable import MocraCluster
+@testable import MocraBrokers
 
 struct NATSJournalTests {
     @Test func recordsOfAnySizeAreReadInOrderAndInSeveralPieces() async throws {

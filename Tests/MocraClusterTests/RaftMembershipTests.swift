@@ -5,6 +5,7 @@ import MocraRaft
 import TestSupport
 import Testing
 
+@testable import MocraBackup
 @testable import MocraCluster
 
 @Suite(RaftFixture.Scope())

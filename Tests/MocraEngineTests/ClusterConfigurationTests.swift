@@ -1,6 +1,7 @@
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
 
 @Suite("Configuration of Raft, brokers and the cache")
@@ -8,6 +9,11 @@ struct ClusterConfigurationTests {
     private static let raft = "[raft]\naddr = \"127.0.0.1:7000\"\n"
     private static let kafka = "[channel_config.kafka]\nbrokers = \"a:9092\"\n"
     private static let nats = "[channel_config.nats]\nurl = \"nats://a:4222\"\n"
+
+    private struct Declared: SinkFactory {
+        var declaration: BrokerSinkDeclaration
+        func makeSink(for context: SinkContext) throws -> any Sink { throw CancellationError() }
+    }
 
     private func layers(_ toml: String, _ environment: [String: String] = [:]) throws -> ConfigurationLayers {
         var layers = ConfigurationLayers()
@@ -96,8 +102,10 @@ struct ClusterConfigurationTests {
                 topic = "other"
                 """)
         #expect(try layers.finish().channel.broker == nil && layers.sinks.count == 1)
-        let sinks = layers.brokerSinks
-        try #require(sinks.map(\.index) == [0, 2])
+        try #require(layers.configuredSinks.map(\.type) == ["kafka", "jsonl", "kafka"])
+        var linked = layers
+        linked.registry.replace(.broker(.kafka) { Declared(declaration: $0) })
+        let sinks = linked.configuredSinks.compactMap { ($0.factory as? Declared)?.declaration }
         #expect(sinks[0].kafka.username == "u" && sinks[0].kafka.properties.count == 2)
         #expect(try sinks[0].kafka.readPassword() == "own")
         #expect(sinks[1].kafka.brokers == ["b:9092"] && sinks[1].kafka.username == nil)

@@ -3,6 +3,8 @@
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
+@testable import MocraStore
 
 @Suite("Text as a person reads it")
 struct CollapsedTextTests {

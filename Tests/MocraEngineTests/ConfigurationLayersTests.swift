@@ -5,6 +5,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
 
 @Suite("Configuration from its sources")

@@ -5,6 +5,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
 
 @Suite("Cron expressions beside croniter")

@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
 
 @Suite("Declared modules, hostile pages and wrong ways", .timeLimit(.minutes(5)))

@@ -3,6 +3,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraBackup
 @testable import MocraEngine
 
 @Suite("Engine: partitions and shards", .timeLimit(.minutes(10)))

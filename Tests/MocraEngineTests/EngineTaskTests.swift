@@ -2,6 +2,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
 
 private struct Member: Spider {

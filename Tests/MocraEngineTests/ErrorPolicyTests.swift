@@ -4,6 +4,7 @@ import MocraFastPath
 import Testing
 
 @testable import MocraEngine
+@testable import MocraModel
 
 /// A line of the table as people read it.
 private struct Line: Sendable, CustomTestStringConvertible {

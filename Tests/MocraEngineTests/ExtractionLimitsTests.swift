@@ -2,7 +2,9 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
+@testable import MocraExtraction
 
 @Suite struct ExtractionLimitsTests {
     @Test("Only the default page limit is reported", arguments: ["", ", max = 10000"])

@@ -4,6 +4,7 @@ import MocraFastPath
 import Testing
 
 @testable import MocraEngine
+@testable import MocraModel
 
 @Suite("Retries")
 struct FrontierRetryTests {

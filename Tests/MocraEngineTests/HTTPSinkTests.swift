@@ -8,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 /// Batches by key, as a receiver has them that drops repeats.
 private func taken(_ requests: [RecordedRequest]) throws -> [String: [String]] {

@@ -2,7 +2,9 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import MocraBackup
 @testable import MocraEngine
+@testable import MocraStore
 
 /// A node directory whose migration was killed while RocksDB created the shared store.
 struct InterruptedMigrationTests {

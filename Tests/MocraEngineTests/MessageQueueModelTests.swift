@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import BenchQueues
 @testable import MocraEngine
 
 /// What is known of each message from outside.

@@ -2,6 +2,7 @@ import MocraFastPath
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
 
 @Suite struct PageLinksTests {
     private static let bases = [

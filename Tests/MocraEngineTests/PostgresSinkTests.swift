@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 private struct Words: JSONRepresentable {
     var n: Int

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSupport
 
 @Suite struct ProcessorCountTests {
     static let quotas: [(String, [String: String], Int)] = [

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraModel
 
 @Suite("Proxy pool", .timeLimit(.minutes(2)))
 struct ProxyPoolTests {

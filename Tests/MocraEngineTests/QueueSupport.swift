@@ -3,6 +3,7 @@
 import MocraFastPath
 import TestSupport
 
+@testable import BenchQueues
 @testable import MocraEngine
 
 /// Time that passes when a test says so.

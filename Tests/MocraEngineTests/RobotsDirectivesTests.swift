@@ -5,6 +5,8 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
+@testable import MocraModel
 
 /// `noindex`, `nofollow`, and the moment behind `unavailable_after` in seconds since 1970.
 private func directives(_ noindex: Bool, _ nofollow: Bool, _ seconds: Int64? = nil) -> RobotsDirectives {

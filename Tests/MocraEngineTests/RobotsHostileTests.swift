@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
 
 @Suite("robots.txt files that are none")
 struct RobotsHostileTests {

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraModel
 
 private func seedFile(_ urls: [String], in directory: String? = nil) throws -> SeedFile {
     let writer = try SeedFileWriter(directory: directory)

@@ -2,6 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import MocraBackup
 @testable import MocraEngine
 
 @Suite("The shared cache")

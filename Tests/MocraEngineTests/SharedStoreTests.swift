@@ -3,6 +3,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraStore
 
 @Suite("The store that runs share")
 struct SharedStoreTests {

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 @Suite("CSV escaping and sink resumption")
 struct SinkResumptionTests {

@@ -3,6 +3,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 @Suite("Sinks: tables")
 struct SinksCSVTableTests {

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 /// One form of an output.
 struct OutputForm: Sendable, CustomTestStringConvertible {

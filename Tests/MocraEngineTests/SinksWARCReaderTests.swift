@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 @Suite("Sinks: reading archives", .timeLimit(.minutes(5)))
 struct SinksWARCReaderTests {

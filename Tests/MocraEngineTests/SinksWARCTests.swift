@@ -6,6 +6,8 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraModel
+@testable import MocraSinks
 
 @Suite("Sinks: archives", .timeLimit(.minutes(5)))
 struct SinksWARCTests {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
 
 @Suite(
     "Sitemap files", .enabled(if: TestData.directory("sitemaps") != nil, "the sitemap test data is absent"))

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import MocraEngine
+@testable import MocraExtraction
 
 @Suite("Sitemap parser")
 struct SitemapParserTests {

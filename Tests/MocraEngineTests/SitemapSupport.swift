@@ -1,6 +1,7 @@
 // Drives the sitemap parser with a body in pieces. Must not know what a test expects.
 
 @testable import MocraEngine
+@testable import MocraExtraction
 
 /// What came of a sitemap.
 struct ReadSitemap: Equatable {

@@ -4,6 +4,7 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import BenchQueues
 @testable import MocraEngine
 
 @Suite("Message queues on the disk", .timeLimit(.minutes(5)))

@@ -4,7 +4,10 @@ import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraConfiguration
 @testable import MocraEngine
+@testable import MocraModel
+@testable import MocraSinks
 
 private func textFile(_ text: String, _ name: String = "list.txt") throws -> TextFile {
     try TextFile(Array(text.utf8), name: name)

@@ -2,6 +2,7 @@
 import Testing
 
 @testable import MocraEngine
+@testable import MocraSinks
 
 @Suite("Sinks: index keys")
 struct WARCIndexKeyTests {

@@ -1,7 +1,8 @@
-import MocraCluster
 import MocraEngine
 import TestSupport
 import Testing
+
+@testable import MocraBrokers
 
 struct BrokerSinkTests {
     private func items(in topic: String, of broker: any Broker) async throws -> [BrokerRecord] {

@@ -68,7 +68,7 @@ final class TestNode: Sendable {
     /// Starts a node whose file is `text`, with an API on a free port.
     init(
         _ text: String, in folder: TemporaryDirectory, environment: [String: String] = [:], tls: TLS? = nil,
-        waitsForWarmup: Bool = true, linked: [NodeModule] = []
+        waitsForWarmup: Bool = true, linked: [NodeModule] = [], registry: ComponentRegistry = .init()
     ) async throws {
         self.folder = folder
         scheme = tls == nil ? "http" : "https"
@@ -97,6 +97,7 @@ final class TestNode: Sendable {
         self.file = file
         @Sendable func read() throws -> (ConfigurationLayers, [NodeModule]) {
             var layers = ConfigurationLayers()
+            layers.registry = registry
             layers.read(file: file)
             layers.read(environment: environment)
             return (layers, try DeclaredModule.read(path: file).map { NodeModule($0) } + linked)

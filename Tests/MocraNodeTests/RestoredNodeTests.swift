@@ -3,6 +3,7 @@ import Foundation
 import TestSupport
 import Testing
 
+@testable import MocraBackup
 @testable import MocraEngine
 @testable import MocraNode
 

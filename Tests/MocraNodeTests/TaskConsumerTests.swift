@@ -1,9 +1,9 @@
-import MocraCluster
 import MocraEngine
 import MocraFastPath
 import TestSupport
 import Testing
 
+@testable import MocraBrokers
 @testable import MocraNode
 
 @Suite("Task consumer")

@@ -1,8 +1,9 @@
-import MocraCluster
 import MocraEngine
 import MocraNode
 import TestSupport
 import Testing
+
+@testable import MocraBrokers
 
 /// Tests/Queues has the tests that need only the binary.
 @Suite("Tasks for a Swift module")

@@ -1,6 +1,5 @@
 // Who may know whom: modules imported in Swift, headers included in C, and io_uring's calls.
-// Arrows point down only: mocra, mocra-bench → MocraNode → MocraCluster → MocraEngine →
-// MocraFastPath → CMocraIO. MocraRaft imports none of them.
+// Dependencies point downwards only, in the order of docs/ARCHITECTURE.md.
 
 /// One rule about an import: in the files under `within`, `module` is for the files under `only` alone.
 struct ImportRule {
@@ -19,7 +18,21 @@ enum ArrowChecks {
 
     private static let observing = ["Sources/MocraFastPathObservability"]
     private static let aboveCluster = ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]
-    private static let aboveEngine = ["Sources/MocraCluster"] + aboveCluster
+    private static let commands = ["Sources/mocra", "Sources/mocra-mini"]
+    private static let aboveEngine =
+        ["Sources/MocraCluster", "Sources/MocraBackup", "Sources/MocraCrawlCommand"] + aboveCluster
+    /// The engine and its layers, lowest first. Each may import only those before it.
+    private static let layers = [
+        "MocraSupport", "MocraStore", "MocraExtraction", "MocraModel", "MocraSinks", "MocraConfiguration",
+        "MocraEngine",
+    ]
+
+    /// Everything above a layer may import it.
+    private static let layerImports: [ImportRule] = layers.dropLast().enumerated().map { index, layer in
+        let higher = layers[(index + 1)...].map { "Sources/" + $0 }
+        return ImportRule(
+            module: layer, within: ["Sources"], only: higher + ["Sources/MocraBrokers"] + aboveEngine)
+    }
 
     /// Each module, and the only folders that may import it. `TestSupport` and the tests of a layer may reach
     /// what that layer reaches.
@@ -33,21 +46,21 @@ enum ArrowChecks {
             module: "CPSL", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/URL"]),
         ImportRule(
             module: "CMocraHTML", within: ["Sources", "Tests"],
-            only: ["Sources/MocraEngine/Extraction", "Tests/CMocraHTMLTests"]),
+            only: ["Sources/MocraExtraction", "Tests/CMocraHTMLTests"]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
-            only: ["Sources/MocraEngine/Extraction", "Tests/CMocraJSONTests"]),
+            only: ["Sources/MocraExtraction", "Tests/CMocraJSONTests"]),
         ImportRule(
-            module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Extraction"]),
+            module: "CPCRE2", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(
-            module: "CMocraXML", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Extraction"]),
+            module: "CMocraXML", within: ["Sources", "Tests"], only: ["Sources/MocraExtraction"]),
         ImportRule(module: "CLibXML2", within: ["Sources", "Tests"], only: []),
-        ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Store"]),
+        ImportRule(module: "CRocksDB", within: ["Sources", "Tests"], only: ["Sources/MocraStore"]),
         ImportRule(
-            module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraEngine/Sinks/Postgres"]),
+            module: "CLibPQ", within: ["Sources", "Tests"], only: ["Sources/MocraSinks/Postgres"]),
         ImportRule(
             module: "CLibArchive", within: ["Sources", "Tests"],
-            only: ["Sources/MocraEngine/Backup"]),
+            only: ["Sources/MocraBackup"]),
         ImportRule(
             module: "CMocraDashboard", within: ["Sources", "Tests"], only: ["Sources/MocraNode/Dashboard"]),
         ImportRule(module: "CLibURing", within: ["Sources", "Tests"], only: []),
@@ -68,8 +81,8 @@ enum ArrowChecks {
         ImportRule(
             module: "NIO*", within: ["Sources"],
             only: ["Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft"]),
-        ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraCluster/Kafka"]),
-        ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraCluster/NATS"]),
+        ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraBrokers/Kafka"]),
+        ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraBrokers/NATS"]),
         ImportRule(module: "MocraRaft", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraCluster", within: ["Sources"], only: aboveCluster),
         ImportRule(module: "HummingbirdCore", within: ["Sources", "Tests"], only: ["Sources/MocraNode"]),
@@ -81,15 +94,18 @@ enum ArrowChecks {
             ]),
         ImportRule(
             module: "ArgumentParser", within: ["Sources", "Tests"],
-            only: ["Sources/mocra", "Sources/mocra-bench"]),
+            only: commands + ["Sources/mocra-bench", "Sources/MocraCrawlCommand"]),
         ImportRule(module: "MocraEngine", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/mocra"]),
-        ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/mocra"]),
+        ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),
+        ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
+        ImportRule(module: "MocraCrawlCommand", within: ["Sources"], only: commands),
+        ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/MocraCrawlCommand"]),
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
             only: [
-                "Sources/MocraEngine", "Sources/MocraFastPathObservability", "Sources/MocraFastPathTesting",
-            ] + aboveEngine),
+                "Sources/MocraBrokers", "Sources/MocraFastPathObservability", "Sources/MocraFastPathTesting",
+            ] + layers.map { "Sources/" + $0 } + aboveEngine),
         // What a service may have of its own; the fast path itself brings the types of HTTP alone.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],
@@ -103,33 +119,40 @@ enum ArrowChecks {
 
     /// Each header of a system library, and the only C files that may include it.
     static let includes: [(header: String, only: [String])] = [
-        ("liburing", ["Sources/CMocraIO/ring.c", "Sources/CLibURing/shim.h"]),
+        ("liburing", ["Sources/CMocraIO/ring.c", "Sources/System/CLibURing/shim.h"]),
         ("linux/io_uring", ["Sources/CMocraIO/ring.c"]),
         (
             "openssl/",
             [
                 "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c",
-                "Sources/CMocraIO/tls_private.h", "Sources/COpenSSL/shim.h", "Tests/CTLSPeer/tls_peer.c",
+                "Sources/CMocraIO/tls_private.h", "Sources/System/COpenSSL/shim.h",
+                "Tests/CTLSPeer/tls_peer.c",
             ]
         ),
-        ("ares", ["Sources/CMocraIO/dns_query.c", "Sources/CCares/shim.h"]),
-        ("nghttp2", ["Sources/CMocraIO/http2.h", "Sources/CNghttp2/shim.h", "perf/peers/raft_client.c"]),
-        ("zlib", ["Sources/CMocraIO/decode_zlib.c", "Sources/CZlib/shim.h", "Tests/Fuzz/decode_fuzzer.c"]),
-        ("brotli/", ["Sources/CMocraIO/decode_brotli.c", "Sources/CBrotli/shim.h"]),
-        ("zstd", ["Sources/CMocraIO/decode_zstd.c", "Sources/CZstd/shim.h"]),
+        ("ares", ["Sources/CMocraIO/dns_query.c", "Sources/System/CCares/shim.h"]),
+        (
+            "nghttp2",
+            ["Sources/CMocraIO/http2.h", "Sources/System/CNghttp2/shim.h", "perf/peers/raft_client.c"]
+        ),
+        (
+            "zlib",
+            ["Sources/CMocraIO/decode_zlib.c", "Sources/System/CZlib/shim.h", "Tests/Fuzz/decode_fuzzer.c"]
+        ),
+        ("brotli/", ["Sources/CMocraIO/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
+        ("zstd", ["Sources/CMocraIO/decode_zstd.c", "Sources/System/CZstd/shim.h"]),
         (
             "libdeflate",
             [
-                "Sources/CMocraIO/decode_deflate.c", "Sources/CDeflate/shim.h",
+                "Sources/CMocraIO/decode_deflate.c", "Sources/System/CDeflate/shim.h",
                 "Tests/Fuzz/decode_fuzzer.c",
             ]
         ),
-        ("xxhash", ["Sources/CXXHash/shim.h"]),
-        ("libpsl", ["Sources/CPSL/shim.h"]),
-        ("pcre2", ["Sources/CPCRE2/shim.h"]),
+        ("xxhash", ["Sources/System/CXXHash/shim.h"]),
+        ("libpsl", ["Sources/System/CPSL/shim.h"]),
+        ("pcre2", ["Sources/System/CPCRE2/shim.h"]),
         ("libxml/", ["Sources/CMocraXML/xpath.c", "perf/peers/libxml_links.c"]),
-        ("libpq", ["Sources/CLibPQ/shim.h"]),
-        ("archive", ["Sources/CLibArchive/shim.h"]),
+        ("libpq", ["Sources/System/CLibPQ/shim.h"]),
+        ("archive", ["Sources/System/CLibArchive/shim.h"]),
     ]
 
     static func check(_ source: SourceText) -> [Violation] {
@@ -143,7 +166,7 @@ enum ArrowChecks {
     static func swiftImports(_ source: SourceText) -> [Violation] {
         source.violations(rule, in: source.code) { line in
             guard let module = importedModule(line) else { return nil }
-            for rule in imports where rule.covers(module) {
+            for rule in imports + layerImports where rule.covers(module) {
                 guard rule.within.contains(where: source.isIn), !rule.only.contains(where: source.isIn) else {
                     continue
                 }

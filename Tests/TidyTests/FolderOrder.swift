@@ -6,20 +6,16 @@ enum FolderOrder {
 
     /// "." stands for the files directly in the target.
     static let folders = [
-        "Support", "Store", "Extraction", "Robots", "Sitemaps", "HTTP", "Model", "TextFiles", "Sessions",
-        "Proxies", "Retry", "Frontier", "Sinks", "Configuration", "Cache", "Telemetry", "Fetching", "Module",
-        "Cron", "Declared", "Queue", "DeadLetter", "Journal", "RunState", "Runtime", ".", "Scheduling",
-        "Backup", "Testing",
+        "Support", "Frontier", "Cache", "Telemetry", "Fetching", "Module", "Declared", "DeadLetter",
+        "Journal",
+        "RunState", "Runtime", ".", "Scheduling", "Testing",
     ]
 
     /// The upward references that remain, as "File: Type". Do not add to this list.
     static let exceptions: Set = [
-        "ArchivedPage: WARCRecord", "CompiledModule: OpenJoin", "CompiledModule: StoredTask",
-        "EngineConfiguration: Engine", "HTTPSink: Engine", "WARCFiles: Engine", "CrawlEvent: Approval",
-        "DurationHistogram: PhaseTimes", "FileValue: ConfigurationKey",
-        "ProxyPool: LaneWatch", "ResponseCache: EngineError", "RunCounters: FetchRecord",
-        "RunCounters: StoredCounts", "RunCounters: Tally",
-        "SiteSitemaps: FetchRecord", "TaskStart: StoredTask",
+        "CompiledModule: OpenJoin", "CompiledModule: StoredTask", "CrawlEvent: Approval",
+        "ResponseCache: EngineError", "RunCounters: FetchRecord", "RunCounters: StoredCounts",
+        "RunCounters: Tally", "SiteSitemaps: FetchRecord", "TaskStart: StoredTask",
     ]
 
     private static let keywords: Set = [

@@ -22,7 +22,7 @@ enum HygieneChecks {
         guard source.name == "Package.swift" else { return [] }
         return source.violations("unsafe flags", in: source.code) { line in
             line.identifiers.contains { $0.name == "unsafeFlags" }
-                ? "SwiftPM refuses such a package as a dependency" : nil
+                ? "embedders get these flags too: say why they are needed" : nil
         }
     }
 

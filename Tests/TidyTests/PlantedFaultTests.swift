@@ -51,13 +51,15 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted("Sources/MocraFastPathObservability/A.swift", "import NIOCore", "arrow"),
         Planted("Sources/MocraFastPathObservability/A.swift", "import MocraFastPathTesting", "arrow"),
         Planted("Sources/MocraDemoSite/Site.swift", "import MocraEngine", "arrow"),
+        Planted("Sources/MocraStore/Store.swift", "import MocraSinks", "arrow"),
+        Planted("Sources/MocraEngine/Engine.swift", "import MocraBackup", "arrow"),
         Planted("Sources/mocra/Crawl.swift", "import CMocraIO", "arrow"),
         Planted("Tests/MocraEngineTests/A.swift", "import CMocraIO", "arrow"),
         Planted("Tests/MocraEngineTests/A.swift", "import NIOCore", "arrow"),
         Planted(engine, "import MocraFastPath"),
         Planted(engine, "// import CMocraIO"),
         Planted(engine, "let text = \"import CMocraIO\""),
-        Planted("Sources/MocraEngine/Extraction/Page.swift", "import CMocraHTML"),
+        Planted("Sources/MocraExtraction/Page.swift", "import CMocraHTML"),
         Planted("Sources/MocraFastPath/IO/RingLoop.swift", "internal import CMocraIO"),
         Planted("Sources/MocraFastPath/URL/Fingerprint.swift", "import CXXHash"),
         Planted("Sources/MocraFastPath/Envelope/Zstandard.swift", "import CZstd"),
@@ -86,7 +88,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
         Planted("Sources/CMocraIO/tls.c", "#include <openssl/ssl.h>"),
         Planted("Sources/CMocraIO/dns_query.c", "#include <ares.h>"),
         Planted("Sources/CMocraIO/decode_zlib.c", "#include <zlib.h>"),
-        Planted("Sources/CLibURing/shim.h", "#include <liburing.h>"),
+        Planted("Sources/System/CLibURing/shim.h", "#include <liburing.h>"),
     ])
     func systemLibrariesHaveOneFile(_ planted: Planted) {
         #expect(rules(planted) == planted.rules)

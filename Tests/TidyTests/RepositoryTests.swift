@@ -21,9 +21,9 @@ import Testing
 
     @Test func upwardReferenceIsFound() {
         let low = SourceText(
-            path: FolderOrder.root + "Store/Low.swift", text: "struct Low { let high: High }\n")
+            path: FolderOrder.root + "Frontier/Low.swift", text: "struct Low { let high: High }\n")
         let high = SourceText(
-            path: FolderOrder.root + "Sinks/High.swift", text: "struct High { let low: Low }\n")
+            path: FolderOrder.root + "Runtime/High.swift", text: "struct High { let low: Low }\n")
         #expect(FolderOrder.check([low, high], exceptions: []).map(\.path) == [low.path])
         #expect(FolderOrder.check([low, high], exceptions: ["Low: High"]).isEmpty)
         #expect(FolderOrder.check([high], exceptions: ["Low: High"]).count == 1)

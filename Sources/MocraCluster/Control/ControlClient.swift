@@ -13,16 +13,24 @@ package struct ControlClient: Sendable {
     /// Returns once the local replica has applied the command.
     @discardableResult
     package func send(_ command: ControlCommand) async throws(ClusterError) -> ControlResult {
-        try ControlCodec.decode(try await propose(.control, ControlCodec.json(command)))
+        if command.version > CommandVersion.initial {
+            let members = raft.status.members.map(\.id)
+            guard replica.read({ $0.permits(command, members: members) }) else {
+                throw .configuration(
+                    "this needs command version \(command.version): finish upgrading the cluster's nodes")
+            }
+        }
+        return try ControlCodec.decode(
+            try await propose(.control, ControlCodec.json(command), version: command.version))
     }
 
     private func propose(
-        _ kind: ControlCodec.Entry.Kind, _ payload: [UInt8]
+        _ kind: ControlCodec.Entry.Kind, _ payload: [UInt8], version: UInt8 = CommandVersion.initial
     ) async throws(ClusterError) -> [UInt8] {
         let status = raft.status
         let entry = ControlCodec.Entry(
             kind: kind, timeMs: replica.timestampMs(term: status.term), term: status.term,
-            generation: status.generation, payload: payload)
+            generation: status.generation, payload: payload, version: version)
         return try await raft.propose(ControlCodec.bytes(of: entry))
     }
 }

@@ -7,9 +7,9 @@ import MocraEngine
 /// entry     version (1 byte), kind (1), cluster time in ms (8), term (8), generation (8), payload
 /// snapshot  version (1 byte), length of the JSON (8), ControlMachine as JSON, CacheMachine
 /// ```
+///
+/// The version is the oldest `CommandVersion` that can read the entry or snapshot.
 enum ControlCodec {
-    static let version: UInt8 = 1
-
     struct Entry: Equatable {
         enum Kind: UInt8 {
             /// A `ControlCommand` as JSON.
@@ -24,10 +24,11 @@ enum ControlCodec {
         var term: UInt64
         var generation: UInt64
         var payload: [UInt8]
+        var version: UInt8 = CommandVersion.initial
     }
 
     static func bytes(of entry: Entry) -> [UInt8] {
-        [version, entry.kind.rawValue] + bytes(of: UInt64(entry.timeMs)) + bytes(of: entry.term)
+        [entry.version, entry.kind.rawValue] + bytes(of: UInt64(entry.timeMs)) + bytes(of: entry.term)
             + bytes(of: entry.generation)
             + entry.payload
     }
@@ -41,12 +42,12 @@ enum ControlCodec {
         return Entry(
             kind: kind, timeMs: Int64(timeMs), term: number(bytes[10..<18]),
             generation: number(bytes[18..<26]),
-            payload: Array(bytes[26...]))
+            payload: Array(bytes[26...]), version: bytes[0])
     }
 
     static func snapshot(_ control: ControlMachine, _ cache: CacheMachine) -> [UInt8] {
         let json = json(control)
-        return [version] + bytes(of: UInt64(json.count)) + json + cache.bytes
+        return [control.commandVersion] + bytes(of: UInt64(json.count)) + json + cache.bytes
     }
 
     static func state(from bytes: [UInt8]) throws(ClusterError) -> (ControlMachine, CacheMachine) {
@@ -79,10 +80,10 @@ enum ControlCodec {
 
     private static func checkVersion(_ bytes: [UInt8]) throws(ClusterError) {
         guard let found = bytes.first else { throw malformed }
-        guard found == version else {
+        guard CommandVersion.initial...CommandVersion.supported ~= found else {
             throw .storage(
-                "the Raft log has control state of version \(found), but this mocra supports \(version):"
-                    + " upgrade mocra on this node")
+                "the Raft log has control state of version \(found), but this mocra supports"
+                    + " \(CommandVersion.supported): upgrade mocra on this node")
         }
     }
 

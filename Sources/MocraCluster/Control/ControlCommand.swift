@@ -30,6 +30,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case reopen(run: String)
     /// Corrects the count of a sharded run, which has no coordinator to do so unless it is active.
     case removedLetters(run: String, count: Int)
+    /// Lets the cluster use what a newer `CommandVersion` introduced. Older builds can no longer be members.
+    case raiseVersion(to: UInt8)
 }
 
 /// What a command did.

@@ -30,6 +30,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     /// The latest Raft term in the log. Members restart their estimates of cluster time when it changes.
     private(set) var clockTerm: UInt64 = 0
     private var grants: UInt64 = 0
+    /// Nil at the initial version, whose snapshots lack this key.
+    private var raisedVersion: UInt8?
 
     package init() {}
 
@@ -104,11 +106,17 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             guard var run = runs[id], run.phase != .active else { return .stale }
             run.removedLetters = (run.removedLetters ?? 0) + count
             runs.put(run)
+        case .raiseVersion(let version):
+            guard version > commandVersion else { return .stale }
+            raisedVersion = version
         }
         return .done
     }
 
     // MARK: Queries
+
+    /// The `CommandVersion` that the cluster uses.
+    package var commandVersion: UInt8 { raisedVersion ?? CommandVersion.initial }
 
     /// A module's newest version among live nodes, or else among all. The latest profile breaks a tie.
     package func module(_ name: String, version: Int = 0) -> ControlNode.Module? {

@@ -26,9 +26,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package var retentionMs: Int64 = 2_592_000_000
         /// `raft.shards`. Nil for a node that takes no shards.
         package var shards: Int?
-        /// The newest command version that the node can apply. A release that adds commands must check this
-        /// on every member before it proposes them.
-        package var commandVersion = ControlCodec.version
+        /// The newest `CommandVersion` that the node understands and is configured to allow.
+        package var commandVersion = CommandVersion.supported
 
         package init(name: String) { self.name = name }
     }

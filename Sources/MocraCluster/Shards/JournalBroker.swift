@@ -1,12 +1,5 @@
+package import MocraBrokers
 package import MocraEngine
-
-/// A broker's storage for the journals of a cluster's shards. Its calls block.
-protocol JournalTopics: Sendable {
-    /// Validates a shard's partition or stream. Returns it with warnings for the operator.
-    func open(shard: Int, creates: Bool) throws(BrokerError) -> (log: any JournalLog, warnings: [String])
-
-    func close()
-}
 
 /// Opens the journals of shards. It has connections of its own, so that tasks and items never delay a commit.
 package struct JournalBroker: Sendable {
@@ -17,14 +10,11 @@ package struct JournalBroker: Sendable {
 
     /// Nil without a broker. Does not wait for the network.
     package init?(_ configuration: EngineConfiguration, name: String) throws(BrokerError) {
-        let (channel, topic) = (configuration.channel, "\(name).journal")
-        switch channel.broker {
-        case .kafka:
-            topics = try KafkaJournals(
-                channel.kafka, topic: topic, shards: configuration.raft.shards, timeoutMs: Self.timeoutMs)
-        case .nats: topics = NATSJournals(channel.nats, topic: topic, timeoutMs: Self.timeoutMs)
-        case nil: return nil
-        }
+        guard
+            let topics = try Brokers.journals(
+                configuration, topic: "\(name).journal", timeoutMs: Self.timeoutMs)
+        else { return nil }
+        self.topics = topics
     }
 
     /// Blocks. A journal that has had records is never created again.
@@ -46,18 +36,4 @@ package struct JournalBroker: Sendable {
 
     /// Blocks.
     package func close() { topics.close() }
-}
-
-extension JournalError {
-    static func translating<Value>(_ body: () throws(BrokerError) -> Value) throws(JournalError) -> Value {
-        do throws(BrokerError) {
-            return try body()
-        } catch .missingTopic(let reason) {
-            // Without the advice to create the topic, since an empty one does not help.
-            let cause = reason.prefix { $0 != ";" }
-            throw .damaged("the journal was deleted, or the broker cannot find it (\(cause))")
-        } catch {
-            throw .unavailable("\(error)")
-        }
-    }
 }

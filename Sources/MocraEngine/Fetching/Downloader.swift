@@ -80,3 +80,9 @@ extension DownloadLane {
     /// Nil: such a downloader has no addresses.
     public func address(of url: WebURL) async -> InternetAddress? { nil }
 }
+
+/// A lane that can apply the address policy to a URL without fetching it.
+protocol AddressCheckingLane {
+    /// Throws what a fetch would throw if the host does not resolve, or the policy forbids its address.
+    func checkAddress(for request: FetchRequest) async throws(FetchError)
+}

@@ -71,3 +71,9 @@ public final class RingLane: DownloadLane {
         Download(try await loop.fetch(request, requested: requested))
     }
 }
+
+extension RingLane: AddressCheckingLane {
+    func checkAddress(for request: FetchRequest) async throws(FetchError) {
+        try await loop.checkAddressPolicy(for: request)
+    }
+}

@@ -18,7 +18,7 @@ package final class ShardStore: RunStoreHost {
     /// Three times the rows of a short URL. A journal with less per URL is not worth a snapshot.
     private static let compactBytesPerURL: Int = 384
 
-    let rows: any Store
+    package let rows: any Store
     private let journal: ShardJournal
     private let thread: GroupCommitter
     private let writer: StoreWriter
@@ -167,9 +167,9 @@ package final class ShardStore: RunStoreHost {
 
     // MARK: RunStoreHost
 
-    func committer(_ thread: Int) -> GroupCommitter? { self.thread }
+    package func committer(_ thread: Int) -> GroupCommitter? { self.thread }
 
-    func numberKey(_ id: String) -> [UInt8] { journal.keys.lowerBound + Array("run/\(id)".utf8) }
+    package func numberKey(_ id: String) -> [UInt8] { journal.keys.lowerBound + Array("run/\(id)".utf8) }
 
-    func release() {}
+    package func release() {}
 }

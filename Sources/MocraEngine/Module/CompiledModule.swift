@@ -92,7 +92,7 @@ extension ModuleParts {
 }
 
 /// A registered module.
-struct CompiledModule: Sendable {
+package struct CompiledModule: Sendable {
     let name: String
     let version: Int
     private(set) var scope: CrawlScope

@@ -6,13 +6,13 @@ import MocraFastPath
 /// meta row "absent/" | shard (1 byte):
 ///   queued URLs | SHA-256 of the export (bytes) | 1 once an import has begun, else 0
 /// ```
-struct AbsentShards: Sendable {
-    struct Entry: Sendable {
-        var queued: Int
-        var checksum: [UInt8]
-        var isImporting = false
+package struct AbsentShards: Sendable {
+    package struct Entry: Sendable {
+        package var queued: Int
+        package var checksum: [UInt8]
+        package var isImporting = false
 
-        init(queued: Int, checksum: [UInt8]) { (self.queued, self.checksum) = (queued, checksum) }
+        package init(queued: Int, checksum: [UInt8]) { (self.queued, self.checksum) = (queued, checksum) }
 
         init(_ bytes: RawSpan) throws(RowError) {
             var reader = RowReader(bytes)
@@ -22,7 +22,7 @@ struct AbsentShards: Sendable {
             guard queued < 1 << 48 else { throw RowError(reason: "count out of range", offset: 0) }
         }
 
-        var bytes: [UInt8] {
+        package var bytes: [UInt8] {
             var writer = RowWriter()
             writer.number(queued)
             writer.blob(checksum)
@@ -31,12 +31,12 @@ struct AbsentShards: Sendable {
         }
     }
 
-    static let warningCode = "shard_absent"
+    package static let warningCode = "shard_absent"
     private static let prefix = "absent"
 
-    let entries: [UInt8: Entry]
+    package let entries: [UInt8: Entry]
 
-    static func key(_ shard: UInt8) -> [UInt8] { Array("\(prefix)/".utf8) + [shard] }
+    package static func key(_ shard: UInt8) -> [UInt8] { Array("\(prefix)/".utf8) + [shard] }
 
     static func isKey(_ key: [UInt8]) -> Bool { key.starts(with: "\(prefix)/".utf8) }
 

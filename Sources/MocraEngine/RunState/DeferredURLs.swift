@@ -5,8 +5,8 @@ import MocraFastPath
 /// ```
 /// meta row "deferred/" | frontier key: the frontier row
 /// ```
-struct DeferredURLs {
-    static let prefix = "deferred"
+package struct DeferredURLs {
+    package static let prefix = "deferred"
     /// Rows that are queued in one batch.
     private static let batchMax = 1_000
 

@@ -3,7 +3,7 @@ import MocraFastPath
 /// Reads and writes table `frontier`, one queued URL at a time, whichever way its rows group them.
 ///
 /// Reads of a single URL include the batch that is not written yet; scans do not.
-struct FrontierTable {
+package struct FrontierTable {
     /// A segment that more URLs may join, and what they must have in common with its first.
     private final class Open {
         let key: FrontierKey
@@ -35,7 +35,7 @@ struct FrontierTable {
     private var recentBytes = 0
     private var generation: UInt64 = 0
 
-    init(_ store: any Store, _ layout: KeyLayout) {
+    package init(_ store: any Store, _ layout: KeyLayout) {
         self.store = store
         self.layout = layout
     }
@@ -120,7 +120,7 @@ struct FrontierTable {
 
     /// Visits the key and the `FrontierRow` bytes of each queued URL from `start` on, until `visit` returns
     /// false.
-    func scan(
+    package func scan(
         from start: FrontierKey, _ visit: (FrontierKey, RawSpan) throws(StoreError) -> Bool
     ) throws(StoreError) {
         let (firstKey, firstIndex) = locate(start)

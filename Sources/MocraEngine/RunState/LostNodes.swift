@@ -10,8 +10,8 @@ import MocraFastPath
 /// ```
 /// meta row "lost": the numbers of the nodes of which nothing waits any more
 /// ```
-struct LostNodes {
-    static let key = Array("lost".utf8)
+package struct LostNodes {
+    package static let key = Array("lost".utf8)
     /// Rows that are given up in one batch.
     private static let batchMax = 1_000
 

@@ -4,18 +4,18 @@
 import MocraFastPath
 
 /// The state of a run as it was found.
-struct RunOpening {
+package struct RunOpening {
     let store: any Store
-    let run: RunIdentifier
+    package let run: RunIdentifier
     /// Nothing was there before.
-    let isNew: Bool
+    package let isNew: Bool
     /// Version 0.1.0 began the run. It keeps that version's scope and URL normalisation.
     let hasLegacyDefaults: Bool
-    let layout: KeyLayout
+    package let layout: KeyLayout
     let counts: StoredCounts
     /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
     let merge: StoreBatch?
-    let absent: AbsentShards
+    package let absent: AbsentShards
     let modules: ModuleNumbers
     /// How far the sinks are.
     let outbox: Outbox.Position
@@ -36,7 +36,9 @@ struct RunOpening {
     ///
     /// - Parameter names: What sinks are called from now on; nil for looking.
     /// - Errors: `corrupt` for rows that cannot be read, or whose number is not the ledger's.
-    init(_ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil)
+    package init(
+        _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil
+    )
         throws(StoreError)
     {
         self.store = store

@@ -20,6 +20,7 @@ extension CrawlLane {
         let module = frontier.entry(id).payload.moduleIndex
         var isOwn = false
         while true {
+            preconditionIsolated()
             switch await context.sessions.logins.turn(module) {
             case .signedIn(let number): return LoginTurn(number: number, isOwn: isOwn)
             case .yours:

@@ -16,6 +16,7 @@ extension CrawlLane {
         pump()
         do {
             while let urls = try await feed.next() {
+                preconditionIsolated()
                 // The disk is nearly full. Only a closing lane cancels the sleep, and it is stopping then.
                 while context.storage.isPaused, !isStopping { try? await Task.sleep(for: .milliseconds(100)) }
                 if isStopping { return false }

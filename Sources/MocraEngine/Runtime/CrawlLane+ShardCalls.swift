@@ -89,6 +89,7 @@ extension CrawlLane {
     /// Repeats a call until the shard responds. Nil if this lane stops first.
     private func call(_ shard: Int, _ call: ShardCalls.Call, timeoutMs: Int) async -> ShardCalls.Reply? {
         while !isStopping, let shared = context.shardCalls {
+            preconditionIsolated()
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }
             await pauseBetweenCalls()
         }

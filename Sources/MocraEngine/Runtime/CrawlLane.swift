@@ -4,7 +4,7 @@ import MocraFastPath
 ///
 /// Workers take the next job from the frontier or the input queue, and hand its result to the commit path.
 /// There is no task per request and no lock: other lanes send messages.
-actor CrawlLane<Lane: DownloadLane> {
+@safe actor CrawlLane {
     /// What a worker does next.
     private enum Job {
         case generate(StepInput)
@@ -15,7 +15,7 @@ actor CrawlLane<Lane: DownloadLane> {
         case lookup(WebURL, host: Int)
     }
 
-    nonisolated let lane: Lane
+    nonisolated let lane: any DownloadLane
     nonisolated let pulse = LanePulse()
     let index: Int
     let context: RunContext
@@ -45,16 +45,18 @@ actor CrawlLane<Lane: DownloadLane> {
     var awaitedAddresses: [InternetAddress: Int] = [:]
     private(set) var isClosing = false
 
-    var deadlines: ModuleDeadlines<Lane>
+    var deadlines: ModuleDeadlines
     /// For the first host that becomes ready, or for a higher limit on workers.
-    private var hostAlarm: LaneAlarm<Lane>
+    private var hostAlarm: LaneAlarm
 
-    nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe lane.executor }
+    /// Stored, because every actor hop reads it.
+    nonisolated let unownedExecutor: UnownedSerialExecutor
 
-    init(_ lane: Lane, index: Int, context: RunContext) {
+    init(_ lane: any DownloadLane, index: Int, context: RunContext) {
         let commitPath = context.storage.makeCommitPath(lane: index, context)
         let (limits, politeness) = (context.limits, context.politeness)
         self.lane = lane
+        unsafe unownedExecutor = lane.executor
         self.index = index
         self.context = context
         self.commitPath = commitPath
@@ -159,6 +161,7 @@ actor CrawlLane<Lane: DownloadLane> {
 
     private func work(_ number: Int) async {
         while true {
+            preconditionIsolated()
             if let job = nextJob() {
                 // More than one thing may have become ready at once.
                 pump()

@@ -2,8 +2,15 @@ import MocraFastPath
 
 /// Chooses how a request is sent: by a named downloader, through a proxy from a pool, or directly.
 struct FetchRouter: Sendable {
+    /// A downloader that requests can name.
+    enum Route: Sendable {
+        /// From `Engine.use(_:named:)`. The address policy does not apply to it.
+        case function(FunctionDownloader.Answer)
+        case registered(any NamedDownloader)
+    }
+
     private let modules: [CompiledModule]
-    private let downloaders: [String: FunctionDownloader.Answer]
+    private let downloaders: [String: Route]
     /// For modules without a pool of their own.
     private let defaultPool: ProxyPool?
     private let usesProxies: Bool
@@ -11,7 +18,7 @@ struct FetchRouter: Sendable {
     private let timeoutMs: Int
 
     init(
-        _ modules: [CompiledModule], downloaders: [String: FunctionDownloader.Answer], proxies: ProxyPool?,
+        _ modules: [CompiledModule], downloaders: [String: Route], proxies: ProxyPool?,
         timeoutMs: Int
     ) {
         self.modules = modules
@@ -35,20 +42,42 @@ struct FetchRouter: Sendable {
     ///   - page: May name a downloader, or a session, which keeps its proxy.
     ///   - check: Called right before the request is sent, and may throw to prevent that.
     func fetch(
-        _ request: FetchRequest, for page: Request?, of module: Int?, on lane: some DownloadLane,
+        _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         try check()
-        if let name = page?.downloader {
-            guard let downloader = downloaders[name] else {
-                throw FetchError(
-                    kind: .config, code: "NO_DOWNLOADER",
-                    message: "no downloader is named \"\(name)\": register it with use(_:named:)",
-                    isRetryable: false)
-            }
-            requested?()
-            return try await FunctionLane.fetch(request, within: request.timeoutMs ?? timeoutMs, downloader)
+        guard let name = page?.downloader else {
+            return try await send(
+                request, for: page, of: module, on: lane, requested: requested, check: check)
         }
+        let answer: FunctionDownloader.Answer
+        switch downloaders[name] {
+        case nil:
+            throw FetchError(
+                kind: .config, code: "NO_DOWNLOADER",
+                message: "no downloader is named \"\(name)\": add it to the registry, or call use(_:named:)",
+                isRetryable: false)
+        case .function(let function): answer = function
+        case .registered(let downloader):
+            // A proxy resolves the host itself, and a lookup here would reveal the crawl.
+            if proxies(of: module) == nil || request.proxy != .asConfigured {
+                try await (lane as? any AddressCheckingLane)?.checkAddress(for: request)
+                try check()
+            }
+            let gateway = DownloaderGateway(self, lane, page: page, module: module, maySend: request.maySend)
+            let client = DownloaderClient { request throws(FetchError) in try await gateway.fetch(request) }
+            answer = { request throws(FetchError) in try await downloader.download(request, using: client) }
+        }
+        requested?()
+        return try await FunctionLane.fetch(request, within: request.timeoutMs ?? timeoutMs, answer)
+    }
+
+    /// As `fetch`, by the run's own client.
+    @inline(__always)
+    func send(
+        _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
+        requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
+    ) async throws(FetchError) -> Download {
         let cache = page?.responseCache ?? module.flatMap { modules[$0].responseCache }
         guard let pool = proxies(of: module), request.proxy == .asConfigured else {
             return try await lane.fetch(request, cache: cache, requested: requested)

@@ -1,14 +1,14 @@
 import MocraFastPath
 
 /// One timer on a lane's thread, for the earliest of the times that it was set to.
-struct LaneAlarm<Lane: DownloadLane> {
+struct LaneAlarm {
     /// Runs when the time has come. It must call `fired`.
     var action: @Sendable () -> Void = {}
 
-    private let lane: Lane
-    private var pending: (at: LoopInstant, handle: Lane.Alarm)?
+    private let lane: any DownloadLane
+    private var pending: (at: LoopInstant, handle: any Sendable)?
 
-    init(_ lane: Lane) { self.lane = lane }
+    init(_ lane: any DownloadLane) { self.lane = lane }
 
     var isSet: Bool { pending != nil }
 
@@ -21,6 +21,13 @@ struct LaneAlarm<Lane: DownloadLane> {
     mutating func fired() { pending = nil }
 
     mutating func cancel() {
-        if let pending = pending.take() { lane.cancelAlarm(pending.handle) }
+        if let pending = pending.take() { lane.cancel(erased: pending.handle) }
+    }
+}
+
+extension DownloadLane {
+    fileprivate func cancel(erased alarm: any Sendable) {
+        guard let alarm = alarm as? Alarm else { preconditionFailure("the alarm is another lane's") }
+        cancelAlarm(alarm)
     }
 }

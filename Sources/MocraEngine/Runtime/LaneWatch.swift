@@ -73,27 +73,12 @@ final class LaneWatch: Sendable {
         for tell in waiting { tell() }
     }
 
-    /// What `work` gives; nil when it takes longer.
-    static func result<Result: Sendable>(
-        withinMs ms: Int, _ work: @escaping @Sendable () async -> Result
-    ) async -> Result? {
-        await withCheckedContinuation { (continuation: CheckedContinuation<Result?, Never>) in
-            let answer = Answer(continuation)
-            Task { answer.give(await work()) }
-            Task {
-                // It is never cancelled.
-                try? await Task.sleep(for: .milliseconds(ms))
-                answer.give(nil)
-            }
-        }
-    }
-
     /// What `work` gives, which visits lanes; nil once one is stuck, for which it may wait for ever.
     func unlessStuck<Result: Sendable>(
         _ work: @escaping @Sendable () async -> Result
     ) async -> Result? {
         await withCheckedContinuation { (continuation: CheckedContinuation<Result?, Never>) in
-            let answer = Answer(continuation)
+            let answer = FirstResult(continuation)
             let number = state.withLock { state -> Int? in
                 guard !state.isStuck else { return nil }
                 state.waitingMade += 1
@@ -107,18 +92,5 @@ final class LaneWatch: Sendable {
                 answer.give(result)
             }
         }
-    }
-}
-
-/// A continuation that the first of several resumes.
-private final class Answer<Result: Sendable>: Sendable {
-    private let continuation: Mutex<CheckedContinuation<Result?, Never>?>
-
-    init(_ continuation: CheckedContinuation<Result?, Never>) {
-        self.continuation = Mutex(continuation)
-    }
-
-    func give(_ result: Result?) {
-        continuation.withLock { $0.take() }?.resume(returning: result)
     }
 }

@@ -97,7 +97,7 @@ package final class LoopPool: Sendable {
     package func statistics() async -> [Int: [LoopStatistics]?] {
         var all: [Int: [LoopStatistics]?] = [:]
         for (id, set) in state.withLock({ $0.entries.map { ($0.id, $0.set) } }) {
-            all[id] = .some(await LaneWatch.result(withinMs: 250) { await set.statistics() } ?? nil)
+            all[id] = .some(await TimeLimit.result(withinMs: 250) { await set.statistics() } ?? nil)
         }
         return all
     }
@@ -126,7 +126,7 @@ package final class LoopPool: Sendable {
         }
         for set in removed {
             // A response that a hung module still holds keeps its loop from ending.
-            _ = await LaneWatch.result(withinMs: 1_000) { await set.stop() }
+            _ = await TimeLimit.result(withinMs: 1_000) { await set.stop() }
         }
     }
 }

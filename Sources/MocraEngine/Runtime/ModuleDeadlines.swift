@@ -19,7 +19,7 @@ enum ModuleCall: Sendable {
 }
 
 /// Times the module calls of a lane's workers with one alarm, so that a hung module is noticed.
-struct ModuleDeadlines<Lane: DownloadLane> {
+struct ModuleDeadlines {
     /// How long a module has to react to its cancellation when the run ends.
     private static var closingTimeoutMs: Int { 5_000 }
 
@@ -27,10 +27,10 @@ struct ModuleDeadlines<Lane: DownloadLane> {
     /// Lets `LaneWatch` notice a module that keeps the alarm from firing.
     private let pulse: LanePulse
     private var calls = ModuleTurns<ModuleCall>()
-    private var alarm: LaneAlarm<Lane>
+    private var alarm: LaneAlarm
     private var isClosing = false
 
-    init(_ lane: Lane, timeoutMs: Int, pulse: LanePulse) {
+    init(_ lane: any DownloadLane, timeoutMs: Int, pulse: LanePulse) {
         self.timeoutMs = timeoutMs
         self.pulse = pulse
         alarm = LaneAlarm(lane)

@@ -36,7 +36,7 @@ struct ModuleHooks: Sendable {
     }
 
     private func failure(of body: @escaping @Sendable () async throws -> Void) async -> String? {
-        let reason = await LaneWatch.result(withinMs: timeoutMs) { () -> String in
+        let reason = await TimeLimit.result(withinMs: timeoutMs) { () -> String in
             do {
                 try await body()
                 return ""

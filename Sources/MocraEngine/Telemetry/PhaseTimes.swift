@@ -22,11 +22,7 @@ public struct PhaseTimes: Sendable, Equatable {
     }
 
     /// The upper bound of each bucket but the last, which has none. Units: microseconds.
-    public static let boundsUs = [
-        1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,
-        5_000_000,
-        10_000_000, 30_000_000,
-    ]
+    public static let boundsUs: [Int] = DurationHistogram.boundsUs
     private static let buckets = boundsUs.count + 1
 
     /// Of each phase its buckets, one phase behind the other.

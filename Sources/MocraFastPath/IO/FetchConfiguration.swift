@@ -68,7 +68,7 @@ public struct FetchConfiguration: Sendable, Equatable {
     /// coding was asked for or not.
     public var acceptEncoding = "gzip, deflate, br, zstd"
     /// `User-Agent` of every request that brings none.
-    public var userAgent = "mocra/0.1.0"
+    public var userAgent = "mocra/\(Release.version)"
     /// Whether a server's certificate is checked: its chain, its time, its name.
     public var verifyTLS = true
     /// PEM file with the certificate authorities to trust instead of the system's.

@@ -19,6 +19,15 @@ public struct InternetAddress: Hashable, Sendable {
         return mix(mix(high) ^ low)
     }
 
+    /// Whether `AddressPolicy.publicOnly` allows it.
+    var isPublic: Bool {
+        var (address, text) = (mocra_address(), description)
+        return text.withUTF8 { bytes in
+            unsafe mocra_address_parse(bytes.baseAddress, bytes.count, &address)
+                && mocra_address_is_public(&address)
+        }
+    }
+
     /// Reads `192.0.2.1` or `2001:db8::1`; nil for anything else.
     public init?(_ text: String) {
         var address = mocra_address()

@@ -46,6 +46,18 @@ extension RingLoop {
         return try await fetch(request).remoteAddress
     }
 
+    /// Applies the address policy to the first address of a request's host, without connecting. Does nothing
+    /// where a proxy stands between, because a lookup would bypass it.
+    package func checkAddressPolicy(for request: FetchRequest) async throws(FetchError) {
+        guard configuration.addressPolicy == .publicOnly, route(of: request) == nil else { return }
+        var lookup = FetchRequest(request.url)
+        (lookup.isLookup, lookup.proxy) = (true, request.proxy)
+        lookup.usesSearchDomains = request.usesSearchDomains
+        guard try await fetch(lookup).remoteAddress?.isPublic == true else {
+            throw FetchError(code: MOCRA_ERR_ADDRESS_BLOCKED.rawValue)
+        }
+    }
+
     /// Starts the fetch and returns when it is over.
     private func wait(_ request: FetchRequest, _ ticket: FetchTicket) async {
         await withTaskCancellationHandler {

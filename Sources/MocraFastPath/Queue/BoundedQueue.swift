@@ -214,6 +214,7 @@ public final class BoundedQueue<Element: ~Copyable & Sendable>: Sendable {
         } onCancel: {
             state.withLock { $0.cancel(wait) }.resumeAll()
         }
+        keepCallerIsolation()
     }
 
     // MARK: Watching

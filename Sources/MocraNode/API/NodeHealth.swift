@@ -113,10 +113,7 @@ final class NodeHealth: Sendable {
         let paused = look.runs.values.count { $0.pause != nil }
         part("queue", isDegraded: paused > 0, "runs waiting for disk space: \(paused)")
         if tasks?.isConnected == false { part("queue", isDegraded: true, Self.brokerError) }
-        let sinks = Set(warmup.unreached.keys).union(look.runs.values.flatMap(\.failingSinks)).sorted()
-        part(
-            "sinks", isDegraded: !sinks.isEmpty,
-            "cannot deliver items to \(sinks.joined(separator: ", ")): see the log")
+        components.merge(registeredComponents(failingSinks: look.runs.values.flatMap(\.failingSinks))) { $1 }
         part("cache", isDegraded: office.cache.hasFailed, "the response cache is unavailable: see the log")
         let lookups =
             look.totals.failedLookups.map { $1.milliseconds(to: .now()) < Self.lookupsMs ? $0 : 0 } ?? 0
@@ -132,6 +129,27 @@ final class NodeHealth: Sendable {
         return Report(
             status: status, version: Engine.version,
             uptimeSeconds: startedAt.milliseconds(to: .now()) / 1_000, components: components)
+    }
+
+    /// The health of the sinks, and of the downloaders if the node has any.
+    private func registeredComponents(failingSinks: [String]) -> [String: Component] {
+        var (sinks, downloaders) = (Set(failingSinks), Set<String>())
+        for component in warmup.unreached.keys {
+            switch component {
+            case .sink(let name): sinks.insert(name)
+            case .downloader(let name): downloaders.insert(name)
+            }
+        }
+        func health(_ failing: Set<String>, _ effect: String) -> Component {
+            guard !failing.isEmpty else { return Component(status: "up") }
+            let names = failing.sorted().joined(separator: ", ")
+            return Component(status: "degraded", error: "\(effect) \(names): see the log")
+        }
+        var components = ["sinks": health(sinks, "cannot deliver items to")]
+        if !office.setup.downloaders.isEmpty {
+            components["downloaders"] = health(downloaders, "cannot fetch with")
+        }
+        return components
     }
 
     /// Believed for `limits.readiness_cache_ms`.

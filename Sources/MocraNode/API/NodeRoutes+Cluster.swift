@@ -26,7 +26,7 @@ extension NodeRoutes {
         .init("commit_index", .integer(nil)), .init("applied_index", .integer(nil)),
         .init("leader", .string, isRequired: false), .init("voters_wanted", .integer(nil)),
         .init("warnings", .array(.string)), .init("shards", .integer(nil), isRequired: false),
-        .init("handovers", .integer(nil), isRequired: false),
+        .init("handovers", .integer(nil), isRequired: false), .init("command_version", .integer(nil)),
         .init(
             "nodes",
             .array(
@@ -37,6 +37,7 @@ extension NodeRoutes {
                     .init("match_index", .integer(nil), isRequired: false), .init("live", .boolean),
                     .init("runs", .integer(nil)), .init("modules", .map(.integer(nil))),
                     .init("shards", .integer(nil), isRequired: false),
+                    .init("command_version", .integer(nil), isRequired: false),
                 ]))),
     ])
     private static let leader: APISchema = .object([

@@ -2,7 +2,7 @@
 
 import HTTPTypes
 import Logging
-import MocraCluster
+import MocraBrokers
 import MocraEngine
 import MocraFastPath
 

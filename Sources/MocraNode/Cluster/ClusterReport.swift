@@ -18,6 +18,8 @@ struct ClusterReport: Sendable {
             var runs: Int
             var shards: Int?
             var modules: [String: Int]
+            /// Nil until the node has reported.
+            var commandVersion: UInt8?
         }
 
         var clusterId: String?
@@ -29,6 +31,7 @@ struct ClusterReport: Sendable {
         var appliedIndex: UInt64
         var leader: String?
         var votersWanted: Int
+        var commandVersion: UInt8
         var warnings: [String]
         var nodes: [Node]
         /// Both are nil in a cluster without shards.
@@ -42,6 +45,7 @@ struct ClusterReport: Sendable {
     private let status: RaftStatus
     private let setup: RunOffice.Setup
     private let hasLease: Bool
+    private let commandVersion: UInt8
     private let nodes: [MemberID: ControlNode]
     private let activeRuns: [MemberID: Int]
     private let unplacedRuns: Int
@@ -54,7 +58,7 @@ struct ClusterReport: Sendable {
         self.hasLease = hasLease
         let (nodes, open) = client.replica.read { ($0.nodes, $0.runs.open) }
         self.nodes = nodes
-        shards = client.replica.read(\.shards)
+        (shards, commandVersion) = client.replica.read { ($0.shards, $0.commandVersion) }
         let owners = open.filter { $0.phase == .active }.compactMap(\.owner)
         activeRuns = Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
         unplacedRuns = open.count { $0.phase == .queued }
@@ -85,7 +89,7 @@ struct ClusterReport: Sendable {
             clusterId: status.clusterID, generation: status.generation, node: setup.nodeID,
             role: status.role.rawValue, term: status.term, commitIndex: status.commitIndex,
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
-            votersWanted: setup.configuration.raft.voters,
+            votersWanted: setup.configuration.raft.voters, commandVersion: commandVersion,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
                 + clocks + unsharded.sorted(),
             nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
@@ -146,6 +150,7 @@ struct ClusterReport: Sendable {
             healthy: member.isHealthy, lastContactMs: member.lastContactMs, matchIndex: member.matchIndex,
             live: nodes[member.id]?.isLive ?? false, runs: activeRuns[member.id] ?? 0,
             shards: shards?.shards.count { $0.owner == member.id },
-            modules: nodes[member.id]?.profile.modules.mapValues(\.version) ?? [:])
+            modules: nodes[member.id]?.profile.modules.mapValues(\.version) ?? [:],
+            commandVersion: nodes[member.id]?.profile.commandVersion)
     }
 }

@@ -4,8 +4,8 @@ import MocraEngine
 import MocraFastPath
 import MocraRaft
 
-/// What only the Raft leader does: it expires leases, drops removed nodes and fires cron schedules.
-/// Every command is conditional, so a deposed leader that still sends one does no harm.
+/// What only the Raft leader does: it expires leases, drops removed nodes, raises the command version and
+/// fires cron schedules. Every command is conditional, so a deposed leader that still sends one does no harm.
 actor LeaderDuties {
     /// How long a new leader waits before it hands over because of its clock. The members' clock offsets are
     /// outdated until each has renewed its lease.
@@ -34,6 +34,7 @@ actor LeaderDuties {
         }
         do throws(ClusterError) {
             try await expireLeases(status)
+            try await raiseCommandVersion(status)
             if ClusterReport.clockSkewMs(of: member, client.replica) == nil {
                 try await schedules.fireDue()
             } else if let since = leadership?.since, since.milliseconds(to: .now()) > Self.settleMs {
@@ -44,6 +45,17 @@ actor LeaderDuties {
         } catch {
             log.debug("a leader task will be retried: \(error)")
         }
+    }
+
+    private func raiseCommandVersion(_ status: RaftStatus) async throws(ClusterError) {
+        let members = status.members.map(\.id)
+        let (used, understood) = client.replica.read {
+            ($0.commandVersion, $0.commandVersion(understoodBy: members))
+        }
+        // This node's own report is outdated if it was just rolled back.
+        let version = min(understood, CommandVersion.supported)
+        guard version > used, try await client.send(.raiseVersion(to: version)) == .done else { return }
+        log.info("all nodes understand command version \(version), and the cluster now uses it")
     }
 
     private func expireLeases(_ status: RaftStatus) async throws(ClusterError) {

@@ -32,6 +32,7 @@ actor RunSynchronizer {
         var failed: Set<String> = []
         var commands = Self.commands(for: updates, from: member)[...]
         while !commands.isEmpty {
+            preconditionIsolated()
             guard failed.isEmpty, status.leader != nil else {
                 failed.formUnion(commands.flatMap(\.runs))
                 break

@@ -1,68 +1,93 @@
-// Before a node begins runs it tries its sinks: servers that start with it get their time, and a wrong
-// address or password shows at the start, not with the first item. Must not know routes.
-
 import Logging
-import MocraCluster
 import MocraEngine
 import MocraFastPath
 import Synchronization
 
+/// Checks a node's sinks and downloaders before it starts runs. Servers that start with the node get time to
+/// come up, and a wrong address or password shows at once instead of with the first item.
+///
 /// Isolation: any thread.
 final class NodeWarmup: Sendable {
+    enum Component: Hashable, Comparable, CustomStringConvertible {
+        case sink(String)
+        case downloader(String)
+
+        var description: String {
+            switch self {
+            case .sink(let name): "sink \(name)"
+            case .downloader(let name): "downloader \(name)"
+            }
+        }
+    }
+
     private static let pauseMsMax = 30_000
 
     private let office: RunOffice
     private let log: Logger
-    private let failures = Mutex<[String: Int]>([:])
+    private let failures = Mutex<[Component: Int]>([:])
 
     init(_ office: RunOffice, _ log: Logger) {
         self.office = office
         self.log = log
     }
 
-    /// The sinks that have not been reached, with their attempts so far.
-    var unreached: [String: Int] { failures.withLock { $0 } }
+    /// The components that have not passed their check, with their attempts so far.
+    var unreached: [Component: Int] { failures.withLock { $0 } }
 
-    /// Returns when each sink was reached or has had its attempts, or the task is cancelled.
+    /// Returns when each component has passed or used its attempts, or the task is cancelled.
     func warmUp() async {
         let setup = office.setup
-        await reach(setup.usedSinks.map(\.name), attempts: setup.configuration.warmup.attempts)
-        for name in unreached.keys.sorted() where !Task.isCancelled {
-            log.error("starting without the sink \(name): runs retain their items until it is available")
+        let components =
+            setup.usedSinks.map { Component.sink($0.name) } + setup.downloaders.keys.map { .downloader($0) }
+        await reach(components, attempts: setup.configuration.warmup.attempts)
+        for component in unreached.keys.sorted() where !Task.isCancelled {
+            let effect =
+                if case .sink = component { "runs retain their items" } else { "its requests may fail" }
+            log.error("starting without the \(component): \(effect) until it is available")
         }
     }
 
-    /// Goes on with those that were not reached, so that the node's health says when they are.
+    /// Repeats the failed checks, so that the node's health shows when they pass.
     func keepTrying() async { await reach(Array(unreached.keys), attempts: .max) }
 
-    private func reach(_ names: [String], attempts: Int) async {
+    private func reach(_ components: [Component], attempts: Int) async {
         await withDiscardingTaskGroup { group in
-            for name in names { group.addTask { await self.reach(name, attempts: attempts) } }
+            for component in components { group.addTask { await self.reach(component, attempts: attempts) } }
         }
     }
 
-    private func reach(_ name: String, attempts: Int) async {
-        while case let failed = unreached[name] ?? 0, failed < attempts {
+    private func reach(_ component: Component, attempts: Int) async {
+        while case let failed = unreached[component] ?? 0, failed < attempts {
             let settings = office.setup.configuration.warmup
             if failed > 0 {
                 let pauseMs = min(settings.backoffMs << min(failed - 1, 16), Self.pauseMsMax)
                 // Cancelled when the node stops.
                 guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return }
             }
-            // A reload may have mended it, or taken it away.
-            let setup = office.setup
-            let fault = await setup.usedSinks.first { $0.name == name }?.sink.probe(
-                timeoutMs: settings.timeoutMs,
-                allowsPrivate: setup.configuration.download.fetch.addressPolicy == .any,
-                clients: office.sinkClients, log: log)
+            let fault = await check(component, timeoutMs: settings.timeoutMs)
             if Task.isCancelled { return }
-            failures.withLock { $0[name] = fault == nil ? nil : failed + 1 }
+            failures.withLock { $0[component] = fault == nil ? nil : failed + 1 }
             guard let fault else {
-                if failed > 0 { log.info("the sink \(name) is available again") }
+                if failed > 0 { log.info("the \(component) is available again") }
                 return
             }
             if failed < settings.attempts {
-                log.warning("the sink \(name), attempt \(failed + 1) of \(settings.attempts): \(fault)")
+                log.warning("the \(component), attempt \(failed + 1) of \(settings.attempts): \(fault)")
+            }
+        }
+    }
+
+    /// Uses the current setup, because a reload may have corrected or removed the component.
+    private func check(_ component: Component, timeoutMs: Int) async -> String? {
+        let setup = office.setup
+        let check = ReadinessCheck(
+            timeoutMs: timeoutMs, allowsPrivate: setup.configuration.download.fetch.addressPolicy == .any
+        ) { [log] in log.warning("\($0)") }
+        return await check.run { check in
+            switch component {
+            case .sink(let name):
+                await setup.usedSinks.first { $0.name == name }?.sink.factory.checkReadiness(check)
+            case .downloader(let name): await setup.downloaders[name]?.checkReadiness(check)
             }
         }
     }

@@ -2,7 +2,6 @@
 
 import Foundation
 import Logging
-import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -10,12 +9,14 @@ extension RunOffice {
     /// What a run is made of.
     struct Setup: Sendable {
         var configuration: EngineConfiguration
-        var sinks: [SinkDeclaration]
+        var sinks: [ConfiguredSink]
         var modules: [NodeModule]
         /// Where values are from that are not built in, by key.
         var sources: [String: String] = [:]
         var proxy: ProxyDeclaration?
-        var brokerSinks: [BrokerSinkDeclaration] = []
+        var downloaders: [String: any NamedDownloader] = [:]
+        /// The content of `[downloaders]`, which a reload compares.
+        var downloaderKeys: String?
 
         var modulesByName: [String: NodeModule] { Dictionary(modules.map { ($0.name, $0) }) { $1 } }
 
@@ -26,9 +27,9 @@ extension RunOffice {
 
 extension RunOffice.Setup {
     /// Each is named by its type and its place in `[[sinks]]`: `postgres-1`.
-    var usedSinks: [(name: String, sink: NodeSink)] {
-        let used = NodeSink.merge(sinks, brokerSinks).enumerated().filter(\.element.isEnabled)
-        return used.isEmpty ? [("jsonl", .engine(.standard))] : used.map { ("\($1.type)-\($0)", $1) }
+    var usedSinks: [(name: String, sink: ConfiguredSink)] {
+        let used = sinks.enumerated().filter(\.element.isEnabled)
+        return used.isEmpty ? [("jsonl", .standard)] : used.map { ("\($1.type)-\($0)", $1) }
     }
 
     /// As `RunProgress.sinks` has them: an archive takes pages, and no items.
@@ -65,6 +66,7 @@ extension RunOffice {
         if let most = table.limits.limit(of: record.account)?.itemBytesMax {
             try engine.use(ItemSizeLimit(bytesMax: most))
         }
+        try engine.use(setup.downloaders)
         if let pool = try proxyPool() { try engine.use(pool) }
         if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
         if let sinks {
@@ -91,40 +93,27 @@ extension RunOffice {
     func openSinks(of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool) throws
         -> [(name: String, sink: any Sink)]
     {
-        let directory = files.directory(of: record.id)
-        let place = SinkDeclaration.Place(
-            run: record.id, module: record.modules.joined(separator: "+"),
-            time: ScheduledRun.text(
-                of: WallClockInstant(
-                    milliseconds: UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0)),
-            directory: directory)
+        var context = SinkContext(directory: files.directory(of: record.id), isResuming: appending)
+        (context.runID, context.modules) = (record.id, record.modules)
+        let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0
+        context.time = ScheduledRun.text(of: WallClockInstant(milliseconds: createdMs))
         // CSV columns follow the order in which the modules are declared.
         let modules =
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
         let fields = modules.map(\.itemFields) + (record.shards == nil ? [] : [["_mocra_id"]])
-        var opened: [(name: String, sink: any Sink)] = []
-        for (number, (name, sink)) in setup.usedSinks.enumerated() {
-            let (log, pulse) = (log, pulse)
-            let onTrouble = { @Sendable (reason: String?) in
+        context.columns = CSVColumns(declared: fields)
+        context.capacity = configuration.channel.capacity
+        context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
+        context.onWarning = { [log] in log.warning("\($0)") }
+        return try setup.usedSinks.enumerated().map { index, used in
+            context.index = index
+            context.reportTrouble = { [log, pulse, name = used.name] reason in
                 pulse.sink(name, of: record.id, isFailing: reason != nil)
                 log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
             }
-            switch sink {
-            case .engine(let sink):
-                let open = try sink.open(
-                    for: place, number: number, appending: appending, columns: CSVColumns(declared: fields),
-                    capacity: configuration.channel.capacity,
-                    allowsPrivate: configuration.download.fetch.addressPolicy == .any, onTrouble: onTrouble)
-                opened.append((name, open))
-            case .broker(let sink):
-                let open = try BrokerSink(
-                    sink, clients: sinkClients, refusedFile: "\(directory)/refused-\(number).jsonl",
-                    reports: BrokerSink.Reports(onTrouble: onTrouble, onWarning: { log.warning("\($0)") }))
-                opened.append((name, open))
-            }
+            return (used.name, try used.sink.open(context))
         }
-        return opened
     }
 }

@@ -33,7 +33,6 @@ actor RunOffice: RunDispatcher {
     let orders: HostOrders
     let settings: NodeSettings
     let gates: NodeGates
-    let sinkClients = BrokerClients()
     /// By name.
     let middleware: [String: any Middleware]
     /// Nil where nobody wants traces.
@@ -152,6 +151,7 @@ actor RunOffice: RunDispatcher {
         let record = try makeRecord(for: order, knownModules: modulesByName.keys)
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
         while true {
+            preconditionIsolated()
             guard !isStopping else { throw .stopping }
             switch table.admit(record) {
             case .known(let id):
@@ -262,6 +262,7 @@ actor RunOffice: RunDispatcher {
 
     func waitForEnd(_ id: String) async -> RunRecord? {
         while !isStopping, let record = table.runs[id], !record.state.isOver {
+            preconditionIsolated()
             await withCheckedContinuation { endWaiters[id, default: []].append($0) }
         }
         return table.runs[id].flatMap { $0.state.isOver ? $0 : nil }
@@ -271,6 +272,7 @@ actor RunOffice: RunDispatcher {
     func idlesTooLong(unless expectsWork: @Sendable () async -> Bool) async -> Bool {
         var since = LoopInstant.now()
         while !Task.isCancelled {
+            preconditionIsolated()
             let limitMs = setup.configuration.crawler.idleStopMs
             if !tasks.isEmpty || table.waitingCount > 0 { since = .now() }
             if limitMs > 0, await expectsWork() { since = .now() }

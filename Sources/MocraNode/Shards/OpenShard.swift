@@ -311,6 +311,7 @@ actor OpenShard {
         }
         let deadline = LoopInstant.now().advanced(byMs: Self.startMs)
         while .now() < deadline, !isClosing {
+            preconditionIsolated()
             align(id)
             if let engine = parts[id]?.engine, let value = try await change(engine) { return value }
             try await Task.sleep(for: .milliseconds(20))
@@ -323,6 +324,7 @@ actor OpenShard {
         guard run.phase == .active else { return !run.isUnfinished || parts[run.id]?.shouldClose == true }
         let deadline = LoopInstant.now().advanced(byMs: Self.pollMs)
         while parts[run.id]?.shouldClose == nil, .now() < deadline {
+            preconditionIsolated()
             try await Task.sleep(for: .milliseconds(20))
         }
         return parts[run.id]?.shouldClose != false

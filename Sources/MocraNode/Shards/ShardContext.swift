@@ -1,4 +1,5 @@
 import Logging
+import MocraBrokers
 import MocraCluster
 import MocraEngine
 import MocraRaft

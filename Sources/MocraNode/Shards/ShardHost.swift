@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import MocraBrokers
 import MocraCluster
 import MocraEngine
 import MocraFastPath
@@ -38,7 +39,7 @@ actor ShardHost {
                 "each node of a sharded run has its own context.cache: set cache.backend = \"raft_rocksdb\""
             )
         }
-        let local = setup.usedSinks.filter { ["jsonl", "csv", "warc"].contains($0.sink.type) }
+        let local = setup.usedSinks.filter(\.sink.isLocal)
         guard !local.isEmpty else { return }
         let names = local.map(\.name).joined(separator: ", ")
         context.log.warning(
@@ -51,6 +52,7 @@ actor ShardHost {
     func handOver() async {
         let deadline = LoopInstant.now().advanced(byMs: Self.handoverMs)
         while .now() < deadline, context.lease.isValid, let member = context.client.raft.status.memberID {
+            preconditionIsolated()
             let isLeaving = context.client.replica.read { $0.nodes[member]?.acceptsRuns == false }
             let isWaiting = context.table?.shards.contains {
                 $0.owner == member && (!isLeaving || $0.successor != nil)

@@ -1,5 +1,6 @@
 import Glibc
 import Logging
+import MocraBrokers
 import MocraCluster
 import MocraEngine
 import MocraFastPath

@@ -1,5 +1,5 @@
 import Logging
-import MocraCluster
+import MocraBrokers
 import MocraEngine
 import MocraFastPath
 
@@ -54,6 +54,7 @@ actor TaskConsumer {
     func run(onFailure: @Sendable (BrokerError) -> Void) async {
         async let ticking: Void = tick()
         while !Task.isCancelled {
+            preconditionIsolated()
             let limit = machine.receiveLimit
             guard limit > 0 else {
                 try? await Task.sleep(for: .milliseconds(Self.tickMs))
@@ -88,6 +89,7 @@ actor TaskConsumer {
     private func tick() async {
         // The sleep fails only when the task is cancelled.
         repeat {
+            preconditionIsolated()
             let office = runs.office
             let started = deliveries.compactMapValues(\.run?.id)
             let ids = started.isEmpty ? [] : await office.blockedRuns(among: Array(started.values))

@@ -1,4 +1,4 @@
-import MocraCluster
+import MocraBrokers
 import MocraFastPath
 
 /// Decides when a node takes tasks from the broker, and when it starts, retries, dead-letters and

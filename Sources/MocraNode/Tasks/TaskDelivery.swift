@@ -1,4 +1,4 @@
-import MocraCluster
+import MocraBrokers
 import MocraEngine
 import MocraFastPath
 

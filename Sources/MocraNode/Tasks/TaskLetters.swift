@@ -1,5 +1,5 @@
 import Logging
-import MocraCluster
+import MocraBrokers
 import MocraEngine
 import MocraFastPath
 
@@ -120,6 +120,7 @@ actor TaskLetters {
         await dropIndexIfRecreated(stored)
         index.observe(stored: stored)
         repeat {
+            preconditionIsolated()
             while index.next < stored.upperBound {
                 let page: [BrokerMessage]
                 do throws(BrokerError) {

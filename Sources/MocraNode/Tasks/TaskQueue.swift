@@ -1,5 +1,5 @@
 import Logging
-import MocraCluster
+import MocraBrokers
 import MocraEngine
 import MocraFastPath
 import Synchronization

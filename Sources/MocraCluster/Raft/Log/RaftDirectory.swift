@@ -69,7 +69,7 @@ package enum RaftDirectory {
         try makeSoleVoter(&contents, in: log)
         try markLive(path)
         // The record is only for the operator, and no longer describes this directory.
-        unsafe unlink(path + "/" + DirectorySnapshot.Raft.recordName)
+        unsafe unlink(path + "/" + RaftFiles.recordName)
         return Summary(contents)
     }
 
@@ -126,11 +126,11 @@ package enum RaftDirectory {
 
     /// Whether a member's directory came from a backup and has not been recovered since.
     private static func isRestored(_ path: String) -> Bool {
-        !FileManager.default.fileExists(atPath: path + "/" + DirectorySnapshot.Raft.liveMarkerName)
+        !FileManager.default.fileExists(atPath: path + "/" + RaftFiles.liveMarkerName)
     }
 
     private static func markLive(_ path: String) throws(ClusterError) {
-        let marker = path + "/" + DirectorySnapshot.Raft.liveMarkerName
+        let marker = path + "/" + RaftFiles.liveMarkerName
         for (name, flags) in [(marker, O_WRONLY | O_CREAT), (path, O_RDONLY | O_DIRECTORY)] {
             let descriptor = unsafe Glibc.open(name, flags | O_CLOEXEC, 0o644)
             defer { if descriptor >= 0 { close(descriptor) } }

@@ -141,3 +141,9 @@ extension Download {
         self.init(owned)
     }
 }
+
+extension CachingLane: AddressCheckingLane {
+    func checkAddress(for request: FetchRequest) async throws(FetchError) {
+        try await (base as? any AddressCheckingLane)?.checkAddress(for: request)
+    }
+}

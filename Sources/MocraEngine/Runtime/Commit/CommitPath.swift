@@ -12,19 +12,19 @@ protocol CommitPath: AnyObject {
     // MARK: Pages
 
     /// Finishes a leased page: delivers its items, queues its requests and starts its step inputs.
-    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async
+    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async
 
     /// Ends a leased page that must not be fetched.
-    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>)
+    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane)
 
     /// Ends a leased page that failed.
-    func fail<Lane>(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>)
+    func fail(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane)
 
     /// Records a failed attempt, before the lane queues the page again.
-    func recordRetry<Lane>(
+    func recordRetry(
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
-        on lane: isolated CrawlLane<Lane>)
+        on lane: isolated CrawlLane)
 
     /// Counts a page's final response, unless its commit does that.
     func countResponse(_ record: FetchRecord, in counters: inout RunCounters)
@@ -37,31 +37,31 @@ protocol CommitPath: AnyObject {
     /// Queues requests of a step input. `isLast` also completes the input. Returns false if the store failed.
     ///
     /// - Parameter origins: New origins that may receive the module's credentials.
-    func enqueue<Lane>(
+    func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane<Lane>
+        isLast: Bool, on lane: isolated CrawlLane
     ) async -> Bool
 
     /// Ends a step input that has no retries left. The page that it came from is fetched again, once.
-    func fail<Lane>(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>)
+    func fail(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane)
 
     /// Queues an operator's URLs as seeds. Returns nil if the run does not support that.
     ///
     /// - Parameter refetches: Whether URLs that are already done are fetched again.
-    func add<Lane>(
-        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    func add(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane
     ) async throws(StoreError) -> AddedURLs?
 
     /// Takes URLs that another lane or the store sent.
-    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>)
+    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane)
 
     func makeSeedFeed(_ seeds: StreamedSeeds, of module: CompiledModule) -> SeedFeed
 
     // MARK: Hosts
 
     /// Moves hosts and their URLs in and out of memory. Called after every event.
-    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>)
+    func pageHosts(on lane: isolated CrawlLane)
 
     /// The frontier dropped a request of a suspended module. It stays queued for a later process.
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier)
@@ -87,7 +87,7 @@ protocol CommitPath: AnyObject {
     /// slot for `clearMark`, or nil if nothing was marked.
     ///
     /// - Parameter deaths: The crashes that have been attributed to it so far.
-    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int?
+    func mark(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane) async -> Int?
 
     func clearMark(_ slot: Int)
 

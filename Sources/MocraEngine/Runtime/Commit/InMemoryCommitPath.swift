@@ -21,7 +21,7 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async {
+    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
         let source = context.itemSource(lane.frontier.entry(page.id).payload)
         if !page.output.items.isEmpty {
             var items = page.output.items
@@ -55,13 +55,13 @@ final class InMemoryCommitPath: CommitPath {
         context.coordinator.removeOutstanding(1)
     }
 
-    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>) {
+    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
         lane.frontier.refuse(id, reason)
         context.coordinator.removeOutstanding(1)
     }
 
-    func fail<Lane>(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>
+    func fail(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane
     ) {
         lane.frontier.bury(id)
         context.coordinator.removeOutstanding(1)
@@ -72,9 +72,9 @@ final class InMemoryCommitPath: CommitPath {
     // MARK: Requests
 
     /// This and `add` never suspend, but Swift 6.3.1 crashes on their witnesses unless they are `async`.
-    func enqueue<Lane>(
+    func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane<Lane>
+        isLast: Bool, on lane: isolated CrawlLane
     ) async -> Bool {
         let candidates = builder.candidates(
             requests, from: RequestSource(input), lineages, seen: &lane.frontier)
@@ -83,13 +83,13 @@ final class InMemoryCommitPath: CommitPath {
         return true
     }
 
-    func add<Lane>(
-        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    func add(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane
     ) async -> AddedURLs? {
         nil
     }
 
-    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>) {
+    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
         guard case .candidates(let candidates) = update else {
             preconditionFailure("an in-memory run received rows from a store")
         }
@@ -114,8 +114,8 @@ final class InMemoryCommitPath: CommitPath {
     func report(to progress: inout RunProgress) { progress.outOfScope = outOfScope }
 
     /// Sends candidates to the lanes that own their hosts, as one message per lane.
-    private func route<Lane>(
-        _ candidates: [FrontierCandidate<PendingRequest>], on lane: isolated CrawlLane<Lane>
+    private func route(
+        _ candidates: [FrontierCandidate<PendingRequest>], on lane: isolated CrawlLane
     ) {
         guard !candidates.isEmpty else { return }
         context.coordinator.addOutstanding(candidates.count)
@@ -139,8 +139,8 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Step inputs
 
-    func fail<Lane>(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>
+    func fail(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane
     ) {
         if !refetchOrigin(of: input, on: lane) {
             lane.statistics.count(kind)
@@ -149,7 +149,7 @@ final class InMemoryCommitPath: CommitPath {
         context.coordinator.removeOutstanding(1)
     }
 
-    private func start<Lane>(_ routed: RoutedInputs, on lane: isolated CrawlLane<Lane>) {
+    private func start(_ routed: RoutedInputs, on lane: isolated CrawlLane) {
         lane.statistics.count(routed)
         for input in routed.inputs {
             context.coordinator.addOutstanding(1)
@@ -175,7 +175,7 @@ final class InMemoryCommitPath: CommitPath {
 
     /// Fetches the page that a failed input came from once more, since the input may have become stale.
     /// Returns false if that was already tried, or if no page led to the input.
-    private func refetchOrigin<Lane>(of input: StepInput, on lane: isolated CrawlLane<Lane>) -> Bool {
+    private func refetchOrigin(of input: StepInput, on lane: isolated CrawlLane) -> Bool {
         guard let origin = input.origin else { return false }
         let page = origin.page.request.identity(namespace: context.modules[input.moduleIndex].namespace)
         let step = context.steps.number(module: input.moduleIndex, node: input.nodeIndex)
@@ -189,19 +189,19 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: State that only a later process or a store would need
 
-    func recordRetry<Lane>(
+    func recordRetry(
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
-        on lane: isolated CrawlLane<Lane>
+        on lane: isolated CrawlLane
     ) {}
     func deadLetter(_ pages: [ForbiddenPage]) {}
-    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>) {}
+    func pageHosts(on lane: isolated CrawlLane) {}
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}
     func requestsPostponed(_ frontier: inout LaneFrontier) {}
     func updateHost(_ name: String, _ frontier: inout LaneFrontier, _ change: (inout StoredHost) -> Void) {}
     func hasStoredURLs(host: String) -> Bool { false }
     func expedite(host: String, _ frontier: inout LaneFrontier) {}
     func save(_ cookies: CookieChanges) {}
-    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int? { nil }
+    func mark(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane) async -> Int? { nil }
     func clearMark(_ slot: Int) {}
     func stop() {}
 }

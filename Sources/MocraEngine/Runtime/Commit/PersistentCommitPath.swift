@@ -34,7 +34,7 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit<Lane>(_ page: ParsedPage, on lane: isolated CrawlLane<Lane>) async {
+    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
         let entry = lane.frontier.entry(page.id)
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
@@ -70,15 +70,15 @@ final class PersistentCommitPath: CommitPath {
         if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
     }
 
-    func filter<Lane>(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane<Lane>) {
+    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
         let entry = lane.frontier.entry(id)
         durable.settle(completion(entry, .filtered(reason), nil, on: lane))
         lane.frontier.refuse(id, reason)
         pager.settled(entry.payload, &lane.frontier)
     }
 
-    func fail<Lane>(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane<Lane>
+    func fail(
+        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane
     ) {
         let entry = lane.frontier.entry(id)
         durable.settle(completion(entry, .dead(kind), record, on: lane))
@@ -88,9 +88,9 @@ final class PersistentCommitPath: CommitPath {
         pager.settled(entry.payload, &lane.frontier)
     }
 
-    func recordRetry<Lane>(
+    func recordRetry(
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
-        on lane: isolated CrawlLane<Lane>
+        on lane: isolated CrawlLane
     ) {
         var completion = completion(lane.frontier.entry(id), .done, record, on: lane)
         switch cause {
@@ -117,8 +117,8 @@ final class PersistentCommitPath: CommitPath {
     }
 
     /// Builds a page's transaction. The inputs start once their rows, `completion.tasks`, are committed.
-    private func prepare<Lane>(
-        _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane<Lane>
+    private func prepare(
+        _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane
     ) -> (completion: DurableRun.Completion, inputs: [StepInput]) {
         let source = context.itemSource(entry.payload)
         var candidates = FoundRequests()
@@ -152,9 +152,9 @@ final class PersistentCommitPath: CommitPath {
     }
 
     /// What every change to a page carries, including the lane's counters since its last commit.
-    private func completion<Lane>(
+    private func completion(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?,
-        on lane: isolated CrawlLane<Lane>
+        on lane: isolated CrawlLane
     ) -> DurableRun.Completion {
         var completion = DurableRun.Completion(
             candidate: FrontierCandidate(entry, scope: .any), tries: entry.tries, settlement: settlement,
@@ -166,9 +166,9 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Requests
 
-    func enqueue<Lane>(
+    func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, origins: Set<String>,
-        isLast: Bool, on lane: isolated CrawlLane<Lane>
+        isLast: Bool, on lane: isolated CrawlLane
     ) async -> Bool {
         var listed = ListedURLs()
         let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &listed)
@@ -186,8 +186,8 @@ final class PersistentCommitPath: CommitPath {
         return true
     }
 
-    func add<Lane>(
-        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane<Lane>
+    func add(
+        _ urls: [WebURL], from source: RequestSource, refetches: Bool, on lane: isolated CrawlLane
     ) async throws(StoreError) -> AddedURLs? {
         // A refetch bypasses the duplicate filter as an unfiltered request, and then gets its identity back.
         let requests = urls.map { url in
@@ -211,7 +211,7 @@ final class PersistentCommitPath: CommitPath {
         return added
     }
 
-    func receive<Lane>(_ update: FrontierUpdate, on lane: isolated CrawlLane<Lane>) {
+    func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
         switch update {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
         case .resumed: pager.resume(with: context.part?.node.robots?.recentHosts ?? [])
@@ -228,8 +228,8 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Step inputs
 
-    func fail<Lane>(
-        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane<Lane>
+    func fail(
+        _ input: StepInput, _ kind: ErrorKind, _ message: String, on lane: isolated CrawlLane
     ) {
         let module = input.moduleIndex
         let letter = Tally.deadLetter(module: context.modules[module].name, kind)
@@ -241,8 +241,8 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    private func start<Lane>(
-        _ inputs: [StepInput], of commit: DurableRun.Commit, on lane: isolated CrawlLane<Lane>
+    private func start(
+        _ inputs: [StepInput], of commit: DurableRun.Commit, on lane: isolated CrawlLane
     ) {
         for (var input, place) in zip(inputs, commit.tasks) {
             input.task = place
@@ -270,7 +270,7 @@ final class PersistentCommitPath: CommitPath {
     // MARK: Hosts
 
     /// Complexity: O(1) if no host enters or leaves memory.
-    func pageHosts<Lane>(on lane: isolated CrawlLane<Lane>) {
+    func pageHosts(on lane: isolated CrawlLane) {
         for host in lane.frontier.workingSet.finished {
             pager.unload(host, &lane.frontier, authRetries: &lane.authRetries)
         }
@@ -300,7 +300,7 @@ final class PersistentCommitPath: CommitPath {
 
     func save(_ cookies: CookieChanges) { durable.note(cookies) }
 
-    func mark<Lane>(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane<Lane>) async -> Int? {
+    func mark(_ mark: LeaseMark, deaths: Int, on lane: isolated CrawlLane) async -> Int? {
         guard let watch = context.crashWatch else { return leases?.take(mark) }
         var entry: CrashWatch.Entry?
         do throws(StoreError) {

@@ -1,0 +1,148 @@
+// Backups as folders beside one another. A file that has not changed is there once, however many of them
+// have it. Must not know when they are made.
+
+import Foundation
+package import MocraEngine
+import MocraFastPath
+
+/// A folder with backups, each a folder named by its time.
+package final class BackupFolder: BackupWriter {
+    /// Of the backup that is being made.
+    private let partial: String
+    private let previous: String?
+    private var previousSums: [String: ContentHash] = [:]
+
+    /// Copies a directory to a new folder in `destination`, and returns its name. What the newest one before
+    /// has as well costs no room and no time. With `keeping`, the oldest ones go afterwards.
+    package static func write(
+        _ snapshot: DirectorySnapshot, in destination: String, at time: WallClockInstant,
+        keeping count: Int? = nil,
+        onProgress: (Backup.Summary) -> Void
+    ) throws(StoreError) -> (name: String, summary: Backup.Summary) {
+        try StoreDirectory(destination).make()
+        try snapshot.checkIsOutside(destination)
+        // Another one at the same time would take this one's files for leftovers.
+        let lock = try StoreDirectory(destination).lock()
+        defer { StoreDirectory.unlock(lock) }
+        let before = try backups(in: destination).last
+        let name = ScheduledRun.text(of: WallClockInstant(milliseconds: time.milliseconds / 1_000 * 1_000))
+        guard before.map({ $0 < name }) ?? true else {
+            throw .io(
+                path: destination,
+                reason: "a backup with this timestamp or a later one exists: retry, or check the clock")
+        }
+        let partial = destination + "/.partial"
+        let summary: Backup.Summary
+        do throws(StoreError) {
+            let writer = try BackupFolder(partial, previous: before.map { destination + "/" + $0 })
+            summary = try Backup.write(snapshot, to: writer, onProgress: onProgress)
+        } catch {
+            // What it took is needed: the disk may be full. What stays is removed by the next one.
+
+            try? FileManager.default.removeItem(atPath: partial)
+            throw error
+        }
+        guard unsafe rename(partial, destination + "/" + name) == 0 else {
+            throw StoreError(errno: errno, path: destination, what: "cannot be written")
+        }
+        if let count { try drop(in: destination, keeping: count) }
+        return (name, summary)
+    }
+
+    /// The names of whole backups, the oldest first.
+    package static func backups(in destination: String) throws(StoreError) -> [String] {
+        try named(in: destination).filter { isWhole("\(destination)/\($0)") }
+    }
+
+    /// Also those that are half removed.
+    private static func named(in destination: String) throws(StoreError) -> [String] {
+        try StoreDirectory(destination).names().filter { $0.wholeMatch(of: /\d{8}T\d{6}Z/) != nil }.sorted()
+    }
+
+    private static func isWhole(_ backup: String) -> Bool {
+        FileManager.default.fileExists(atPath: backup + "/" + Backup.sumsName)
+    }
+
+    /// Removes all but the newest ones, and what an earlier removal left.
+    private static func drop(in destination: String, keeping count: Int) throws(StoreError) {
+        // Without its sums it is none any more, whatever ends this here.
+        for name in try backups(in: destination).dropLast(count) {
+            unsafe unlink("\(destination)/\(name)/\(Backup.sumsName)")
+        }
+        for name in try named(in: destination) where !isWhole("\(destination)/\(name)") {
+            // What cannot be removed now is tried again with the next backup.
+            try? FileManager.default.removeItem(atPath: "\(destination)/\(name)")
+        }
+    }
+
+    private init(_ partial: String, previous: String?) throws(StoreError) {
+        self.partial = partial
+        self.previous = previous
+        // There is none, most often. One that stays is in the way of the first file, which says so.
+        try? FileManager.default.removeItem(atPath: partial)
+        try StoreDirectory(partial).make()
+        guard let previous else { return }
+        for (name, sum) in try Backup.sums(of: previous) { previousSums[name] = sum }
+    }
+
+    func add(
+        _ file: SnapshotFile, _ pieces: (Take) throws(StoreError) -> Void
+    ) throws(StoreError) -> ContentHash? {
+        if let slash = file.name.lastIndex(of: "/") {
+            try StoreDirectory(partial + "/" + file.name[..<slash]).make()
+        }
+        if file.isSettled, let previous, let sum = previousSums[file.name],
+            Self.isSame(previous + "/" + file.name, file),
+            unsafe link(previous + "/" + file.name, partial + "/" + file.name) == 0
+        {
+            return sum
+        }
+        let copy = try NewFile(partial + "/" + file.name, mode: file.mode)
+        try pieces { piece throws(StoreError) in try copy.write(piece) }
+        // One that may still change within its second gets a time that the next backup does not take for it.
+        try copy.finish(modifiedS: file.modifiedS - (file.isSettled ? 0 : 2))
+        return nil
+    }
+
+    private static func isSame(_ path: String, _ file: SnapshotFile) -> Bool {
+        var status = stat()
+        return unsafe lstat(path, &status) == 0 && Int(status.st_size) == file.byteCount
+            && status.st_mtim.tv_sec == file.modifiedS
+    }
+
+    func finish(_ sums: [UInt8]) throws(StoreError) {
+        let list = try NewFile(partial + "/" + Backup.sumsName, mode: 0o600)
+        try list.write(sums.span)
+        try list.finish()
+    }
+
+    /// Brings a backup back to a new directory; of a folder with several the newest one.
+    ///
+    /// Errors: as `BackupArchive.restore`.
+    package static func restore(_ path: String, to target: String) throws(StoreError) -> Backup.Summary {
+        var path = path
+        if !isWhole(path) {
+            guard let newest = try backups(in: path).last else {
+                throw .foreign(path: path, reason: "no backup found")
+            }
+            path += "/" + newest
+        }
+        let names = try Backup.sums(of: path).map(\.name)
+        var restoring = try Restoring(to: target)
+        do throws(StoreError) {
+            for name in names + [Backup.sumsName] {
+                guard let file = try SnapshotFile(path, name) else {
+                    throw .io(path: path, reason: "the backup's \(name) is missing")
+                }
+                defer { file.close() }
+                try restoring.add(name, mode: file.mode) { take throws(StoreError) in
+                    try file.forEachPiece(take)
+                }
+            }
+            return try restoring.finish()
+        } catch {
+            restoring.giveUp()
+            throw error
+        }
+    }
+}

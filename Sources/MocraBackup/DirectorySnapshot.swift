@@ -1,0 +1,202 @@
+// A data directory as a process could find it after a crash, read while another process writes there.
+// Must not know where the files go.
+
+import Foundation
+import Glibc
+package import MocraEngine
+
+/// The files of a directory with crawls: a node's, or one crawl's.
+///
+/// Whatever is read last is the newest, and a restart bears that in one order alone: first what says how far
+/// a run is, then its store, then its items, of which it drops those that the store does not know. A node's
+/// shared store has the records too, so it comes before all runs.
+package struct DirectorySnapshot {
+    /// A cluster member's Raft directory, which a backup always names `raft`.
+    package struct Raft {
+        let path: String
+        let record: [UInt8]
+
+        package init(path: String, record: [UInt8]) {
+            self.path = path
+            self.record = record
+        }
+    }
+
+    let path: String
+    private let raft: Raft?
+
+    /// Errors: `foreign` where no crawl is kept.
+    package init(_ path: String, raft: Raft? = nil) throws(StoreError) {
+        self.path = path
+        self.raft = raft
+        let names = try StoreDirectory(path).names()
+        guard
+            names.contains("runs") || names.contains("store") || SharedCache.exists(dataDirectory: path)
+                || raft != nil
+        else {
+            throw .foreign(path: path, reason: "no crawl state found")
+        }
+    }
+
+    /// Refuses a place for copies that would be part of the next one.
+    ///
+    /// Errors: `foreign`.
+    func checkIsOutside(_ folder: String) throws(StoreError) {
+        guard let own = FilePaths.resolved(path), let other = FilePaths.resolved(folder) else { return }
+        guard other != own, !other.hasPrefix(own + "/") else {
+            throw .foreign(path: folder, reason: "it is inside the directory being backed up")
+        }
+    }
+
+    /// Gives every file to `body`, which may read it until it returns.
+    func forEachFile(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        if let raft {
+            // The log comes first, so that it never calls a run finished whose items are missing.
+            try body(SnapshotFile(name: "raft/" + RaftFiles.recordName, content: raft.record))
+            try DirectorySnapshot(raft.path).visitStore("store") { file throws(StoreError) in
+                var file = file
+                file.name = "raft/" + file.name
+                try body(file)
+            }
+        }
+        try visit("", depth: 0, body)
+    }
+
+    /// Links are followed; deeper ones lead in a circle.
+    private static let depthMax = 32
+
+    private func visit(
+        _ folder: String, depth: Int, _ body: (SnapshotFile) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        guard depth < Self.depthMax else {
+            throw .io(
+                path: path + "/" + folder,
+                reason: "directories are nested too deeply: check for a symbolic link loop")
+        }
+        let names: [String]
+        do throws(StoreError) {
+            names = try StoreDirectory(path + "/" + folder).names()
+        } catch {
+            // A run that was dropped meanwhile is no part of this.
+            if !folder.isEmpty, unsafe access(path + "/" + folder, F_OK) != 0 { return }
+            throw error
+        }
+        for name in names.sorted(by: { (Self.rank($0), $0) < (Self.rank($1), $1) })
+        where !Self.isPassing(name) {
+            // The shared store has the run's rows and record, and a restore writes these two files from it.
+            if name == "store" || name == "run.json" && depth > 0, RunDirectory(path + "/" + folder).isShared
+            {
+                let link = path + "/" + folder + "/store"
+                // A run that was dropped meanwhile has no link any more.
+                if unsafe access(link, F_OK) != 0, RunDirectory(path + "/" + folder).isShared {
+                    throw .corrupt(path: link, reason: "the shared store that it links to is missing")
+                }
+                if depth == 0 { try visitExport(body) }
+                continue
+            }
+            let isStore = name == "store"
+            let name = folder.isEmpty ? name : folder + "/" + name
+            var status = stat()
+            guard unsafe stat(path + "/" + name, &status) == 0 else { continue }
+            switch status.st_mode & S_IFMT {
+            case S_IFDIR where isRaft(name): continue
+            case S_IFDIR where isStore: try visitStore(name, body)
+            case S_IFDIR: try visit(name, depth: depth + 1, body)
+            case S_IFREG:
+                guard let file = try SnapshotFile(path, name) else { continue }
+                defer { file.close() }
+                try body(file)
+            default: continue
+            }
+        }
+    }
+
+    private func isRaft(_ folder: String) -> Bool {
+        guard let raft else { return false }
+        return folder == "raft" || FilePaths.resolved(path + "/" + folder) == FilePaths.resolved(raft.path)
+    }
+
+    /// What says how far things are; then the stores; then items, wherever they are below the directory.
+    private static func rank(_ name: String) -> Int {
+        switch name {
+        case "node.json", "run.json", "crawl.json", "schedules.json", "schedules": 0
+        case SharedStore.directoryName: 1
+        case "store", "runs": 2
+        default: 3
+        }
+    }
+
+    /// What a new process makes anew: which work was in whose hands, who has the directory, answers of sites,
+    /// and files that were being replaced. And the sums of a backup that somebody has unpacked by hand.
+    private static func isPassing(_ name: String) -> Bool {
+        ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
+            || name == RaftFiles.liveMarkerName || name == RunRecordWriter.trashName
+            || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")
+            // The journals are ahead of a backup, so a restored position would cut off delivered items.
+            || name.hasSuffix(SharedSinks.positionSuffix)
+    }
+
+    // MARK: Stores
+
+    /// For a backup of one run of a node: its rows as a store of their own.
+    private func visitExport(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        let folder = FileManager.default.temporaryDirectory.path + "/mocra-run-\(UUID())"
+        guard unsafe mkdir(folder, 0o700) == 0 else {
+            throw StoreError(errno: errno, path: folder, what: "cannot be created")
+        }
+        // A leftover in the temporary directory does not spoil the backup.
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let source = try RunDirectory(path).openForReading(in: nil)
+        defer { source.close() }
+        let copy = try RocksDBStore(path: folder + "/store")
+        defer { copy.close() }
+        _ = try source.copyRows(to: copy)
+        copy.close()
+        try DirectorySnapshot(folder).visitStore("store", body)
+    }
+
+    /// Open files keep their content when RocksDB removes them, so only the moment has to be right: between
+    /// two looks at the directory nothing may have come or gone, nor RocksDB's journal of its files have
+    /// grown. What the log gains meanwhile was written later than all else, and may be there or not.
+    private func visitStore(
+        _ folder: String, _ body: (SnapshotFile) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        for _ in 0..<Self.looksMax {
+            let found = try look(at: folder)
+            defer { for file in found.files { file.close() } }
+            guard found.isWhole else { continue }
+            for file in found.files { try body(file) }
+            return
+        }
+        throw .io(path: path + "/" + folder, reason: "its files change too fast to be copied: try again")
+    }
+
+    /// Flushes are seconds apart, and a look takes far less than one.
+    private static let looksMax = 10_000
+
+    private func look(at folder: String) throws(StoreError) -> (files: [SnapshotFile], isWhole: Bool) {
+        let names = try storeNames(folder)
+        var files: [SnapshotFile] = []
+        do throws(StoreError) {
+            for name in names {
+                let isFinal = name.hasSuffix(".sst")
+                guard let file = try SnapshotFile(path, folder + "/" + name, isFinal: isFinal) else {
+                    return (files, false)
+                }
+                files.append(file)
+            }
+            let hasGrown = files.contains { $0.name.contains("/MANIFEST-") && $0.hasChanged }
+            return (files, try storeNames(folder) == names && !hasGrown)
+        } catch {
+            for file in files { file.close() }
+            throw error
+        }
+    }
+
+    /// Without RocksDB's diary, and the file that says who writes. The journal comes before the tables that
+    /// it lists, which are whole by then.
+    private func storeNames(_ folder: String) throws(StoreError) -> [String] {
+        try StoreDirectory(path + "/" + folder).names().filter { $0 != "LOCK" && !$0.hasPrefix("LOG") }
+            .sorted(by: >)
+    }
+}

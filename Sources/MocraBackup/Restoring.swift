@@ -1,0 +1,118 @@
+// The way back from a backup. Must not know what kind of one it is.
+
+import Foundation
+import MocraEngine
+import MocraFastPath
+
+/// The files of a backup on their way to a new directory, which has its name once all of them are there.
+struct Restoring: ~Copyable {
+    private let target: String
+    private let partial: String
+    private let isInside: Bool
+    private var sums: [String: ContentHash] = [:]
+    private var summary = Backup.Summary()
+
+    /// Errors: `foreign` where the target holds anything.
+    init(to target: String) throws(StoreError) {
+        var target = target
+        while target.count > 1, target.hasSuffix("/") { target.removeLast() }
+        self.target = target
+        // A directory that is there may be a disk of its own, which no other one can take the place of.
+        isInside = FileManager.default.fileExists(atPath: target)
+        partial = isInside ? target + "/.restoring" : target + ".restoring"
+        // What an earlier attempt left.
+        giveUp()
+        if isInside, try !StoreDirectory(target).names().allSatisfy({ $0 == "lost+found" }) {
+            throw .foreign(path: target, reason: "it is not empty")
+        }
+        try StoreDirectory(partial).make()
+    }
+
+    /// Writes a file, whose content `pieces` gives.
+    mutating func add(
+        _ name: String, mode: mode_t, _ pieces: (BackupWriter.Take) throws(StoreError) -> Void
+    ) throws(StoreError) {
+        let parts = name.split(separator: "/", omittingEmptySubsequences: false)
+        guard !parts.contains(where: { ["", ".", ".."].contains($0) }), !name.utf8.contains(0) else {
+            throw .io(path: target, reason: "the backup has an invalid file name, \(name.debugDescription)")
+        }
+        if parts.count > 1 {
+            try StoreDirectory(partial + "/" + parts.dropLast().joined(separator: "/")).make()
+        }
+        let file = try NewFile(partial + "/" + name, mode: mode)
+        var hasher = ContentHasher()
+        var byteCount = 0
+        try pieces { piece throws(StoreError) in
+            hasher.update(piece)
+            byteCount += piece.count
+            try file.write(piece)
+        }
+        try file.finish()
+        guard name != Backup.sumsName else { return }
+        sums[name] = hasher.finish()
+        summary.files += 1
+        summary.bytes += byteCount
+    }
+
+    /// Compares all files with the backup's sums, and gives the directory its name.
+    ///
+    /// Errors: `io`, with a file that is another one, or missing; `format`, of another version.
+    mutating func finish() throws(StoreError) -> Backup.Summary {
+        let mark = "/store/CURRENT"
+        let runs = sums.keys.map { "/" + $0 }.filter { $0.hasSuffix(mark) }.map { $0.dropLast(mark.count) }
+        for (name, sum) in try Backup.sums(of: partial) where sums.removeValue(forKey: name) != sum {
+            throw .io(path: target, reason: "the backup's \(name) is missing or fails its checksum")
+        }
+        if let other = sums.keys.min() {
+            throw .io(path: target, reason: "the backup has no checksum for the file \(other)")
+        }
+        do throws(StoreError) {
+            for run in runs { try KeptRun.checkFormat(partial + run) }
+        } catch {
+            guard case .format(_, let found, let known) = error else { throw error }
+            throw .format(path: "the backup", found: found, known: known)
+        }
+        unsafe unlink(partial + "/" + Backup.sumsName)
+        if runs.contains("/\(SharedStore.directoryName)") { try linkSharedRuns() }
+        keepOwner()
+        let moves = isInside ? try StoreDirectory(partial).names().map { ("/" + $0, "/" + $0) } : [("", "")]
+        for (from, to) in moves {
+            guard unsafe rename(partial + from, target + to) == 0 else {
+                throw StoreError(errno: errno, path: target, what: "cannot be written")
+            }
+        }
+        if isInside { giveUp() }
+        return summary
+    }
+
+    /// Writes the records and links of the runs in the shared store, which a backup leaves out.
+    private func linkSharedRuns() throws(StoreError) {
+        let shared: SharedStore
+        do throws(StoreError) {
+            shared = try SharedStore(reading: SharedStore.path(in: partial))
+        } catch {
+            // A process was killed while it created the store. A run without a record would have been in it.
+            guard case .foreign(_, reason: "it is empty") = error else { throw error }
+            let runs = try StoreDirectory(partial + "/runs")
+            try runs.make()
+            let records = try runs.names().map { RunDirectory(of: $0, in: partial).recordPath }
+            guard records.allSatisfy(FileManager.default.fileExists) else { throw error }
+            return
+        }
+        defer { shared.release() }
+        try RunDirectory.repairAll(in: partial, from: shared)
+    }
+
+    /// Restored by root, a directory of somebody else is still theirs, with what is in it.
+    private func keepOwner() {
+        var attributes = stat()
+        guard geteuid() == 0, isInside, unsafe stat(target, &attributes) == 0, attributes.st_uid != 0
+        else { return }
+        for name in (try? FileManager.default.subpathsOfDirectory(atPath: partial)) ?? [] {
+            _ = unsafe lchown(partial + "/" + name, attributes.st_uid, attributes.st_gid)
+        }
+    }
+
+    /// Leaves nothing behind. What cannot be removed is found by the next attempt.
+    func giveUp() { try? FileManager.default.removeItem(atPath: partial) }
+}

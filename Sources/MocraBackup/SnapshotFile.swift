@@ -1,0 +1,110 @@
+// A file as long as it was at one moment, whatever becomes of it, and whole writes to another one.
+// Must not know what it is for.
+
+import Glibc
+import MocraEngine
+import MocraFastPath
+
+/// A file that is open, with as much of it as there was.
+struct SnapshotFile {
+    private static let pieceBytes = 1 << 20
+
+    /// The name in the backup.
+    var name: String
+    let byteCount: Int
+    let mode: mode_t
+    let modifiedS: Int
+    /// It never changes, or last did so long ago that a change would give it another `modifiedS`.
+    let isSettled: Bool
+    private let path: String
+    private let descriptor: Int32
+    /// The content of a file that exists only in the backup.
+    private var content: [UInt8]?
+
+    init(name: String, content: [UInt8]) {
+        (self.name, self.content, path, descriptor) = (name, content, name, -1)
+        (byteCount, mode, modifiedS, isSettled) = (content.count, 0o600, time(nil), false)
+    }
+
+    /// Opens a file, until `close`. Nil: it is not there.
+    init?(_ folder: String, _ name: String, isFinal: Bool = false) throws(StoreError) {
+        let path = folder + "/" + name
+        descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        var status = stat()
+        guard descriptor >= 0, unsafe fstat(descriptor, &status) == 0 else {
+            if errno == ENOENT { return nil }
+            throw StoreError(errno: errno, path: path, what: "cannot be read")
+        }
+        (self.path, self.name) = (path, name)
+        byteCount = Int(status.st_size)
+        mode = status.st_mode & 0o777
+        modifiedS = status.st_mtim.tv_sec
+        isSettled = isFinal || modifiedS < time(nil) - 2
+    }
+
+    func close() { Glibc.close(descriptor) }
+
+    /// Whether it is longer or shorter by now.
+    var hasChanged: Bool {
+        var status = stat()
+        return unsafe fstat(descriptor, &status) != 0 || Int(status.st_size) != byteCount
+    }
+
+    func forEachPiece(_ body: (Span<UInt8>) throws(StoreError) -> Void) throws(StoreError) {
+        if let content { return try body(content.span) }
+        var buffer = [UInt8](repeating: 0, count: min(Self.pieceBytes, max(1, byteCount)))
+        var offset = 0
+        while offset < byteCount {
+            let wanted = min(buffer.count, byteCount - offset)
+            let count = unsafe pread(descriptor, &buffer, wanted, off_t(offset))
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else {
+                let code = count < 0 ? errno : EIO
+                throw StoreError(errno: code, path: path, what: "cannot be read")
+            }
+            try body(buffer.span.extracting(0..<count))
+            offset += count
+        }
+    }
+}
+
+/// A file that is written from its beginning to its end.
+struct NewFile: ~Copyable {
+    private let path: String
+    private let descriptor: Int32
+
+    /// Errors: it is there already, or cannot be made.
+    init(_ path: String, mode: mode_t) throws(StoreError) {
+        self.path = path
+        // Its owner has to be able to remove it, and to go on with it.
+        descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode & 0o777 | 0o600)
+        guard descriptor >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be written") }
+    }
+
+    deinit { close(descriptor) }
+
+    func write(_ piece: Span<UInt8>) throws(StoreError) {
+        var written = 0
+        while written < piece.count {
+            let count = unsafe piece.extracting(written...).withUnsafeBytes {
+                unsafe Glibc.write(descriptor, $0.baseAddress, $0.count)
+            }
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { throw failure(count < 0 ? errno : EIO) }
+            written += count
+        }
+    }
+
+    /// The disk has all of it.
+    func finish(modifiedS: Int? = nil) throws(StoreError) {
+        if let modifiedS {
+            let time = timespec(tv_sec: modifiedS, tv_nsec: 0)
+            guard unsafe futimens(descriptor, [time, time]) == 0 else { throw failure(errno) }
+        }
+        guard fsync(descriptor) == 0 else { throw failure(errno) }
+    }
+
+    private func failure(_ code: Int32) -> StoreError {
+        StoreError(errno: code, path: path, what: "cannot be written")
+    }
+}

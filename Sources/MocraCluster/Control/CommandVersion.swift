@@ -1,0 +1,41 @@
+package import MocraRaft
+
+/// The version of everything that members send to each other or store for each other: Raft commands,
+/// journal fields and request identities.
+///
+/// Each node reports the newest version that it understands. The leader raises the cluster's version once
+/// every member has reported a newer one, and it never goes down. Code that writes something new must check
+/// `ControlMachine.commandVersion` first.
+package enum CommandVersion {
+    /// The version of mocra 0.1.0, and of a new cluster.
+    package static let initial: UInt8 = 1
+    /// The newest version that this build understands.
+    package static let supported: UInt8 = 2
+}
+
+extension ControlCommand {
+    /// The version that introduced the command.
+    var version: UInt8 {
+        switch self {
+        case .renew, .expire, .forget, .submit, .adopt, .claim, .report, .cancel, .setPaused,
+            .replaceSettings, .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .removedLetters:
+            CommandVersion.initial
+        case .raiseVersion(let version): version
+        }
+    }
+}
+
+extension ControlMachine {
+    /// The newest version that all these Raft members understand. A member that is down counts with what it
+    /// reported last, and one that has never reported holds the cluster at its version.
+    package func commandVersion(understoodBy members: [MemberID]) -> UInt8 {
+        let reported = members.map { nodes[$0]?.profile.commandVersion ?? CommandVersion.initial }
+        return max(commandVersion, reported.min() ?? CommandVersion.initial)
+    }
+
+    /// Whether a command may be proposed. A member stops at an entry that it cannot decode.
+    func permits(_ command: ControlCommand, members: [MemberID]) -> Bool {
+        guard case .raiseVersion = command else { return command.version <= commandVersion }
+        return command.version <= commandVersion(understoodBy: members)
+    }
+}

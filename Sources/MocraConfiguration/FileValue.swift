@@ -1,0 +1,298 @@
+// The values of a configuration file with their places, whichever language it is written in.
+// Must not know what keys mean.
+
+/// Where something stands in a file. Both count from 1.
+public struct FilePlace: Sendable, Hashable, Comparable {
+    public var line: Int
+    public var column: Int
+
+    public init(line: Int, column: Int) {
+        self.line = line
+        self.column = column
+    }
+
+    public static func < (left: FilePlace, right: FilePlace) -> Bool {
+        (left.line, left.column) < (right.line, right.column)
+    }
+}
+
+/// One thing that is wrong with a file.
+public struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
+    /// As it was named; or the name of a variable of the environment.
+    public var file: String
+    /// Line 0: it has none.
+    public var place: FilePlace
+    /// As `modules[0].nodes[1].fields.price`; empty for the file as a whole.
+    public var key: String
+    /// What was found, what is accepted.
+    public var message: String
+
+    /// `file:line: key: message`, in one line.
+    public var description: String {
+        "\(file)\(place.line > 0 ? ":\(place.line)" : ""): \(key.isEmpty ? "" : key + ": ")\(message)"
+    }
+}
+
+/// Everything that is wrong with a file, in its order.
+public struct FileFaults: Error, Sendable, Equatable, CustomStringConvertible {
+    public var faults: [FileFault]
+
+    /// One line a fault.
+    public var description: String { faults.map(\.description).joined(separator: "\n") }
+}
+
+/// A value of a file.
+package struct FileValue: Sendable {
+    package enum Kind: Sendable {
+        case table([Entry])
+        case array([FileValue])
+        case text(String)
+        case integer(Int)
+        case number(Double)
+        case boolean(Bool)
+        /// As RFC 3339 writes it.
+        case time(String)
+        /// Of YAML: a key without a value.
+        case null
+    }
+
+    /// A key with its value, in the order of the file.
+    package struct Entry: Sendable {
+        package var key: String
+        package var value: FileValue
+
+        package init(key: String, value: FileValue) {
+            self.key = key
+            self.value = value
+        }
+    }
+
+    package var kind: Kind
+    package var place: FilePlace
+    /// The source text of a scalar whose type was inferred: in YAML, a variable or a flag.
+    package var spelling: String?
+
+    package init(kind: Kind, place: FilePlace, spelling: String? = nil) {
+        self.kind = kind
+        self.place = place
+        self.spelling = spelling
+    }
+
+    /// The value where a string is expected, so that YAML's `no` and `01234` stay as typed.
+    package var string: String? {
+        if case .text(let text) = kind { text } else { spelling }
+    }
+
+    /// The value where a number or Boolean is expected. A leading zero does not mean octal (YAML 1.2).
+    package var decimalKind: Kind {
+        if case .integer = kind, let number = spelling.flatMap({ Int($0) }) { .integer(number) } else { kind }
+    }
+
+    /// The value where any type is allowed. Only JSON's spellings count as numbers and Booleans.
+    package var untypedKind: Kind {
+        guard let spelling else { return kind }
+        let digits = spelling.drop { $0 == "-" }.prefix(while: \.isNumber)
+        switch kind {
+        case .boolean where Bool(spelling.lowercased()) != nil: return kind
+        case .integer(let number) where String(number) == spelling: return kind
+        case .number where Double(spelling) != nil && !spelling.allSatisfy(\.isNumber):
+            return digits == "0" || digits.first ?? "0" != "0" ? kind : .text(spelling)
+        default: return .text(spelling)
+        }
+    }
+
+    /// What it is, for an error.
+    package var found: String {
+        switch kind {
+        case .table: "a table"
+        case .array: "an array"
+        case .text(let text): Redaction.text(text).prefix(60).debugDescription + (text.count > 60 ? "…" : "")
+        case .integer(let value): "\(value)"
+        case .number(let value): "\(value)"
+        case .boolean(let value): "\(value)"
+        case .time(let text): text
+        case .null: "nothing"
+        }
+    }
+
+    /// As `found`, but hides a string: one written in place of a table is often a key, DSN or webhook URL.
+    var foundForTable: String {
+        if case .text = kind { "a string" } else { found }
+    }
+
+    /// All that it says, without places.
+    package var content: String {
+        switch kind {
+        case .table(let entries):
+            "{" + entries.map { "\($0.key.debugDescription):\($0.value.content)" }.joined(separator: ",")
+                + "}"
+        case .array(let values): "[" + values.map(\.content).joined(separator: ",") + "]"
+        case .text(let text): text.debugDescription
+        case .integer, .number, .boolean, .time, .null: found
+        }
+    }
+
+    /// A single value as a person would type it; nil for tables, arrays and nothing.
+    package var typed: String? {
+        switch kind {
+        case .text(let text), .time(let text): text
+        case .integer, .number, .boolean: spelling ?? found
+        case .table, .array, .null: nil
+        }
+    }
+}
+
+/// Collects what is wrong with a file.
+package final class FaultList {
+    let file: String
+    package private(set) var faults: [FileFault] = []
+
+    package init(file: String) { self.file = file }
+
+    package func add(_ key: String, at place: FilePlace, _ message: String) {
+        faults.append(FileFault(file: file, place: place, key: key, message: message))
+    }
+
+    /// Errors: `FileFaults` with all of them, if there are any.
+    package func finish() throws(FileFaults) {
+        guard faults.isEmpty else { throw FileFaults(faults: faults.sorted { $0.place < $1.place }) }
+    }
+}
+
+/// Reads a table key by key; what is wrong goes to the list, and what nobody asked for too.
+package struct TableReader {
+    let path: String
+    let place: FilePlace
+    private let entries: [FileValue.Entry]
+    private let faults: FaultList
+    private var known: [String] = []
+
+    /// Nil, and a fault, for what is no table.
+    package init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
+        guard case .table(let entries) = value.kind else {
+            faults.add(path, at: value.place, "found \(value.foundForTable), accepted: a table")
+            return nil
+        }
+        self.path = path
+        place = value.place
+        self.entries = entries
+        self.faults = faults
+    }
+
+    /// The table that a key's value is; nil, and a fault, for any other value.
+    package func table(_ key: String, _ value: FileValue) -> TableReader? {
+        TableReader(value, path(of: key), faults)
+    }
+
+    package func path(of key: String) -> String {
+        path.isEmpty ? key : key.isEmpty ? path : "\(path).\(key)"
+    }
+
+    /// A value as it is; nil when it is missing.
+    package mutating func value(_ key: String) -> FileValue? {
+        known.append(key)
+        return peek(key)
+    }
+
+    /// As `value`, without accepting the key.
+    func peek(_ key: String) -> FileValue? { entries.first { $0.key == key }?.value }
+
+    /// All keys with their values, for a table whose keys the user chooses.
+    package mutating func all() -> [FileValue.Entry] {
+        known += entries.map(\.key)
+        return entries
+    }
+
+    /// A value that `read` makes of it; nil when it is missing or wrong. `accepted` completes the error.
+    package mutating func read<Value>(
+        _ key: String, _ accepted: String, _ read: (FileValue.Kind) -> Value?
+    ) -> Value? {
+        guard let value = value(key) else { return nil }
+        if let result = read(value.decimalKind) ?? value.spelling.flatMap({ read(.text($0)) }) {
+            return result
+        }
+        fault(key, value, "found \(value.found), accepted: \(accepted)")
+        return nil
+    }
+
+    package mutating func text(_ key: String) -> String? {
+        read(key, "a string") { kind in
+            if case .text(let text) = kind { text } else { nil }
+        }
+    }
+
+    package mutating func flag(_ key: String) -> Bool? {
+        read(key, "true or false") { kind in
+            if case .boolean(let value) = kind { value } else { nil }
+        }
+    }
+
+    package mutating func count(_ key: String, _ range: ClosedRange<Int>) -> Int? {
+        read(key, "\(range.lowerBound) to \(range.upperBound)") { kind in
+            if case .integer(let value) = kind, range.contains(value) { value } else { nil }
+        }
+    }
+
+    /// One of several names.
+    package mutating func choice<Choice: RawRepresentable<String> & CaseIterable>(_ key: String) -> Choice? {
+        read(key, Choice.allCases.map { $0.rawValue.debugDescription }.joined(separator: ", ")) { kind in
+            if case .text(let text) = kind { Choice(rawValue: text) } else { nil }
+        }
+    }
+
+    /// The required `type` of an output.
+    ///
+    /// - Parameter others: Accepted types that another reader handles.
+    mutating func type<Choice: RawRepresentable<String> & CaseIterable>(others: [String] = []) -> Choice? {
+        let names = Choice.allCases.map(\.rawValue) + others
+        let accepted = names.map(\.debugDescription).joined(separator: ", ")
+        let given = entries.first { $0.key == "type" }?.value
+        guard given == nil || given?.typed == "kafka" else {
+            return read("type", accepted) { kind in
+                if case .text(let text) = kind { Choice(rawValue: text) } else { nil }
+            }
+        }
+        known.append("type")
+        let reason = given == nil ? "missing" : "\"kafka\" is not available in this version"
+        fault("type", "\(reason), accepted: \(accepted)")
+        return nil
+    }
+
+    /// A number of bytes, bare or with a unit.
+    mutating func bytes(_ key: String, _ range: ClosedRange<Int>, _ accepted: String) -> Int? {
+        read(key, accepted) { kind in
+            let bytes: Int? =
+                switch kind {
+                case .integer(let value): value
+                case .text(let text): ConfigurationKey.byteCount(text)
+                default: nil
+                }
+            return bytes.flatMap { range ~= $0 ? $0 : nil }
+        }
+    }
+
+    /// The values of an array; of a single value an array of one.
+    package mutating func list(_ key: String) -> [FileValue] {
+        guard let value = value(key) else { return [] }
+        if case .array(let values) = value.kind { return values }
+        return [value]
+    }
+
+    /// Notes what is wrong with a key's value.
+    package func fault(_ key: String, _ value: FileValue, _ message: String) {
+        faults.add(path(of: key), at: value.place, message)
+    }
+
+    /// As above, at the table's own place.
+    package func fault(_ key: String, _ message: String) { faults.add(path(of: key), at: place, message) }
+
+    /// Notes the keys that nobody asked for, with the nearest one that is known.
+    package func finish() {
+        for entry in entries where !known.contains(entry.key) {
+            let nearest = EditDistance.nearest(to: entry.key, among: known)
+            let hint =
+                nearest.map { "; did you mean \($0)?" } ?? ", accepted: \(known.joined(separator: ", "))"
+            faults.add(path(of: entry.key), at: entry.value.place, "no such key" + hint)
+        }
+    }
+}

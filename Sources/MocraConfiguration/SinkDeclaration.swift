@@ -1,0 +1,108 @@
+// An output that a file declares: `[[sinks]]`. Must not know who runs what.
+
+import MocraFastPath
+
+/// Where the items of a node's runs go.
+///
+/// ```toml
+/// [[sinks]]
+/// type = "jsonl"
+/// path = "items/{module}-{run}.jsonl.zst"
+/// ```
+public struct SinkDeclaration: Sendable, Equatable {
+    /// What takes the items.
+    public enum Kind: String, Sendable, CaseIterable {
+        case jsonl, csv, warc, http, postgres
+
+        var isFile: Bool { [.jsonl, .csv, .warc].contains(self) }
+    }
+
+    public var kind: Kind
+    public var isEnabled = true
+    /// Of a file; `{run}`, `{module}` and `{time}` stand for those of the run.
+    public var path = ""
+    public var rotateBytes: Int?
+    /// Of a server that takes items as POST requests.
+    public var url: String?
+    /// A file with header fields for it.
+    public var headerFile: String?
+    /// Of Postgres.
+    public var table: String?
+    /// A file with where that is.
+    public var dsnFile: String?
+    /// Items in a request or a transaction; nil: as the sink has it.
+    public var batch: Int?
+    /// For one of these; nil as above. Units: milliseconds.
+    public var timeoutMs: Int?
+
+    /// Items go to a file.
+    public init(_ kind: Kind, path: String) {
+        self.kind = kind
+        self.path = path
+    }
+
+    // MARK: From a file
+
+    /// Nil, and faults, for an entry that is wrong.
+    init?(_ value: FileValue, _ path: String, _ faults: FaultList, otherTypes: [String] = []) {
+        guard var table = TableReader(value, path, faults) else { return nil }
+        let before = faults.faults.count
+        let kind: Kind? = table.type(others: otherTypes)
+        self.init(kind ?? .jsonl, path: table.text("path") ?? "")
+        isEnabled = table.flag("enabled") ?? true
+        rotateBytes = table.bytes(
+            "rotate_bytes", 1_000...500_000_000_000, "1 kB to 500 GB, such as \"100MB\"")
+        if let packing: OutputCompression = table.choice("compress") {
+            // The name of a file says how it is packed, to mocra and to whoever reads it.
+            let named = OutputCompression(path: self.path)
+            if !self.kind.isFile {
+                table.fault("compress", "only file sinks can be compressed: remove this key")
+            } else if named == .none {
+                self.path += packing.suffix
+            } else if named != packing {
+                table.fault("compress", "the path ends in \(named.suffix): remove the suffix or this key")
+            }
+        }
+        batch = table.count("batch", 1...100_000)
+        timeoutMs = table.count("timeout_ms", 1...3_600_000)
+        url = table.text("url")
+        headerFile = table.text("header_file")
+        self.table = table.text("table")
+        dsnFile = table.text("dsn_file")
+        table.finish()
+        // What is wrong for one type is right for another.
+        if kind != nil { for (key, fault) in self.faults { table.fault(key, fault) } }
+        if faults.faults.count > before { return nil }
+    }
+
+    private var faults: [(String, String)] {
+        var faults: [(String, String)] = []
+        if kind.isFile, let reason = FilePaths.refusal(of: path) {
+            faults.append(("path", reason))
+        } else if kind.isFile, !path.contains("{run}") {
+            // Two runs at a time would write over one another.
+            faults.append(
+                (
+                    "path",
+                    "each run needs its own file, accepted: a path with {run} in it, such as"
+                        + " \"items/{module}-{run}.jsonl\""
+                ))
+        }
+        let others = [
+            ("path", !path.isEmpty, [Kind.jsonl, .csv, .warc]),
+            ("rotate_bytes", rotateBytes != nil, [.jsonl, .csv, .warc]),
+            ("url", url != nil, [.http]), ("header_file", headerFile != nil, [.http]),
+            ("table", table != nil, [.postgres]), ("dsn_file", dsnFile != nil, [.postgres]),
+            ("batch", batch != nil, [.http, .postgres]),
+            ("timeout_ms", timeoutMs != nil, [.http, .postgres]),
+        ]
+        for (key, isGiven, kinds) in others where isGiven && !kinds.contains(kind) {
+            faults.append((key, "not valid for a \"\(kind.rawValue)\" sink: remove this key"))
+        }
+        if kind == .http, (url.flatMap { try? WebURL($0) }) == nil {
+            faults.append(("url", "accepted: an http or https URL"))
+        }
+        if kind == .postgres, table?.isEmpty ?? true { faults.append(("table", "a table name is required")) }
+        return faults
+    }
+}

@@ -1,0 +1,451 @@
+// `mocra crawl`: flags to a configuration, a run of the site module, progress, summary, exit code.
+package import ArgumentParser
+internal import Dispatch
+internal import Glibc
+internal import MocraEngine
+internal import MocraFastPath
+
+package struct CrawlCommand: AsyncParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "crawl",
+        abstract: "Crawl sites and write one item per fetched URL.",
+        discussion: """
+            Follows every link on the seed URLs' hosts, with or without "www.", and on hosts to which a seed \
+            redirects within its domain. Obeys robots.txt and waits one second between requests to a host. \
+            Ctrl-C finishes the requests in flight and prints the summary; a second Ctrl-C stops at once.
+
+            The crawl's state is stored in .mocra/HOST. After a stop or a crash, --resume continues it, and \
+            an output file has each item exactly once. Standard output and pipes may repeat the last items.
+
+            Example: mocra crawl https://docs.example.org/ -o pages.jsonl --depth 3 --delay 250
+            Example: mocra crawl --module books.toml -o books.csv
+            Example: mocra crawl --resume .mocra/docs.example.org
+            Example: mocra crawl --from urls.txt -o - | jq -r .title
+            Example: mocra crawl https://docs.example.org/ -o pages.csv --fields url,title -o pages.warc.gz
+            Example: mocra crawl https://shop.example.org/ --select 'price=css:.price::text'
+            Example: mocra crawl https://forum.example.org/ --cookie-file cookies.txt
+            Example: mocra crawl https://shop.example.org/ --every '0 3 * * *' -o 'prices-{time}.jsonl'
+            """)
+
+    @Argument(help: ArgumentHelp("Seed URLs.", valueName: "url"))
+    var urls: [String] = []
+    @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
+    @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
+    @OptionGroup(title: "Output") var items: ItemOptions
+    @OptionGroup(title: "State and resuming") var storage: StorageOptions
+    @OptionGroup(title: "Politeness") var politeness: PolitenessOptions
+    @OptionGroup(title: "Requests and network") var network: NetworkOptions
+    @OptionGroup(title: "Cookies") var cookieOptions: CookieOptions
+    @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
+    @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
+    @OptionGroup(title: "Configuration") var settings: SettingOptions
+    @OptionGroup(title: "Reporting") var reporting: ReportOptions
+
+    package init() {}
+
+    package func validate() throws {
+        try LocalPath.check([
+            "--state": storage.state, "--resume": storage.resume, "--cache": cacheOptions.cache,
+        ])
+    }
+
+    package func run() async throws {
+        if schedule.every != nil || schedule.timeZone != nil { return try await ScheduledCrawl(self).run() }
+        let (engine, options, plan, state) = try prepare()
+        try await run(engine, options, plan, state)
+    }
+
+    /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
+    func prepare(continued: [String] = []) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
+        var list = try StartList(urls: urls, from: seeds.from, isPersistent: !storage.noState)
+        let named = list.urls
+        var (plan, state, goesOn) = try openState(named)
+        guard !plan.starts.isEmpty || plan.module != nil else {
+            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
+        }
+        try check(plan)
+        let engine: Engine
+        // The last process may have died after it recorded a list, but before its store knew of it.
+        let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
+        let options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
+        do {
+            let configuration = try engineConfiguration(plan, state)
+            let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
+            engine = try Engine(configuration: configuration)
+            try Self.register(plan, seedFiles, in: engine)
+            try engine.useDownloaders(of: CrawlPlan.checkedLayers(plan.config ?? plan.module))
+            if let cache = try plan.cache?.open() { try engine.use(cache) }
+            if let proxies = try plan.proxyPool() { try engine.use(proxies) }
+            // A crawl that goes on replaces nothing: a file that it knows is cut back to its commit point.
+            // One that never came to its first item has yet to begin its file.
+            let isBegun = goesOn && state.map { KeptRun.hasBegunOutput($0.path) } ?? false
+            let sinks = try CrawlOutputs(plan).sinks(
+                appending: isBegun ? plan.outputs : continued, capacity: configuration.channel.capacity,
+                directory: state?.path)
+            for sink in sinks { try engine.add(sink) }
+        } catch let error as EngineError {
+            throw Ending(Ending.wrongUse, error.description)
+        } catch let error as SinkError {
+            throw Ending(error.exitCode, error.description)
+        } catch let error as StoreError {
+            throw Ending(error.exitCode, error.description)
+        }
+        try state?.begin(plan)
+        return (engine, options, plan, state)
+    }
+
+    /// What the command line asks for.
+    private func requestedPlan(_ named: [WebURL]) throws -> CrawlPlan {
+        var plan = CrawlPlan(
+            starts: named.map(\.href), output: items.output.first, depth: scope.depth,
+            maxPages: scope.maxPages,
+            allowHost: scope.allowHost, header: network.header, userAgent: network.userAgent,
+            caFile: network.caFile, delay: politeness.delay,
+            concurrency: politeness.concurrency, loops: settings.loops, diskReserve: storage.diskReserve,
+            robots: politeness.robots,
+            allowPrivate: network.allowPrivate, sitemap: seeds.sitemap, select: items.select,
+            set: settings.set,
+            moreOutputs: items.output.count > 1 ? Array(items.output.dropFirst()) : nil, fields: items.fields,
+            rotate: items.rotate,
+            outputSecret: items.outputSecret, outputArray: items.outputArray ? true : nil)
+        (plan.include, plan.exclude) = (Self.joined(scope.include), Self.joined(scope.exclude))
+        plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
+        plan.cache = try cacheOptions.plan()
+        plan.proxies = network.proxy.isEmpty ? nil : network.proxy
+        plan.module = seeds.module
+        plan.config = settings.config
+        return plan
+    }
+
+    /// What is to be crawled, the directory in which it is kept, and whether a crawl goes on there.
+    func openState(_ named: [WebURL]) throws -> (CrawlPlan, CrawlState?, goesOn: Bool) {
+        var plan = try requestedPlan(named)
+        // A crawl that goes on knows what it is.
+        let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
+        if let config = settings.config, seeds.module == nil, named.isEmpty, !goesOn,
+            try CrawlPlan.checkedLayers(config).hasModules
+        {
+            plan.module = config
+        }
+        if storage.noState {
+            try checkNoState(plan)
+            return (plan, nil, false)
+        }
+        guard storage.state == nil || storage.resume == nil else {
+            throw Ending(Ending.wrongUse, "--state and --resume both set the state directory: use only one")
+        }
+        guard let path = try storage.state ?? storage.resume ?? plan.defaultState() else {
+            throw Ending(
+                Ending.wrongUse,
+                "no URL to crawl: pass a URL, a list with --from FILE, or --resume DIR")
+        }
+        if storage.resume != nil, named.isEmpty, plan.module == nil, !CrawlState.exists(path) {
+            throw Ending(
+                Ending.wrongUse, "no crawl is stored in \(path): \(StatePath.known); pass a URL to start one")
+        }
+        // What cannot be crawled must not leave a directory behind. An earlier plan may have what is missing.
+        if storage.resume == nil { try check(plan) }
+        if storage.resume == nil || storage.fresh, named.isEmpty, plan.module == nil {
+            throw Ending(
+                Ending.wrongUse,
+                storage.resume == nil
+                    ? "no URL to crawl: pass a URL, or a list with --from FILE"
+                    : "--fresh starts a new crawl: pass the URLs again, or omit it to resume")
+        }
+        guard !RunDirectory(path).isShared, !RunDirectory(path).holdsSharedStore else {
+            throw Ending(
+                Ending.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
+        }
+        let state = try CrawlState(path)
+        if storage.fresh { state.isReplaced = true }
+        guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }
+        if storage.resume != nil {
+            plan = plan.merged(over: earlier)
+            if let wider = plan.wider(than: earlier), !reporting.quiet {
+                Terminal.printError(
+                    "mocra: \(wider) applies only to URLs found from now on; to fetch URLs skipped"
+                        + " earlier, start again with --fresh")
+            }
+            return (plan, state, true)
+        }
+        guard earlier.isFinished else {
+            throw Ending(
+                Ending.wrongUse,
+                "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"
+                    + " again with --fresh, or choose another directory with --state DIR")
+        }
+        if let count = earlier.deadLetters, !reporting.quiet {
+            Terminal.printError(
+                "mocra: replacing the finished crawl in \(path) and discarding its dead letters:"
+                    + " \(count)")
+        }
+        state.isReplaced = true
+        return (plan, state, false)
+    }
+
+    private func checkNoState(_ plan: CrawlPlan) throws {
+        guard storage.state == nil, storage.resume == nil, !storage.fresh else {
+            throw Ending(
+                Ending.wrongUse, "--no-state cannot be combined with --state, --resume or --fresh")
+        }
+        guard try plan.declaredModules()?.contains(where: \.asksPersons) != true else {
+            throw Ending(Ending.wrongUse, "approvals need a persistent crawl: omit --no-state")
+        }
+    }
+
+    private func run(
+        _ engine: Engine, _ options: RunOptions, _ plan: CrawlPlan, _ state: CrawlState?
+    ) async throws {
+        let isQuiet = reporting.quiet
+        let signals = Signals { count in
+            switch count {
+            case 1:
+                engine.stop()
+                // Slow pages, or a reader that takes nothing, are not waited for without end.
+                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(Self.drainSeconds)) {
+                    Self.breakOff(engine)
+                }
+                if !isQuiet {
+                    Terminal.printError(
+                        "\nstopping: waiting up to \(Self.drainSeconds) s for requests in flight;"
+                            + " press Ctrl-C again to stop at once"
+                    )
+                }
+            case 2: Self.breakOff(engine)
+            default:
+                _exit(Ending.forced)
+            }
+        }
+        defer { withExtendedLifetime(signals) {} }
+        let progress =
+            ProgressReport(
+                engine, options,
+                reporting.quiet
+                    ? .faults : Terminal.isInteractive && !itemsGoToTerminal(plan) ? .live : .lines)
+        let summary: RunSummary
+        do throws(EngineError) {
+            summary = try await engine.run(options)
+        } catch {
+            await progress.end()
+            if case .stuck = error {
+                // An orderly exit would wait for the thread that is stuck.
+                Terminal.printError("mocra: \(error.description + Self.wayOn(error, state))")
+                _exit(error.exitCode)
+            }
+            throw Ending(error.exitCode, error.description + Self.wayOn(error, state))
+        }
+        await progress.end()
+        report(summary)
+        if let state {
+            let isFinished = summary.outcome == .completed
+            var plan = plan
+            plan.isFinished = isFinished
+            plan.deadLetters = summary.ledger.dead > 0 ? summary.ledger.dead : nil
+            try state.write(plan)
+            // One of a schedule's runs is kept for as long as something waits there.
+            if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
+            if !reporting.quiet { Self.showWaysOn(summary, plan, state.path) }
+        }
+        let code = summary.exitCode
+        if code != Ending.done { throw Ending(code) }
+    }
+
+    /// What can be done next with a crawl that is kept in `path`.
+    private static func showWaysOn(_ summary: RunSummary, _ plan: CrawlPlan, _ path: String) {
+        if summary.warnings.contains(where: { $0.code == AbsentShards.warningCode }) {
+            Terminal.printError("import with: mocra shard import FILE --state \(path)")
+        }
+        if summary.outcome == .suspended, summary.progress.suspended > 0 {
+            Terminal.printError("decide with: mocra suspensions --state \(path)")
+        }
+        if summary.outcome != .completed {
+            var more = ""
+            if summary.outcome == .limited(.maxPages) {
+                let limit = plan.maxPages.flatMap { Int($0) } ?? (try? plan.settings())?.frontier.maxPages
+                more = " --max-pages \(limit.map { "\($0 * 2)" } ?? "-")"
+            }
+            Terminal.printError("resume with: mocra crawl --resume \(path)\(more)")
+        } else if summary.requests == 0, summary.ledger.dead == 0 {
+            Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
+        }
+        if summary.ledger.dead > 0 {
+            Terminal.printError("list dead letters: mocra dlq --state \(path)")
+            Terminal.printError(
+                "retry them: mocra dlq requeue --all --state \(path) && mocra crawl --resume \(path)")
+        }
+    }
+
+    /// How long what runs may take to finish after the first signal. Service managers wait for 90 s or 30.
+    static let drainSeconds = 25
+
+    /// Whoever does not heed that would hold the last items for ever.
+    private static func breakOff(_ engine: Engine) {
+        engine.cancel()
+        DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(Ending.forced) }
+    }
+
+    private static func wayOn(_ error: EngineError, _ state: CrawlState?) -> String {
+        guard let state, CrawlState.exists(state.path) else { return "" }
+        return switch error {
+        case .store(.corrupt): ", or start again with --fresh"
+        case .store(.locked), .store(.format), .store(.foreign): ""
+        default: "; progress is saved, resume with `mocra crawl --resume \(state.path)`"
+        }
+    }
+
+    func itemsGoToTerminal(_ plan: CrawlPlan) -> Bool {
+        plan.outputs.contains("-") && isatty(STDOUT_FILENO) == 1
+    }
+
+    func report(_ summary: RunSummary) {
+        var shown = summary
+        for index in shown.progress.notices.indices where shown.progress.notices[index].kind == "blocked" {
+            shown.progress.notices[index].message += "; --allow-private permits it"
+        }
+        if reporting.json {
+            print(shown.json())
+            // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
+            fflush(nil)
+        }
+        guard reporting.quiet else { return Terminal.printError(shown.text()) }
+        for warning in shown.warnings { Terminal.printError("mocra: warning: \(warning)") }
+        if shown.exitCode == Ending.failed {
+            for notice in shown.notices {
+                let place = notice.url.isEmpty ? "" : "\(notice.url): "
+                Terminal.printError("mocra: \(place)\(notice.kind): \(notice.message)")
+            }
+        }
+    }
+
+    // MARK: Flags
+
+    /// Refuses what cannot be crawled, before anything is opened or dropped.
+    func check(_ plan: CrawlPlan) throws {
+        if reporting.json && plan.outputs.contains("-") {
+            throw Ending(
+                Ending.wrongUse, "--json and the items cannot share standard output: add -o FILE")
+        }
+        _ = try CrawlOutputs(plan)
+        _ = try engineConfiguration(plan, nil)
+        _ = try plan.proxyPool()
+        try Self.checkModules(plan)
+        _ = try maxTimeMs()
+    }
+
+    /// Several patterns as their key takes them; nil where there is none.
+    private static func joined(_ patterns: [String]) -> String? {
+        patterns.isEmpty ? nil : patterns.joined(separator: " ")
+    }
+
+    private func engineConfiguration(
+        _ plan: CrawlPlan, _ state: CrawlState?
+    ) throws -> EngineConfiguration {
+        var configuration = try plan.settings()
+        for (flag, key, value) in plan.flags {
+            guard let value else { continue }
+            do throws(ConfigurationError) {
+                try configuration.set(key, value)
+            } catch {
+                throw Ending(
+                    Ending.wrongUse, "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
+            }
+        }
+        for text in plan.set ?? [] { try set(text, in: &configuration) }
+        if let state {
+            configuration.channel.backend = .rocksdb
+            configuration.node.dataDirectory = state.path
+        } else {
+            configuration.channel.backend = .memory
+        }
+        if plan.proxies == nil {
+            do throws(FetchError) {
+                configuration.download.fetch.proxy = try FetchProxy.fromEnvironment()
+            } catch {
+                throw Ending(Ending.wrongUse, error.message)
+            }
+        }
+        // A host may be given as many connections as it may be fetched from at a time.
+        let perHost = configuration.politeness.perHostConcurrency
+        configuration.download.fetch.poolPerHost = max(configuration.download.fetch.poolPerHost, perHost)
+        return configuration
+    }
+
+    /// Keys that another flag decides, since more depends on them.
+    private static let keysOfFlags = [
+        "channel_config.backend": "--no-state", "node.data_dir": "--state",
+        "download_config.user_agent": "--user-agent",
+    ]
+
+    private func set(_ text: String, in configuration: inout EngineConfiguration) throws {
+        let (key, value) = CrawlPlan.setting(text)
+        guard let value else {
+            throw Ending(Ending.wrongUse, "--set: an argument has no \"=\", accepted: KEY=VALUE")
+        }
+        if let flag = Self.keysOfFlags[key] {
+            throw Ending(Ending.wrongUse, "--set \(key): use \(flag) instead")
+        }
+        do throws(ConfigurationError) {
+            try configuration.set(key, value)
+        } catch {
+            throw Ending(Ending.wrongUse, "--set: \(error)")
+        }
+    }
+
+    func maxTimeMs() throws -> Int? {
+        try scope.maxTime.map { try TimeSpan.milliseconds($0, flag: "--max-time") }
+    }
+}
+
+extension RunSummary {
+    /// What the run's end is to a script.
+    package var exitCode: Int32 {
+        switch outcome {
+        // Not one page: whoever relies on the output must know.
+        case .completed where statusClasses[2] == 0: Ending.failed
+        case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
+        case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
+        // Something is left to do, and a run that goes on does it.
+        case .suspended: Ending.limited
+        case .limited: Ending.limited
+        case .stopped: Ending.interrupted
+        case .cancelled: Ending.forced
+        }
+    }
+}
+
+extension SinkError {
+    package var exitCode: Int32 {
+        switch self {
+        case .diskFull: Ending.disk
+        case .cannotOpen, .closedPipe, .stalled, .cannotWrite, .closed, .changed, .unfit, .refused:
+            Ending.failed
+        }
+    }
+}
+
+extension EngineError {
+    package var exitCode: Int32 {
+        switch self {
+        case .sink(let error): error.exitCode
+        case .store(let error): error.exitCode
+        case .fetcher(let error): error.isWrongUse ? Ending.wrongUse : Ending.failed
+        case .configuration, .module: Ending.wrongUse
+        case .noModules, .moduleStep, .ledger, .stuck, .descriptors, .alreadyRun: Ending.failed
+        }
+    }
+}
+
+extension StoreError {
+    package var exitCode: Int32 {
+        switch self {
+        case .locked, .format, .foreign: Ending.wrongUse
+        case .corrupt, .full, .nearlyFull, .readOnly, .io: Ending.disk
+        case .closed: Ending.failed
+        }
+    }
+}
+
+extension FetchError {
+    /// Whether what was asked for cannot be, whatever the network does.
+    package var isWrongUse: Bool { kind == .config && code != "RING_UNAVAILABLE" }
+}

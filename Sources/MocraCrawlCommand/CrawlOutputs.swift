@@ -1,0 +1,128 @@
+// What `-o`, `--fields` and `--rotate` come to: a sink for each output. Must not know the crawl.
+internal import MocraBrokers
+package import MocraEngine
+
+/// Where a crawl's items go.
+package struct CrawlOutputs {
+    private let outputs: [(path: String, sink: ConfiguredSink)]
+    private let fields: [String]?
+    private var columns = CSVColumns.ofFirstItems
+    private let plan: CrawlPlan
+
+    /// Errors: `Ending`, for what cannot be meant.
+    package init(_ plan: CrawlPlan) throws {
+        self.plan = plan
+        let rotateBytes = try plan.rotate.map(Self.rotateBytes)
+        outputs = try plan.outputs.map { ($0, try Self.sink(for: $0, plan, rotateBytes: rotateBytes)) }
+        if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
+            throw Ending(Ending.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
+        }
+        let selected = (plan.select ?? []).map(SiteField.name(in:))
+        fields = try plan.fields.map(Self.fields)
+        if fields != nil, !outputs.contains(where: { $0.sink.type == "csv" }) {
+            throw Ending(Ending.wrongUse, "--fields selects CSV columns: add -o FILE.csv")
+        }
+        let known = SiteModule.itemFields + selected
+        if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
+            throw Ending(
+                Ending.wrongUse,
+                "--fields: found \(wrong.debugDescription), accepted: \(known.joined(separator: ", "))")
+        }
+        if rotateBytes != nil,
+            plan.outputs.contains(where: { $0 == "-" || ComponentRegistry.commandLine.isRemote($0) })
+        {
+            throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
+        }
+        try checkServers()
+        if let fields {
+            columns = .only(fields)
+        } else if outputs.contains(where: { $0.sink.type == "csv" }) {
+            let declared: [String] = try plan.declaredModules()?.flatMap(\.itemFields) ?? known
+            columns = CSVColumns(declared: [declared])
+        }
+    }
+
+    /// Refuses flags for servers where they mean nothing, or would give one server what is for another.
+    private func checkServers() throws {
+        let servers = outputs.filter { !$0.sink.isLocal }
+        if plan.outputSecret != nil, servers.count != 1 {
+            throw Ending(
+                Ending.wrongUse,
+                servers.isEmpty
+                    ? "--output-secret requires -o URL or -o postgres:TABLE"
+                    : "--output-secret applies to one server: use only one -o server")
+        }
+        if plan.outputArray == true, !servers.contains(where: { $0.sink.type == "http" }) {
+            throw Ending(Ending.wrongUse, "--output-array requires -o URL")
+        }
+    }
+
+    /// Whether one gets answers instead of items.
+    package var hasArchive: Bool { outputs.contains { $0.sink.type == "warc" } }
+
+    private static func rotateBytes(_ text: String) throws -> Int {
+        guard let bytes = ConfigurationKey.byteCount(text), 1_000...500_000_000_000 ~= bytes else {
+            throw Ending(
+                Ending.wrongUse,
+                "--rotate: found \(text.debugDescription), accepted: 1kB to 500GB, such as 100MB or 64Mi")
+        }
+        return bytes
+    }
+
+    private static func sink(for output: String, _ plan: CrawlPlan, rotateBytes: Int?) throws
+        -> ConfiguredSink
+    {
+        var destination = SinkDestination(output)
+        (destination.rotateBytes, destination.sendsArray) = (rotateBytes, plan.outputArray == true)
+        (destination.secretFile, destination.caFile) = (plan.outputSecret, plan.caFile)
+        let registry = ComponentRegistry.commandLine
+        do throws(RegistryError) {
+            return try registry.sink(for: destination)
+        } catch {
+            // A URL may hold credentials.
+            throw Ending(Ending.wrongUse, "-o\(registry.isRemote(output) ? "" : " " + output): \(error)")
+        }
+    }
+
+    private static func fields(_ text: String) throws -> [String] {
+        let names = text.split(separator: ",", omittingEmptySubsequences: false).map(String.init)
+        guard names.allSatisfy({ !$0.isEmpty }), Set(names).count == names.count else {
+            throw Ending(
+                Ending.wrongUse,
+                "--fields: found \(text.debugDescription), accepted: unique, comma-separated names"
+            )
+        }
+        return names
+    }
+
+    /// A sink for each output. What the files among `appending` hold is kept; `directory` is the crawl's own.
+    package func sinks(appending: [String], capacity: Int, directory: String?) throws(SinkError) -> [any Sink]
+    {
+        var sinks: [any Sink] = []
+        for (index, (path, configured)) in outputs.enumerated() {
+            var context = SinkContext(directory: directory, isResuming: appending.contains(path))
+            (context.index, context.columns, context.capacity) = (index, columns, capacity)
+            context.allowsPrivate = plan.allowPrivate
+            context.onWarning = { Terminal.printError("mocra: \($0)") }
+            context.reportTrouble = {
+                Terminal.printError("mocra: " + ($0 ?? "the sink is accepting items again"))
+            }
+            let sink = try configured.open(context)
+            // `mocra replay` has neither --set nor an engine to apply the key.
+            if let table = sink as? CSVSink, plan.set == nil, let settings = try? plan.settings() {
+                table.escapesFormulas = settings.csv.escapeFormulas
+            }
+            sinks.append(sink)
+        }
+        return sinks
+    }
+}
+
+extension ComponentRegistry {
+    /// The sinks and downloaders of the `mocra` command.
+    static let commandLine: ComponentRegistry = {
+        var registry = ComponentRegistry()
+        registry.linkBrokers(clients: nil)
+        return registry
+    }()
+}

@@ -1,0 +1,82 @@
+// Reads the configuration file, the environment and --set for a command.
+internal import Foundation
+package import MocraEngine
+
+extension CrawlPlan {
+    /// The part of a plan that commands without a crawl need: modules and outputs.
+    package init(
+        moduleFile module: String?, outputs: [String] = [], select: [String]? = nil, fields: String? = nil
+    ) {
+        self.init()
+        (output, moreOutputs) = (outputs.first, outputs.count > 1 ? Array(outputs.dropFirst()) : nil)
+        (self.module, self.select, self.fields) = (module, select, fields)
+    }
+
+    /// What a file, if there is one, and the environment say.
+    package static func layers(_ file: String?) throws(FileFaults) -> ConfigurationLayers {
+        let layers = ConfigurationLayers(file: file)
+        _ = try layers.finish()
+        return layers
+    }
+
+    /// As above; errors come out as the command's.
+    package static func checkedLayers(_ file: String?) throws -> ConfigurationLayers {
+        do throws(FileFaults) {
+            return try layers(file)
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+    }
+
+    /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
+    func settings() throws -> EngineConfiguration {
+        let layers = try Self.checkedLayers(config ?? module)
+        guard layers.proxy == nil else {
+            throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
+        }
+        do throws(FileFaults) {
+            return try layers.finish()
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+    }
+}
+
+extension ConfigurationLayers {
+    /// Reads the file, if there is one, and the environment. Flags may still supply a required key, so
+    /// nothing is reported yet.
+    package init(file: String?) {
+        self.init()
+        registry = .commandLine
+        if let file { read(file: file) }
+        read(environment: ProcessInfo.processInfo.environment)
+    }
+
+    /// Each key with its value, secrets masked, and where that is from.
+    package func lines(changed: Bool) -> [String] {
+        EngineConfiguration.keys.compactMap { key in
+            let source = source(of: key.name)
+            if changed, source == .builtIn { return nil }
+            return "\(key.name) = \(key.shown(in: configuration))  # \(source)"
+        } + shownProperties.map { "\($0.key) = \($0.value)  # \($0.source)" }
+    }
+
+    /// Applies `--set`, which is the last source, and then reports every error.
+    package mutating func set(_ settings: [String]) throws(Ending) {
+        for text in settings {
+            guard case (let key, let value?) = CrawlPlan.setting(text) else {
+                throw Ending(Ending.wrongUse, "--set: missing =, accepted: KEY=VALUE")
+            }
+            do throws(ConfigurationError) {
+                try set(key, value, flag: "--set")
+            } catch {
+                throw Ending(Ending.wrongUse, "--set: \(error)")
+            }
+        }
+        do throws(FileFaults) {
+            _ = try finish()
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+    }
+}

@@ -1,0 +1,361 @@
+// The directory in which a crawl keeps its state, and what it must know to go on: flags and starts.
+// Must not know what the store in it looks like.
+internal import Foundation
+internal import Glibc
+package import MocraEngine
+internal import MocraFastPath
+
+/// What a crawl was asked for, as its state directory keeps it.
+///
+/// Shape: `crawl.json` in the directory, readable by its owner alone, since header fields may be secrets.
+package struct CrawlPlan: Codable, Equatable {
+    /// Of this file; another one is refused.
+    var format = 1
+    /// Of everything else here, as it is written; nil in the plans of versions without it.
+    var checksum: String?
+    package var isFinished = false
+    /// With how many the last crawl here ended; nil for none.
+    var deadLetters: Int?
+    /// In canonical form.
+    var starts: [String] = []
+    /// The copies of large seed lists, whose URLs follow `starts`; nil without any.
+    package var seedFiles: [SeedFile.Record]?
+    var output: String?
+    var depth: String?
+    var maxPages: String?
+    var allowHost: [String] = []
+    var header: [String] = []
+    var userAgent: String?
+    var caFile: String?
+    var delay: String?
+    var concurrency: String?
+    var loops: String?
+    var diskReserve: String?
+    var robots: String?
+    var allowPrivate = false
+    var sitemap = false
+    /// Nil in the plans of versions without it.
+    var select: [String]?
+    /// Regular expressions with blanks between. As above.
+    var include: String?
+    /// As above.
+    var exclude: String?
+    /// As above.
+    var set: [String]?
+    /// Nil: servers' cookies are not followed.
+    var cookies: CookiePlan?
+    /// Outputs beside `output`. As above.
+    var moreOutputs: [String]?
+    /// As above.
+    var fields: String?
+    /// As above.
+    var rotate: String?
+    /// As above.
+    var outputSecret: String?
+    /// As above.
+    var outputArray: Bool?
+    /// Nil: every page is fetched.
+    var cache: CachePlan?
+    /// Nil: what the environment says.
+    var proxies: [String]?
+    /// The file with the modules to run; nil for a site.
+    var module: String?
+    /// The file with the settings; nil: that of `module`, if any.
+    var config: String?
+
+    var outputs: [String] { [output ?? "-"] + (moreOutputs ?? []) }
+
+    /// This plan, where it says nothing what `earlier` said;
+    /// starts, hosts and fields of both, each field once.
+    func merged(over earlier: CrawlPlan) -> CrawlPlan {
+        var plan = self
+        plan.starts = Self.union(earlier.starts, starts)
+        plan.seedFiles = earlier.seedFiles
+        plan.allowHost = Self.union(earlier.allowHost, allowHost)
+        plan.header = Self.union(earlier.header, header)
+        // Outputs are named together.
+        if output == nil { (plan.output, plan.moreOutputs) = (earlier.output, earlier.moreOutputs) }
+        plan.fields = fields ?? earlier.fields
+        plan.rotate = rotate ?? earlier.rotate
+        plan.outputSecret = outputSecret ?? earlier.outputSecret
+        plan.outputArray = outputArray ?? earlier.outputArray
+        plan.module = module ?? earlier.module
+        plan.config = config ?? earlier.config
+        plan.depth = depth ?? earlier.depth
+        plan.maxPages = maxPages ?? earlier.maxPages
+        plan.userAgent = userAgent ?? earlier.userAgent
+        plan.caFile = caFile ?? earlier.caFile
+        plan.delay = delay ?? earlier.delay
+        plan.concurrency = concurrency ?? earlier.concurrency
+        plan.loops = loops ?? earlier.loops
+        plan.diskReserve = diskReserve ?? earlier.diskReserve
+        plan.robots = robots ?? earlier.robots
+        plan.include = include ?? earlier.include
+        plan.exclude = exclude ?? earlier.exclude
+        plan.allowPrivate = allowPrivate || earlier.allowPrivate
+        plan.sitemap = sitemap || earlier.sitemap
+        let names = Set((select ?? []).map(SiteField.name(in:)))
+        plan.select =
+            (earlier.select ?? []).filter { !names.contains(SiteField.name(in: $0)) } + (select ?? [])
+        plan.cache = cache ?? earlier.cache
+        plan.proxies = proxies ?? earlier.proxies
+        plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
+        // What is given now counts, in whichever way it was given before.
+        let keys = Set((set ?? []).map { Self.setting($0).key } + flags.filter { $0.value != nil }.map(\.key))
+        plan.set = (earlier.set ?? []).filter { !keys.contains(Self.setting($0).key) } + (set ?? [])
+        return plan
+    }
+
+    /// Flags that stand for a key of the configuration, with what they say.
+    var flags: [(flag: String, key: String, value: String?)] {
+        [
+            ("--depth", "frontier.max_depth", depth),
+            ("--max-pages", "frontier.max_pages", maxPages),
+            ("--user-agent", "download_config.user_agent", userAgent),
+            ("--ca-file", "download_config.ca_file", caFile),
+            ("--delay", "politeness.delay_ms", delay),
+            ("--concurrency", "politeness.per_host_concurrency", concurrency),
+            ("--loops", "node.io_threads", loops),
+            ("--disk-reserve", "store.disk_reserve", diskReserve),
+            ("--robots", "politeness.robots", robots),
+            ("--include", "frontier.include", include),
+            ("--exclude", "frontier.exclude", exclude),
+            ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),
+        ]
+    }
+
+    /// The parts of `KEY=VALUE`; no value where there is no sign.
+    static func setting(_ text: String) -> (key: String, value: String?) {
+        let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        return (String(parts[0]), parts.count > 1 ? String(parts[1]) : nil)
+    }
+
+    /// The flag by which this plan takes in more URLs than `earlier` did; nil where it does not.
+    func wider(than earlier: CrawlPlan) -> String? {
+        for (key, value) in (earlier.set ?? []).map(Self.setting) where Self.isShareOfBudget(key) {
+            let now = (set ?? []).last { Self.setting($0).key == key }.flatMap { Self.setting($0).value }
+            if let before = value.flatMap({ Int($0) }), now.flatMap({ Int($0) }) ?? .max > before {
+                return "--set \(key)"
+            }
+        }
+        if let before = earlier.depth.flatMap({ Int($0) }), depth.flatMap({ Int($0) }) ?? .max > before {
+            return "--depth"
+        }
+        if allowHost.count > earlier.allowHost.count { return "--allow-host" }
+        if include != earlier.include { return "--include" }
+        if exclude != earlier.exclude { return "--exclude" }
+        return robots == "ignore" && earlier.robots != "ignore" ? "--robots" : nil
+    }
+
+    /// Budgets of a host or a domain end its URLs; that of the whole run leaves them queued.
+    private static func isShareOfBudget(_ key: String) -> Bool {
+        key.hasPrefix("frontier.max_") && key.contains("_per_")
+    }
+
+    private static func union(_ first: [String], _ second: [String]) -> [String] {
+        let known = Set(first)
+        return first + second.filter { !known.contains($0) }
+    }
+}
+
+/// A state directory that this process has to itself.
+package final class CrawlState {
+    let path: String
+    /// The next crawl begins anew: what the directory holds is dropped once nothing can refuse that crawl.
+    var isReplaced = false
+    private let lock: Int32
+
+    /// `.mocra/` and the first start's host, with its port where it has one of its own.
+    static func defaultPath(_ starts: [WebURL]) -> String? {
+        guard let first = starts.first else { return nil }
+        let name = first.host + (first.port.map { "_\($0)" } ?? "")
+        let safe = name.map { $0.isASCII && ($0.isLetter || $0.isNumber || "-._".contains($0)) ? $0 : "_" }
+        return ".mocra/" + String(safe)
+    }
+
+    package static func exists(_ path: String) -> Bool {
+        FileManager.default.fileExists(atPath: path + "/store")
+    }
+
+    /// The state directories in `.mocra`, by name.
+    static func all() -> [String] {
+        // Where there is none, or it cannot be read, there is nothing to choose from.
+        ((try? FileManager.default.contentsOfDirectory(atPath: ".mocra")) ?? []).sorted()
+            .map { ".mocra/" + $0 }.filter { newest(in: $0) != nil }
+    }
+
+    /// The directory itself, or that of the last run where it has those of a schedule; nil where neither is.
+    static func newest(in path: String) -> String? {
+        if exists(path) { return path }
+        let files = FileManager.default
+        let runs = (try? files.contentsOfDirectory(atPath: path + "/runs/crawl")) ?? []
+        // They are named by their times.
+        return runs.sorted().last { exists("\(path)/runs/crawl/\($0)") }.map { "\(path)/runs/crawl/\($0)" }
+    }
+
+    /// Makes the directory if it is missing, and takes it.
+    package init(_ path: String) throws {
+        self.path = path
+        let failure = Self.makeDirectory(path)
+        guard failure == 0 else {
+            throw Ending(
+                Ending.disk,
+                "\(path) cannot be created (\(unsafe String(cString: strerror(failure)))): choose another"
+                    + " with --state DIR, or use --no-state")
+        }
+        lock = unsafe open(path + "/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        guard lock >= 0 else {
+            throw Ending(
+                Ending.disk,
+                "\(path) cannot be written (\(unsafe String(cString: strerror(errno)))): choose another"
+                    + " with --state DIR, or use --no-state")
+        }
+        guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
+            close(lock)
+            throw Ending(
+                Ending.wrongUse,
+                "\(path) is in use by another mocra process: stop that one first, or choose another with"
+                    + " --state DIR")
+        }
+    }
+
+    deinit { close(lock) }
+
+    /// What was asked for here before; nil in a new directory.
+    package func plan() throws -> CrawlPlan? { try Self.plan(in: path) }
+
+    /// As `plan()`, for a directory that another process may be using.
+    package static func plan(in path: String) throws -> CrawlPlan? {
+        let planPath = planPath(in: path)
+        guard let data = FileManager.default.contents(atPath: planPath) else { return nil }
+        do {
+            var plan = try JSONDecoder().decode(CrawlPlan.self, from: data)
+            guard plan.format == CrawlPlan().format else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "\(planPath) has format \(plan.format), this version supports"
+                        + " \(CrawlPlan().format): use the version that wrote it, or another directory")
+            }
+            if let checksum = plan.checksum {
+                plan.checksum = nil
+                guard checksum == Self.checksum(of: try Self.encoded(plan)) else {
+                    throw Ending(
+                        Ending.disk,
+                        "\(planPath) is damaged, or was changed by hand: restore it, or start again with"
+                            + " --fresh")
+                }
+            }
+            return plan
+        } catch let ending as Ending {
+            throw ending
+        } catch {
+            throw Ending(
+                Ending.disk,
+                "\(planPath) cannot be read (\(Self.reason(error))): restore it, or start again with --fresh")
+        }
+    }
+
+    /// Writes the plan down; on return the disk has it.
+    package func write(_ plan: CrawlPlan) throws {
+        var plan = plan
+        // The crawl may go on from another folder.
+        let absolute = { (output: String) in
+            output == "-" || ComponentRegistry.commandLine.isRemote(output)
+                ? output : URL(fileURLWithPath: output).path
+        }
+        plan.output = plan.output.map(absolute)
+        plan.moreOutputs = plan.moreOutputs?.map(absolute)
+        plan.outputSecret = plan.outputSecret.map(absolute)
+        plan.module = plan.module.map(absolute)
+        plan.config = plan.config.map(absolute)
+        plan.caFile = plan.caFile.map(absolute)
+        plan.checksum = nil
+        let temporary = planPath + ".new"
+        do {
+            plan.checksum = Self.checksum(of: try Self.encoded(plan))
+            let data = try Self.encoded(plan)
+            let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+            guard descriptor >= 0 else { throw CocoaError(.fileWriteUnknown) }
+            let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+            try file.write(contentsOf: data)
+            try file.synchronize()
+            try file.close()
+            guard unsafe rename(temporary, planPath) == 0 else { throw CocoaError(.fileWriteUnknown) }
+        } catch {
+            throw Ending(
+                Ending.disk,
+                "\(planPath) cannot be written (\(Self.reason(error))): check its disk's free space and its"
+                    + " permissions, then resume; progress is saved")
+        }
+    }
+
+    private static func encoded(_ plan: CrawlPlan) throws -> Data {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
+        return try encoder.encode(plan)
+    }
+
+    private static func checksum(of data: Data) -> String {
+        let fingerprint = URLFingerprint(Array(data).span)
+        return String(fingerprint.high, radix: 16) + "-" + String(fingerprint.low, radix: 16)
+    }
+
+    /// Writes the plan of a crawl that starts, after what an earlier one kept was dropped if it is to be.
+    func begin(_ plan: CrawlPlan) throws {
+        if isReplaced { try clear() }
+        isReplaced = false
+        try write(plan)
+        // Copies of seed lists that a replaced crawl, or one that failed to start, left behind.
+        let used = Set((plan.seedFiles ?? []).map(\.fileName))
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+        where SeedFile.isOwnName(name) && !used.contains(name) {
+            try remove(path + "/" + name)
+        }
+    }
+
+    /// Drops what an earlier crawl kept. The store goes at once and is removed afterwards, so that no process
+    /// that dies here leaves a part of it to be taken for a damaged one.
+    private func clear() throws {
+        let (store, dropped) = (path + "/store", path + "/store.dropped")
+        try remove(dropped)
+        guard unsafe rename(store, dropped) == 0 || errno == ENOENT else {
+            throw Ending(
+                Ending.disk, "\(store) cannot be removed: \(unsafe String(cString: strerror(errno)))")
+        }
+        try remove(planPath)
+        try remove(dropped)
+    }
+
+    private func remove(_ path: String) throws {
+        guard FileManager.default.fileExists(atPath: path) else { return }
+        do {
+            try FileManager.default.removeItem(atPath: path)
+        } catch {
+            throw Ending(Ending.disk, "\(path) cannot be removed: \(Self.reason(error))")
+        }
+    }
+
+    /// Makes a directory and those above it; the error number, or 0.
+    private static func makeDirectory(_ path: String) -> Int32 {
+        if unsafe mkdir(path, 0o700) == 0 { return 0 }
+        let failure = errno
+        if failure == EEXIST {
+            var status = stat()
+            guard unsafe stat(path, &status) == 0 else { return errno }
+            return status.st_mode & S_IFMT == S_IFDIR ? 0 : ENOTDIR
+        }
+        let above = (path as NSString).deletingLastPathComponent
+        guard failure == ENOENT, !above.isEmpty, above != path else { return failure }
+        let failureAbove = makeDirectory(above)
+        if failureAbove != 0 { return failureAbove }
+        return unsafe mkdir(path, 0o700) == 0 || errno == EEXIST ? 0 : errno
+    }
+
+    private var planPath: String { Self.planPath(in: path) }
+
+    private static func planPath(in path: String) -> String { path + "/crawl.json" }
+
+    private static func reason(_ error: any Error) -> String {
+        (error as NSError).localizedDescription.trimmingCharacters(in: CharacterSet(charactersIn: "."))
+    }
+}

@@ -1,0 +1,155 @@
+// What `mocra crawl` runs: the site module with what flags say, or the modules of a file.
+package import MocraEngine
+internal import MocraFastPath
+
+extension CrawlCommand {
+    /// Gives the engine what the plan names.
+    static func register(_ plan: CrawlPlan, _ seedFiles: [SeedFile], in engine: Engine) throws {
+        for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
+        if let modules = try plan.declaredModules() {
+            for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
+            for module in modules { try engine.register(module) }
+            return
+        }
+        let starts = try plan.starts.map { try WebURL($0) }
+        var cookieURLs = starts
+        // Each seed host gets its own copy of a --cookie.
+        if plan.cookies?.pairs.isEmpty == false {
+            for file in seedFiles { try file.forEach { cookieURLs.append($0) } }
+        }
+        var site = SiteModule(
+            starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
+            sitemaps: plan.sitemap, fields: try siteFields(plan.select ?? []),
+            cookies: try plan.cookies?.cookies(cookieURLs) ?? [], followsCookies: plan.cookies != nil)
+        if !seedFiles.isEmpty {
+            let canonicalization = engine.configuration.frontier.canonicalization
+            site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
+        }
+        try engine.register(site)
+    }
+
+    /// Refuses modules that cannot be run, and flags that say the same as their file.
+    static func checkModules(_ plan: CrawlPlan) throws {
+        guard plan.module != nil else {
+            _ = try allowedHosts(plan)
+            _ = try headers(plan)
+            _ = try siteFields(plan.select ?? [])
+            _ = try plan.cookies?.cookies([])
+            return
+        }
+        let given = [
+            ("a URL", !plan.starts.isEmpty), ("--select", plan.select?.isEmpty == false),
+            ("--header", !plan.header.isEmpty), ("--allow-host", !plan.allowHost.isEmpty),
+            ("--sitemap", plan.sitemap), ("--cookies", plan.cookies != nil),
+        ]
+        if let (flag, _) = given.first(where: \.1) {
+            throw Ending(Ending.wrongUse, "the --module file defines the crawl: omit \(flag)")
+        }
+        _ = try plan.declaredModules()
+    }
+
+    static func allowedHosts(_ plan: CrawlPlan) throws -> [HostPattern] {
+        try plan.allowHost.map { text in
+            do throws(HostPatternError) {
+                return try HostPattern(text)
+            } catch {
+                throw Ending(Ending.wrongUse, "--allow-host: \(error)")
+            }
+        }
+    }
+
+    package static func siteFields(_ select: [String]) throws -> [SiteField] {
+        var names: Set<String> = []
+        return try select.map { text in
+            let name = SiteField.name(in: text)
+            guard names.insert(name).inserted else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "--select: \(name) is defined twice; combine the selectors:"
+                        + " \(name)[]=css:ONE, OTHER")
+            }
+            do throws(SiteField.Fault) {
+                return try SiteField(text)
+            } catch {
+                throw Ending(Ending.wrongUse, "--select: \(error)")
+            }
+        }
+    }
+
+    static func headers(_ plan: CrawlPlan) throws -> [HeaderField] {
+        try plan.header.map { line in
+            do throws(FetchError) {
+                let field = try HeaderField(line: line)
+                if field.name.lowercased() == "user-agent" {
+                    // Its first word decides which rules of robots.txt count, so there is one way to give it.
+                    throw FetchError(
+                        kind: .config, code: "ARGUMENT", message: "\(line): use --user-agent instead",
+                        isRetryable: false)
+                }
+                return field
+            } catch {
+                throw Ending(Ending.wrongUse, "--header: \(error.message)")
+            }
+        }
+    }
+}
+
+extension CrawlPlan {
+    /// The copies of the crawl's large seed lists. Records `list` unless it is small or already among them.
+    mutating func openSeedFiles(adding list: inout StartList, in directory: String?) throws -> [SeedFile] {
+        let added = try list.copyRest(to: directory)
+        guard let directory else { return added.map { [$0] } ?? [] }
+        if let record = added?.record, seedFiles?.contains(record) != true {
+            seedFiles = (seedFiles ?? []) + [record]
+        }
+        return try (seedFiles ?? []).map { try SeedFile($0, directory: directory) }
+    }
+
+    /// The modules that the plan's file has; nil for the crawl of a site.
+    package func declaredModules() throws -> [DeclaredModule]? {
+        guard let module else { return nil }
+        let modules: [DeclaredModule]
+        do throws(FileFaults) {
+            modules = try DeclaredModule.read(path: module).filter(\.isEnabled)
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+        guard !modules.isEmpty else { throw Ending(Ending.wrongUse, "\(module): no module is enabled") }
+        return modules
+    }
+
+    /// When the modules are to run, as their file says.
+    func cron() throws -> String {
+        let times = Set(try declaredModules()?.map(\.cron) ?? [])
+        guard times.count == 1, let cron = times.first ?? nil else {
+            throw Ending(
+                Ending.wrongUse,
+                "--every module: "
+                    + (module == nil
+                        ? "name its file with --module"
+                        : times == [nil]
+                            ? "the file has no `cron`: add one, or pass a schedule to --every"
+                            : "the modules of the file need the same `cron`"))
+        }
+        return cron
+    }
+
+    /// What all fetches go through; nil: as the environment says.
+    func proxyPool() throws -> ProxyPool? {
+        guard let proxies else { return nil }
+        return ProxyPool(
+            try proxies.map { text in
+                do throws(FetchError) {
+                    return try FetchProxy(text)
+                } catch {
+                    throw Ending(Ending.wrongUse, "--proxy: \(error.message)")
+                }
+            })
+    }
+
+    /// Where the crawl is kept unless somebody says otherwise; nil where there is nothing to crawl.
+    func defaultState() throws -> String? {
+        if let modules = try declaredModules() { return modules.first.map { ".mocra/" + $0.name } }
+        return CrawlState.defaultPath(try starts.map { try WebURL($0) })
+    }
+}

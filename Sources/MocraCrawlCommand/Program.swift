@@ -1,0 +1,63 @@
+package import ArgumentParser
+internal import Glibc
+internal import MocraEngine
+
+/// Prepares the process, runs a command and exits with its code.
+package enum Program {
+    package static func run(_ root: any ParsableCommand.Type) async {
+        // A reader that goes away is an error to report, not a signal to die of.
+        signal(SIGPIPE, SIG_IGN)
+        raiseDescriptorLimit()
+        do {
+            var command = try root.parseAsRoot()
+            if var command = command as? any AsyncParsableCommand {
+                try await command.run()
+            } else {
+                try command.run()
+            }
+        } catch {
+            end(error, root)
+        }
+    }
+
+    /// A broad crawl needs thousands of connections, and a backup opens all files of a store at once. The
+    /// usual soft limit of 1,024 exists only for programs that use select(2).
+    private static func raiseDescriptorLimit() {
+        var limit = rlimit()
+        let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
+        guard unsafe getrlimit(resource, &limit) == 0 else { return }
+        limit.rlim_cur = limit.rlim_max
+        // If this fails, the pool is sized for the limit as it is.
+        unsafe setrlimit(resource, &limit)
+    }
+
+    /// Says what went wrong in one line, and ends with the code that belongs to it.
+    private static func end(_ error: any Error, _ root: any ParsableCommand.Type) -> Never {
+        switch error {
+        case let ending as Ending:
+            if let message = ending.message { Terminal.printError("mocra: \(message)") }
+            exit(ending.code)
+        case let code as ArgumentParser.ExitCode:
+            exit(code.rawValue)
+        default:
+            break
+        }
+        if let word = CommandLine.arguments.dropFirst().first, !word.hasPrefix("-") {
+            let names = root.configuration.subcommands.compactMap { $0.configuration.commandName }
+            if !names.contains(word), word != "help" {
+                let hint = EditDistance.nearest(to: word, among: names).map { "; did you mean \($0)?" } ?? ""
+                Terminal.printError("mocra: unknown command \(word.debugDescription)\(hint)")
+                exit(Ending.wrongUse)
+            }
+        }
+        let code = root.exitCode(for: error)
+        if code == .success {
+            // Help and version are what was asked for.
+            print(root.fullMessage(for: error))
+            exit(Ending.done)
+        }
+        Terminal.printError("mocra: \(root.message(for: error).replacing("\n", with: " "))")
+        Terminal.printError("See --help for usage.")
+        exit(code == .validationFailure ? Ending.wrongUse : Ending.failed)
+    }
+}

@@ -1,0 +1,222 @@
+// `mocra crawl --every`: stays, and begins the crawl anew at the times of a cron expression.
+// What a crawl is, is CrawlCommand's to say; when one begins, the scheduler's.
+internal import Dispatch
+internal import Foundation
+internal import Glibc
+internal import MocraEngine
+
+/// A crawl that comes again and again, its state and that of each run below one directory.
+actor ScheduledCrawl {
+    /// The name of the only schedule.
+    private static let name = "crawl"
+    /// In the path of an output: the time of the run.
+    private static let placeholder = "{time}"
+
+    private let command: CrawlCommand
+    private let events: AsyncStream<SchedulerEvent>
+    private let continuation: AsyncStream<SchedulerEvent>.Continuation
+    /// What a run holds until its end was told; the next one may have begun by then.
+    private struct Held {
+        var plan: CrawlPlan
+        var state: CrawlState?
+        var progress: ProgressReport?
+    }
+    private var runs: [ScheduledRun: Held] = [:]
+    private var isInterrupted = false
+
+    init(_ command: CrawlCommand) {
+        self.command = command
+        (events, continuation) = AsyncStream.makeStream()
+    }
+
+    func run() async throws {
+        let cron = try expression()
+        let path = try checked()
+        var options = Scheduler.Options()
+        options.drainMs = CrawlCommand.drainSeconds * 1_000
+        let scheduler = Scheduler(dataDirectory: path, options: options) { [continuation] in
+            continuation.yield($0)
+        }
+        let command = command
+        let runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
+        do {
+            try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
+                var one = command
+                (one.schedule.every, one.schedule.timeZone) = (nil, nil)
+                // Begins a crawl where there is none, and goes on with one that was broken off.
+                (one.storage.state, one.storage.resume) = (nil, run.directory)
+                one.items.output = command.items.output.map {
+                    $0.replacing(Self.placeholder, with: run.timeText)
+                }
+                return try await self.prepare(run, one)
+            }
+        } catch {
+            throw Ending(Ending.failed, error.description)
+        }
+        let signals = signals(scheduler)
+        defer { withExtendedLifetime(signals) {} }
+        if !command.reporting.quiet {
+            Terminal.printError("mocra: state is stored in \(path); press Ctrl-C to stop")
+        }
+        tellNext(scheduler)
+        let telling = Task { for await event in events { await tell(event, scheduler) } }
+        var failure: SchedulerError?
+        do throws(SchedulerError) {
+            try await scheduler.run()
+        } catch {
+            failure = error
+        }
+        continuation.finish()
+        await telling.value
+        if let failure { throw Ending(failure.exitCode, failure.description) }
+        if isInterrupted { throw Ending(Ending.interrupted) }
+    }
+
+    // MARK: Before the first run
+
+    private func expression() throws -> CronExpression {
+        guard var every = command.schedule.every else {
+            throw Ending(Ending.wrongUse, "--time-zone requires --every with a cron expression")
+        }
+        if every == "module" {
+            every = try CrawlPlan(module: command.seeds.module ?? command.settings.config).cron()
+        }
+        let zone: TimeZoneRules?
+        do throws(TimeZoneError) {
+            zone = try command.schedule.timeZone.map { name throws(TimeZoneError) in
+                try TimeZoneRules(named: name)
+            }
+        } catch {
+            throw Ending(Ending.wrongUse, "--time-zone: \(error)")
+        }
+        do throws(CronError) {
+            return try CronExpression(every, timeZone: zone)
+        } catch {
+            throw Ending(Ending.wrongUse, "--every: \(error)")
+        }
+    }
+
+    /// Where state goes. What cannot be crawled is refused now, not at night.
+    private func checked() throws -> String {
+        guard !command.storage.noState, !command.storage.fresh else {
+            throw Ending(
+                Ending.wrongUse,
+                "--every stores each run as a new crawl: omit --no-state and --fresh")
+        }
+        guard command.seeds.from != "-" else {
+            throw Ending(
+                Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
+        }
+        var list = try StartList(urls: command.urls, from: command.seeds.from, isPersistent: true)
+        try list.readRest { _ in }
+        let named = list.urls
+        var probe = command
+        (probe.storage.noState, probe.storage.state, probe.storage.resume) = (true, nil, nil)
+        let plan = try probe.openState(named).0
+        guard let path = try command.storage.state ?? command.storage.resume ?? plan.defaultState(),
+            !named.isEmpty || plan.module != nil
+        else {
+            throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
+        }
+        try probe.check(plan)
+        return path
+    }
+
+    // MARK: Runs
+
+    /// `one` is the command of this run alone.
+    private func prepare(_ run: ScheduledRun, _ one: CrawlCommand) throws -> Engine {
+        // Those that are the same for each run.
+        let continued =
+            command.items.output.isEmpty
+            ? ["-"] : command.items.output.filter { !$0.contains(Self.placeholder) }
+        let (engine, _, plan, state) = try one.prepare(continued: continued)
+        runs[run] = Held(plan: plan, state: state)
+        return engine
+    }
+
+    private func tell(_ event: SchedulerEvent, _ scheduler: Scheduler) async {
+        switch event {
+        case .began(let run, let engine):
+            if !command.reporting.quiet {
+                let how = run.goesOn ? "resumes" : "begins"
+                Terminal.printError("mocra: the run of \(run.timeText) \(how)")
+            }
+            let goesToTerminal = runs[run].map { command.itemsGoToTerminal($0.plan) } ?? true
+            let form: ProgressReport.Form =
+                command.reporting.quiet ? .faults : Terminal.isInteractive && !goesToTerminal ? .live : .lines
+            runs[run]?.progress = ProgressReport(engine, RunOptions(), form)
+        case .ended(let run, let summary):
+            let held = runs.removeValue(forKey: run)
+            await held?.progress?.end()
+            command.report(summary)
+            end(summary, held)
+            tellNext(scheduler)
+        case .failed(let run, let error):
+            await runs.removeValue(forKey: run)?.progress?.end()
+            let reason = (error as? Ending).map { $0.message ?? "it failed" } ?? "\(error)"
+            Terminal.printError("mocra: the run of \(run.timeText) failed: \(reason)")
+            if FileManager.default.fileExists(atPath: run.directory) {
+                Terminal.printError(
+                    "resume it with: mocra crawl --resume \(run.directory)")
+            }
+            tellNext(scheduler)
+        case .missed(_, let time, let miss):
+            Terminal.printError("mocra: no run of \(ScheduledRun.text(of: time)): \(miss)")
+        }
+    }
+
+    private func end(_ summary: RunSummary, _ held: Held?) {
+        if let held {
+            var plan = held.plan
+            plan.isFinished = summary.outcome == .completed
+            plan.deadLetters = summary.ledger.dead > 0 ? summary.ledger.dead : nil
+            do {
+                try held.state?.write(plan)
+            } catch {
+                Terminal.printError("mocra: \((error as? Ending)?.message ?? "\(error)")")
+            }
+        }
+        if summary.outcome == .suspended, let path = held?.state?.path, !command.reporting.quiet {
+            Terminal.printError(
+                "mocra: decide with: mocra suspensions --state \(path); then mocra crawl --resume \(path)")
+        }
+        guard summary.outcome == .stopped || summary.outcome == .cancelled else { return }
+        isInterrupted = true
+        if !command.reporting.quiet { Terminal.printError("mocra: the same command resumes this run") }
+    }
+
+    private func tellNext(_ scheduler: Scheduler) {
+        guard !command.reporting.quiet, let status = scheduler.status().first, status.running.isEmpty else {
+            return
+        }
+        Terminal.printError("mocra: \(status.nextText(at: .now()))")
+    }
+
+    /// The first signal lets a run finish what it fetches, the second breaks it off.
+    private nonisolated func signals(_ scheduler: Scheduler) -> Signals {
+        Signals { count in
+            switch count {
+            case 1:
+                scheduler.stop()
+                // Who takes no items would hold the last ones for ever.
+                let limit = DispatchTime.now() + .seconds(CrawlCommand.drainSeconds + 2)
+                DispatchQueue.global().asyncAfter(deadline: limit) { _exit(Ending.forced) }
+            case 2:
+                scheduler.cancel()
+                DispatchQueue.global().asyncAfter(deadline: .now() + .seconds(2)) { _exit(Ending.forced) }
+            default: _exit(Ending.forced)
+            }
+        }
+    }
+}
+
+extension SchedulerError {
+    package var exitCode: Int32 {
+        switch self {
+        case .store(let error): error.exitCode
+        case .damaged: Ending.disk
+        case .name, .noSchedules, .alreadyRun: Ending.failed
+        }
+    }
+}

@@ -1,0 +1,21 @@
+internal import Glibc
+
+/// Bytes to standard output, all or an error.
+package enum StandardOutput {
+    package static func write(_ bytes: [UInt8]) throws(Ending) {
+        var position = 0
+        while position < bytes.count {
+            let written = unsafe bytes.withUnsafeBytes { memory in
+                unsafe Glibc.write(STDOUT_FILENO, memory.baseAddress! + position, bytes.count - position)
+            }
+            if written >= 0 {
+                position += written
+            } else if errno != EINTR {
+                // Whoever has read enough needs no message.
+                if errno == EPIPE { throw Ending(Ending.failed) }
+                let code = errno == ENOSPC ? Ending.disk : Ending.failed
+                throw Ending(code, unsafe "standard output: \(String(cString: strerror(errno)))")
+            }
+        }
+    }
+}

@@ -1,0 +1,53 @@
+// Selectors, paths and patterns by their text. Must not know their grammars.
+internal import Synchronization
+
+/// Expressions that were asked for by their text: a module asks for the same ones on every page.
+final class ExpressionCache<Expression: Sendable>: Sendable {
+    private let known = Mutex<[String: Expression]>([:])
+
+    private static var countMax: Int { 1_024 }
+
+    /// The expression of that text, which `make` compiles the first time.
+    func expression(
+        _ text: String, _ make: (String) throws(ExtractionError) -> Expression
+    ) throws(ExtractionError) -> Expression {
+        if let expression = known.withLock({ $0[text] }) { return expression }
+        let expression = try make(text)
+        known.withLock { known in
+            // Whoever makes expressions out of what pages say must not fill the memory with them.
+            if known.count >= Self.countMax { known.removeAll(keepingCapacity: true) }
+            known[text] = expression
+        }
+        return expression
+    }
+}
+
+/// The first thing that went wrong while a page was searched; shared by all that is made of it.
+package final class ExtractionFaults: Sendable {
+    private let first = Mutex<ExtractionError?>(nil)
+    private let noted = Mutex<[CrawlWarning]>([])
+
+    package init() {}
+
+    /// Problems that do not fail the page. Each counts once per page.
+    package var warnings: [CrawlWarning] { noted.withLock { $0 } }
+
+    func warn(_ warning: CrawlWarning) {
+        noted.withLock { noted in
+            if !noted.contains(where: { $0.code == warning.code && $0.subject == warning.subject }) {
+                noted.append(warning)
+            }
+        }
+    }
+
+    package var fault: ExtractionError? { first.withLock { $0 } }
+
+    func note(_ fault: ExtractionError) {
+        first.withLock { first in
+            if first == nil { first = fault }
+        }
+    }
+
+    /// The fault, for whoever deals with it: from now on there is none.
+    package func take() -> ExtractionError? { first.withLock { $0.take() } }
+}

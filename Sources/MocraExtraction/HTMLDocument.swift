@@ -1,0 +1,293 @@
+// A page as a tree that can be asked for its elements. Must not know how it was fetched.
+internal import CMocraHTML
+public import MocraFastPath
+internal import Synchronization
+
+/// A page of HTML, with the elements that a browser without scripts would show, or an XML response.
+///
+/// ```swift
+/// for row in document.css("table.prices tr") {
+///     let name = try row.css("td:first-child::text").first()
+/// }
+/// ```
+///
+/// Ownership: has a copy of the page, so that it and what it gives out may be kept.
+///
+/// Errors: none; any bytes are a document.
+///
+/// Complexity: linear in the bytes, once; a selector then costs a pass over the elements.
+///
+/// Source: HTML Standard, section 13.2.6; Selectors Level 4.
+///
+/// Guard of `@unchecked Sendable`: text and tree are never changed once made, the rest is behind `state`.
+@safe public final class HTMLDocument: @unchecked Sendable {
+    @safe private struct State {
+        var search: mocra_html_search
+        var baseURL: WebURL?
+        var htmlReading: HTMLReading?
+        var hasJSONScript: Bool?
+    }
+
+    /// The URL of the page, which relative links go by unless the page has a `base`.
+    public let url: WebURL
+    private let text: UnsafeMutableBufferPointer<UInt8>
+    private let tree: UnsafeMutablePointer<mocra_html_tree>
+    private let state: Mutex<State>
+    /// Made when XPath asks for it.
+    let xpathTree = Mutex<XPathTree?>(nil)
+    private let queryEncoding: URLQueryEncoding
+    let faults: ExtractionFaults
+    package let isXML: Bool
+
+    /// - Parameters:
+    ///   - charset: As Content-Type names it.
+    ///   - isXHTML: Whether any tag may close itself, as in `<script src="a.js"/>`.
+    public convenience init(_ bytes: RawSpan, url: WebURL, charset: String? = nil, isXHTML: Bool = false) {
+        let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: charset) {
+            unsafe (Self.copy($0), $1)
+        }
+        unsafe self.init(copy, url, queryEncoding, isXHTML ? .xhtml : .html, ExtractionFaults())
+    }
+
+    /// A response body, which may be HTML or XML.
+    package convenience init(
+        _ bytes: RawSpan, url: WebURL, contentType: ContentType?, faults: ExtractionFaults
+    ) {
+        var syntax = MarkupSyntax.html
+        var entities: XMLEntities?
+        let (copy, queryEncoding) = unsafe HTMLText.with(bytes, charset: contentType?.charset) {
+            text, encoding in
+            syntax = unsafe MarkupSyntax(of: text, contentType: contentType)
+            if syntax == .xml { entities = unsafe XMLEntities(expanding: text) }
+            guard let entities else { return unsafe (Self.copy(text), encoding) }
+            return unsafe (Self.copy(entities.text), encoding)
+        }
+        unsafe self.init(copy, url, queryEncoding, syntax, faults)
+        if entities?.isComplete == false {
+            faults.warn(
+                CrawlWarning(
+                    code: "xml_entity", example: url.href,
+                    cause: "an XML entity was not expanded because it is external, recursive or too large",
+                    remedy: "check the items for references such as &name;"))
+        }
+        if unsafe tree.pointee.is_malformed {
+            faults.warn(
+                CrawlWarning(
+                    code: "malformed_xml", example: url.href,
+                    cause:
+                        "the XML has mismatched, unclosed or too deeply nested tags",
+                    remedy:
+                        "check the items; if it was truncated, raise download_config.max_response_size"
+                ))
+        }
+    }
+
+    /// A page that is text already.
+    public convenience init(_ text: String, url: WebURL) {
+        unsafe self.init(Self.copy(text.utf8), url, .utf8, .html, ExtractionFaults())
+    }
+
+    private static func copy(_ text: some Collection<UInt8>) -> UnsafeMutableBufferPointer<UInt8> {
+        let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, text.count))
+        _ = unsafe copy.initialize(from: text)
+        return unsafe UnsafeMutableBufferPointer(rebasing: copy[..<text.count])
+    }
+
+    private init(
+        _ text: UnsafeMutableBufferPointer<UInt8>, _ url: WebURL, _ queryEncoding: URLQueryEncoding,
+        _ syntax: MarkupSyntax, _ faults: ExtractionFaults
+    ) {
+        isXML = syntax == .xml
+        self.url = url
+        self.faults = faults
+        unsafe self.text = text
+        self.queryEncoding = queryEncoding
+        unsafe tree = .allocate(capacity: 1)
+        let result =
+            unsafe syntax == .xml
+            ? mocra_html_tree_init_xml(tree, text.baseAddress, text.count)
+            : mocra_html_tree_init(tree, text.baseAddress, text.count, syntax == .xhtml)
+        precondition(result == 0, "no memory for a page of \(text.count) bytes")
+        var search = unsafe mocra_html_search()
+        unsafe mocra_html_search_init(&search, tree)
+        state = Mutex(unsafe State(search: search))
+    }
+
+    deinit {
+        state.withLock { unsafe mocra_html_search_free(&$0.search) }
+        unsafe mocra_html_tree_free(tree)
+        unsafe tree.deallocate()
+        unsafe text.deallocate()
+    }
+
+    /// What the selector matches, in the order of the page. A selector that is wrong matches nothing, and is
+    /// an error of the page once the module is done with it.
+    public func css(_ selector: String) -> HTMLSelection { css(selector, within: 0) }
+
+    /// As above, with a selector that is known to be right.
+    public func css(_ selector: HTMLSelector) -> HTMLSelection { css(selector, within: 0) }
+
+    /// The first thing that went wrong in a search of this page; nil while all is well.
+    public var fault: ExtractionError? { faults.fault }
+
+    /// What relative links go by: the page's `base`, or its URL.
+    ///
+    /// Complexity: a search for `base`, the first time; then O(1).
+    public var baseURL: WebURL {
+        if let known = state.withLock({ $0.baseURL }) { return known }
+        let href = css("base[href]::attr(href)").nodes.first?.text
+        // One that does not parse leaves the document's URL (HTML Standard, section 2.4.2).
+        let base = href.flatMap {
+            try? WebURL(utf8: Array($0.utf8).span, base: url, queryEncoding: queryEncoding)
+        }
+        state.withLock { $0.baseURL = base ?? url }
+        return base ?? url
+    }
+
+    /// The URL that a link of the page leads to; nil for what is no http or https URL.
+    public func resolve(_ link: String, against base: WebURL? = nil) -> WebURL? {
+        try? WebURL(utf8: Array(link.utf8).span, base: base ?? baseURL, queryEncoding: queryEncoding)
+    }
+
+    // MARK: Searching
+
+    func css(_ text: String, within root: UInt32) -> HTMLSelection {
+        do throws(ExtractionError) {
+            return css(try HTMLSelector.known(text), within: root)
+        } catch {
+            return HTMLSelection(text, error, faults)
+        }
+    }
+
+    func css(_ selector: HTMLSelector, within root: UInt32) -> HTMLSelection {
+        var nodes: [HTMLNode] = []
+        let isWhole = state.withLock { state in
+            unsafe mocra_html_search_begin(&state.search)
+            var match = mocra_html_match()
+            while unsafe mocra_html_search_next(&state.search, selector.compiled.pointer, root, &match) {
+                let value = match.value
+                let isAttribute = match.selects == MOCRA_HTML_SELECTS_ATTRIBUTE
+                nodes.append(
+                    HTMLNode(
+                        document: self, number: match.node,
+                        value: isAttribute ? value.start..<value.end : nil))
+            }
+            return unsafe !state.search.is_failed && !tree.pointee.is_cut
+        }
+        guard isWhole else {
+            return HTMLSelection(selector.description, .tooCostly(selector: selector.description), faults)
+        }
+        let found = HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
+        guard isXML else { return found }
+        return HTMLReading.retry(found, from: HTMLNode(document: self, number: root)) { $0.css(selector) }
+    }
+
+    /// Of an XML document. Complexity: a second parse, the first time.
+    var htmlReading: HTMLReading {
+        if let known = state.withLock({ $0.htmlReading }) { return known }
+        let reading = HTMLReading(unsafe HTMLDocument(Self.copy(text), url, queryEncoding, .html, faults))
+        state.withLock { $0.htmlReading = reading }
+        return reading
+    }
+
+    /// Whether any script of the page is JSON.
+    var hasJSONScript: Bool {
+        if let known = state.withLock({ $0.hasJSONScript }) { return known }
+        let found = css("script").contains {
+            (try? EmbeddedJSON.document($0.writtenText, faults: faults)) != nil
+        }
+        state.withLock { $0.hasJSONScript = found }
+        return found
+    }
+
+    // MARK: Nodes
+
+    /// As much text as may be taken out of the page by one selection. Elements lie in each other, so that few
+    /// bytes can ask for any number of them.
+    package var textBytesMax: Int { unsafe 16 << 20 + 8 * text.count }
+
+    var bytesCount: Int { unsafe text.count }
+    package var source: [UInt8] { unsafe Array(text) }
+    var nodeCount: Int { unsafe Int(tree.pointee.count) }
+
+    func node(_ number: UInt32) -> mocra_html_node { unsafe tree.pointee.nodes[Int(number)] }
+
+    /// The node behind this one in the order of the page; 0 at the end. What is in a template is not on it.
+    func node(behind number: UInt32) -> UInt32 {
+        let node = node(number)
+        let isTemplate = node.element == MOCRA_HTML_TEMPLATE.rawValue && node.space == 0
+        return unsafe isTemplate
+            ? mocra_html_tree_skip(tree, number, 0) : mocra_html_tree_next(tree, number, 0)
+    }
+
+    /// Calls `body` with name and value of each attribute as written, repeats included, until it says false.
+    func forEachAttribute(of number: UInt32, _ body: (mocra_html_range, mocra_html_range) -> Bool) {
+        let range = node(number).attributes
+        var at = range.start
+        var attribute = mocra_html_attribute()
+        while unsafe mocra_html_attribute_next(tree.pointee.data, &at, range.end, &attribute),
+            body(attribute.name, attribute.value)
+        {}
+    }
+
+    /// Calls `body` with what a part of the page means.
+    @unsafe
+    func withMeaning<Result>(
+        _ range: mocra_html_range, _ form: mocra_html_form, _ body: (UnsafeBufferPointer<UInt8>) -> Result
+    ) -> Result {
+        let written = unsafe UnsafeBufferPointer(rebasing: text[Int(range.start)..<Int(range.end)])
+        guard !written.isEmpty, let start = written.baseAddress,
+            unsafe !mocra_html_text_is_plain(start, written.count, form)
+        else { return unsafe body(written) }
+        let capacity = written.count * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
+        let meaning = unsafe [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
+            guard let out = buffer.baseAddress else { return }
+            count = unsafe mocra_html_text_decode(start, written.count, form, out)
+        }
+        return unsafe meaning.withUnsafeBufferPointer(body)
+    }
+
+    /// What a part of the page means.
+    func decoded(_ range: Range<UInt32>, _ form: mocra_html_form) -> String {
+        let length = range.count
+        guard length > 0, let base = unsafe text.baseAddress else { return "" }
+        let start = unsafe base + Int(range.lowerBound)
+        if unsafe mocra_html_text_is_plain(start, length, form) {
+            return unsafe String(decoding: UnsafeBufferPointer(start: start, count: length), as: UTF8.self)
+        }
+        let capacity = length * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
+        return unsafe String(unsafeUninitializedCapacity: capacity) { buffer in
+            unsafe mocra_html_text_decode(start, length, form, buffer.baseAddress)
+        }
+    }
+
+    /// Adds what a text says.
+    func collect(_ node: mocra_html_node, _ text: inout CollapsedText) {
+        let form = mocra_html_form(UInt32(node.form))
+        let length = Int(node.content.end - node.content.start)
+        guard length > 0, let base = unsafe self.text.baseAddress else { return }
+        let start = unsafe base + Int(node.content.start)
+        guard unsafe mocra_html_text_is_plain(start, length, form) else {
+            var decoded = decoded(node.content.start..<node.content.end, form)
+            return decoded.withUTF8 { unsafe text.append($0) }
+        }
+        unsafe text.append(UnsafeBufferPointer(start: start, count: length))
+    }
+
+    /// A part of the page as it stands there.
+    func written(_ range: Range<UInt32>) -> String {
+        unsafe String(
+            decoding: UnsafeBufferPointer(text)[Int(range.lowerBound)..<Int(range.upperBound)], as: UTF8.self)
+    }
+
+    func attribute(_ name: String, of number: UInt32) -> String? {
+        var value = mocra_html_range()
+        var name = name.lowercased()
+        let isThere = name.withUTF8 { bytes in
+            unsafe bytes.withMemoryRebound(to: CChar.self) {
+                unsafe mocra_html_tree_attribute(tree, number, $0.baseAddress, $0.count, &value)
+            }
+        }
+        return isThere ? decoded(value.start..<value.end, MOCRA_HTML_FORM_ATTRIBUTE) : nil
+    }
+}

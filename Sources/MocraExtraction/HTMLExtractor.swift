@@ -1,0 +1,209 @@
+// Links and title of an HTML page, from the tokens of CMocraHTML.
+// Must not know HTML's rules for links (PageFactsBuilder has them) nor how encodings are decoded.
+internal import CMocraHTML
+package import MocraFastPath
+
+/// Finds the facts of a page in its bytes.
+///
+/// Errors: none. Any bytes give facts, at worst without links.
+///
+/// Complexity: linear in the bytes.
+package enum HTMLExtractor {
+    /// Finds title, links, canonical URL and base URL.
+    ///
+    /// - Parameters:
+    ///   - bytes: The decoded body (no content coding left), borrowed for the call.
+    ///   - documentURL: The URL that the body came from, after redirects.
+    ///   - charset: The `charset` parameter of Content-Type, if there was one. A byte order mark beats it, an
+    ///     unknown one is ignored; without either the page's own `meta` counts, and then UTF-8.
+    ///   - isXML: It is XHTML by its media type.
+    ///   - limits: Bounds on links and memory.
+    package static func facts(
+        of bytes: RawSpan, documentURL: WebURL, charset: String?, isXML: Bool = false,
+        limits: ExtractionLimits = ExtractionLimits()
+    ) -> PageFacts {
+        scan(bytes, documentURL: documentURL, charset: charset, isXML: isXML, limits: limits).facts
+    }
+
+    /// As `facts`, leaving most links unresolved.
+    package static func scan(
+        _ bytes: RawSpan, documentURL: WebURL, charset: String?, isXML: Bool,
+        limits: ExtractionLimits = ExtractionLimits()
+    ) -> PageScan {
+        builder(of: bytes, charset: charset, isXML: isXML, limits: limits).finish(documentURL: documentURL)
+    }
+
+    /// How often the page refers to something, resolved or not; for measurements.
+    package static func referenceCount(in bytes: RawSpan) -> Int {
+        builder(of: bytes, charset: nil, isXML: false, limits: ExtractionLimits()).referenceCount
+    }
+
+    private static func builder(
+        of bytes: RawSpan, charset: String?, isXML: Bool, limits: ExtractionLimits
+    ) -> PageFactsBuilder {
+        unsafe HTMLText.with(bytes, charset: charset) { text, queryEncoding in
+            var builder = PageFactsBuilder(limits: limits, queryEncoding: queryEncoding)
+            var page = HTMLPage(isXML: isXML)
+            unsafe page.read(text, into: &builder)
+            return builder
+        }
+    }
+}
+
+/// Hands what the tokens say to the builder.
+private struct HTMLPage {
+    let isXML: Bool
+    /// For what has to be decoded; one for each value that is needed at the same time.
+    private var scratch: [UInt8] = []
+    private var otherScratch: [UInt8] = []
+
+    init(isXML: Bool) {
+        self.isXML = isXML
+    }
+
+    mutating func read(_ text: UnsafeBufferPointer<UInt8>, into builder: inout PageFactsBuilder) {
+        guard let data = text.baseAddress else { return }
+        var reader = unsafe mocra_html_reader()
+        unsafe mocra_html_reader_init(&reader, data, text.count)
+        unsafe reader.is_xml = isXML
+        var token = mocra_html_token()
+        var element = MOCRA_HTML_OTHER
+        var isForeign = false
+        var anchor = HTMLLinkAttributes()
+        while true {
+            while !builder.isTitleOpen, unsafe mocra_html_reader_skip_to_anchor(&reader, &anchor.found) {
+                unsafe refer(.a, MOCRA_HTML_WITH_HREF, anchor, data, &builder)
+            }
+            unsafe mocra_html_reader_next(&reader, &token, &element, &isForeign)
+            switch token.kind {
+            case MOCRA_HTML_END: return
+            case MOCRA_HTML_START_TAG:
+                if element != MOCRA_HTML_OTHER, unsafe reader.templates == 0 {
+                    unsafe started(element, token, data, isForeign: isForeign, &builder)
+                }
+            case MOCRA_HTML_END_TAG:
+                if element == MOCRA_HTML_TITLE, !isForeign { builder.titleClosed() }
+            case MOCRA_HTML_TEXT where builder.isTitleOpen:
+                unsafe scratch.decode(data, token.content, token.form)
+                builder.text(scratch.span)
+            default: break
+            }
+        }
+    }
+
+    private mutating func started(
+        _ element: mocra_html_element, _ token: mocra_html_token, _ data: UnsafePointer<UInt8>,
+        isForeign: Bool, _ builder: inout PageFactsBuilder
+    ) {
+        var found: HTMLLinkAttributes { unsafe HTMLLinkAttributes(token, data) }
+        switch element {
+        case MOCRA_HTML_TITLE where !isForeign: builder.titleOpened()
+        case MOCRA_HTML_A where isForeign:
+            unsafe refer(.a, MOCRA_HTML_WITH_HREF, or: MOCRA_HTML_WITH_XLINK_HREF, found, data, &builder)
+        case MOCRA_HTML_A: unsafe refer(.a, MOCRA_HTML_WITH_HREF, found, data, &builder)
+        // The others are not HTML's there.
+        case _ where isForeign: break
+        case MOCRA_HTML_AREA: unsafe refer(.area, MOCRA_HTML_WITH_HREF, found, data, &builder)
+        case MOCRA_HTML_IFRAME: unsafe refer(.iframe, MOCRA_HTML_WITH_SRC, found, data, &builder)
+        case MOCRA_HTML_FRAME: unsafe refer(.frame, MOCRA_HTML_WITH_SRC, found, data, &builder)
+        case MOCRA_HTML_LINK:
+            unsafe with(token, data, MOCRA_HTML_WITH_REL, MOCRA_HTML_WITH_HREF, &builder) {
+                $0.link(rel: $1, href: $2)
+            }
+        case MOCRA_HTML_META:
+            unsafe with(token, data, MOCRA_HTML_WITH_HTTP_EQUIV, MOCRA_HTML_WITH_CONTENT, &builder) {
+                $0.meta(httpEquiv: $1, content: $2)
+            }
+            unsafe with(token, data, MOCRA_HTML_WITH_NAME, MOCRA_HTML_WITH_CONTENT, &builder) {
+                $0.meta(name: $1, content: $2)
+            }
+        case MOCRA_HTML_BASE:
+            guard let href = found[MOCRA_HTML_WITH_HREF] else { return }
+            unsafe scratch.decode(data, href, MOCRA_HTML_FORM_ATTRIBUTE)
+            builder.base(href: scratch.span)
+        default: break
+        }
+    }
+
+    private mutating func refer(
+        _ kind: PageLink.Kind, _ attribute: mocra_html_link_attribute,
+        or other: mocra_html_link_attribute? = nil, _ found: HTMLLinkAttributes,
+        _ data: UnsafePointer<UInt8>, _ builder: inout PageFactsBuilder
+    ) {
+        guard let url = found[attribute] ?? other.flatMap({ found[$0] }) else { return }
+        let written = unsafe UnsafeBufferPointer(
+            start: data + Int(url.start), count: Int(url.end - url.start))
+        if found[MOCRA_HTML_WITH_REL] == nil,
+            unsafe mocra_html_text_is_plain(written.baseAddress, written.count, MOCRA_HTML_FORM_ATTRIBUTE)
+        {
+            return unsafe builder.reference(kind, to: written.span, rel: nil)
+        }
+        unsafe scratch.decode(data, url, MOCRA_HTML_FORM_ATTRIBUTE)
+        guard let rel = found[MOCRA_HTML_WITH_REL] else {
+            return builder.reference(kind, to: scratch.span, rel: nil)
+        }
+        unsafe otherScratch.decode(data, rel, MOCRA_HTML_FORM_ATTRIBUTE)
+        builder.reference(kind, to: scratch.span, rel: otherScratch.span)
+    }
+
+    /// Calls `body` with both attributes if the tag has both.
+    private mutating func with(
+        _ token: mocra_html_token, _ data: UnsafePointer<UInt8>, _ first: mocra_html_link_attribute,
+        _ second: mocra_html_link_attribute, _ builder: inout PageFactsBuilder,
+        _ body: (inout PageFactsBuilder, Span<UInt8>, Span<UInt8>) -> Void
+    ) {
+        let found = unsafe HTMLLinkAttributes(token, data)
+        guard let one = found[first], let other = found[second] else { return }
+        unsafe scratch.decode(data, one, MOCRA_HTML_FORM_ATTRIBUTE)
+        unsafe otherScratch.decode(data, other, MOCRA_HTML_FORM_ATTRIBUTE)
+        body(&builder, scratch.span, otherScratch.span)
+    }
+}
+
+/// Where the values of a tag's attributes stand.
+private struct HTMLLinkAttributes {
+    var found = mocra_html_link_attributes()
+
+    init() {}
+
+    init(_ token: mocra_html_token, _ data: UnsafePointer<UInt8>) {
+        unsafe mocra_html_link_attributes_find(data, token.attributes, &found)
+    }
+
+    subscript(attribute: mocra_html_link_attribute) -> mocra_html_range? {
+        guard found.present & 1 << attribute.rawValue != 0 else { return nil }
+        return switch attribute {
+        case MOCRA_HTML_WITH_CONTENT: found.values.0
+        case MOCRA_HTML_WITH_HREF: found.values.1
+        case MOCRA_HTML_WITH_HTTP_EQUIV: found.values.2
+        case MOCRA_HTML_WITH_NAME: found.values.3
+        case MOCRA_HTML_WITH_REL: found.values.4
+        case MOCRA_HTML_WITH_SRC: found.values.5
+        default: found.values.6
+        }
+    }
+}
+
+extension [UInt8] {
+    /// No value that is of use is longer, and one of 100 MB is not to be copied to find that out.
+    private static var valueBytesMax: Int { 1 << 20 }
+
+    /// Becomes what a part of the page means. Where that is how it is written, its memory stays for the next
+    /// one.
+    fileprivate mutating func decode(
+        _ data: UnsafePointer<UInt8>, _ range: mocra_html_range, _ form: mocra_html_form
+    ) {
+        let length = Swift.min(Int(range.end - range.start), Self.valueBytesMax)
+        let start = unsafe data + Int(range.start)
+        removeAll(keepingCapacity: true)
+        if unsafe mocra_html_text_is_plain(start, length, form) {
+            unsafe append(contentsOf: UnsafeBufferPointer(start: start, count: length))
+            return
+        }
+        let capacity = length * Int(MOCRA_HTML_TEXT_GROWTH_MAX)
+        self = unsafe [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
+            guard let out = buffer.baseAddress else { return }
+            count = unsafe mocra_html_text_decode(start, length, form, out)
+        }
+    }
+}

@@ -1,0 +1,287 @@
+// What a selector found: elements, texts or values of attributes. Must not know how it was found.
+internal import CMocraHTML
+public import MocraFastPath
+
+/// What a selector matched, in the order of the page.
+public struct HTMLSelection: Sequence, Sendable {
+    /// The selector, for messages.
+    public let selector: String
+    package let nodes: [HTMLNode]
+    package let fault: ExtractionError?
+    let faults: ExtractionFaults
+
+    init(
+        selector: String, nodes: [HTMLNode], faults: ExtractionFaults, fault: ExtractionError? = nil
+    ) {
+        self.selector = selector
+        self.nodes = nodes
+        self.faults = faults
+        self.fault = fault
+    }
+
+    /// None, because of a fault, which is noted.
+    init(_ selector: String, _ fault: ExtractionError, _ faults: ExtractionFaults) {
+        self.init(selector: selector, nodes: [], faults: faults, fault: fault)
+        faults.note(fault)
+    }
+
+    public var count: Int { nodes.count }
+    public var isEmpty: Bool { nodes.isEmpty }
+    public subscript(index: Int) -> HTMLNode { nodes[index] }
+    public func makeIterator() -> IndexingIterator<[HTMLNode]> { nodes.makeIterator() }
+
+    /// The text of the first match.
+    ///
+    /// Errors: `ExtractionError.missing` when there is none: a site that changed is to be noticed.
+    public func first() throws(ExtractionError) -> String {
+        if let fault { throw fault }
+        guard let first = nodes.first else { throw .missing(selector: selector) }
+        return first.text
+    }
+
+    /// The text of each match. None when they are some hundred times as long as the page, which is then an
+    /// error of the page.
+    public var texts: [String] {
+        var texts: [String] = []
+        texts.reserveCapacity(nodes.count)
+        var bytesLeft = nodes.first?.document.textBytesMax ?? 0
+        for node in nodes {
+            let (text, cost) = node.readText()
+            texts.append(text)
+            bytesLeft -= cost
+            if bytesLeft < 0 {
+                faults.note(.tooCostly(selector: selector))
+                return []
+            }
+        }
+        return texts
+    }
+
+    /// Where these lead to, absolute: texts and values of attributes as they are, of elements their `href` or
+    /// `src` (in XML also their `url` or text). Other schemes than http(s) are left out.
+    public var urls: [WebURL] {
+        guard let document = nodes.first?.document else { return [] }
+        let base = document.baseURL
+        return links.compactMap { document.resolve($0, against: base) }
+    }
+
+    /// The same as they are written.
+    package var links: [String] {
+        nodes.compactMap { node in
+            let isElement =
+                node.value == nil && node.computed == nil && !node.document.node(node.number).is_text
+            let link = isElement ? node["href"] ?? node["src"] : node.text
+            guard node.document.isXML else { return link }
+            return (link ?? node["url"] ?? node.linkText).map(node.applyingXMLBase)
+        }
+    }
+
+    /// What the selector matches within each of these, without repeats.
+    public func css(_ selector: String) -> HTMLSelection {
+        var outer: HTMLNode?
+        // What lies in one that was searched is found already.
+        let nodes = nodes.filter { node in
+            if let outer, node.isWithin(outer) { return false }
+            outer = node
+            return true
+        }
+        return union(selector, nodes.lazy.map { $0.css(selector) })
+    }
+
+    /// What was found from each of these, without repeats.
+    func union(_ selector: String, _ selections: some Sequence<HTMLSelection>) -> HTMLSelection {
+        var seen: Set<HTMLNode.Place> = []
+        var fault = fault
+        var found: [HTMLNode] = []
+        for selection in selections {
+            fault = fault ?? selection.fault
+            found += selection.nodes.filter { $0.computed != nil || seen.insert($0.place).inserted }
+        }
+        return HTMLSelection(selector: selector, nodes: found, faults: faults, fault: fault)
+    }
+}
+
+/// An element of a page, a text in it, or the value of an attribute. Two that are the same one are equal.
+public struct HTMLNode: Sendable, Hashable {
+    /// What tells two of a page apart.
+    struct Place: Hashable {
+        var number: UInt32
+        var value: UInt32?
+    }
+
+    package let document: HTMLDocument
+    let number: UInt32
+    /// Of an attribute: where its value stands.
+    var value: Range<UInt32>?
+    /// What XPath has made of the page: a number, a text, true or false.
+    var computed: String?
+    /// Whether `computed` is a number, whose point is a decimal point in every locale.
+    package var isNumber = false
+
+    var place: Place { Place(number: number, value: value?.lowerBound) }
+
+    /// The element's name in lower case; empty for a text.
+    public var name: String {
+        let node = document.node(number)
+        let element = mocra_html_element(UInt32(node.element))
+        if element != MOCRA_HTML_OTHER {
+            return unsafe String(cString: mocra_html_element_name(element))
+        }
+        return document.written(node.content.start..<node.content.end).lowercased()
+    }
+
+    /// Of a text or an attribute what it says, as it stands there. Of an element all text in it, without
+    /// scripts and styles, white space collapsed: what a person reads.
+    public var text: String { readText().text }
+
+    /// The text, and what it took: bytes that were read, which may be many more, and elements.
+    package func readText() -> (text: String, cost: Int) {
+        if let computed { return (computed, computed.utf8.count) }
+        if let value {
+            let text = document.decoded(value, MOCRA_HTML_FORM_ATTRIBUTE)
+            return (text, text.utf8.count)
+        }
+        if let own = ownText(number) { return (own, own.utf8.count) }
+        var text = CollapsedText()
+        var nodes = 0
+        var at = document.node(number).first_child
+        while at != 0 {
+            nodes += 1
+            let node = document.node(at)
+            if node.is_text {
+                document.collect(node, &text)
+            } else if !Self.isUnread(node) || isData(node) {
+                if Self.standsApart(node) { text.separate() }
+                if node.first_child != 0 {
+                    at = node.first_child
+                    continue
+                }
+            }
+            at = next(behind: at, &text)
+        }
+        return (text.text, text.bytesRead + 8 * nodes)
+    }
+
+    /// The value of an attribute; nil where it is missing.
+    public subscript(attribute: String) -> String? { document.attribute(attribute, of: number) }
+
+    /// What the selector matches within this element. `::text` and `::attr(NAME)` mean its own ones too.
+    public func css(_ selector: String) -> HTMLSelection {
+        guard computed == nil else {
+            return HTMLSelection(selector: selector, nodes: [], faults: document.faults)
+        }
+        return document.css(selector, within: number)
+    }
+
+    /// As above, with a selector that is known to be right.
+    public func css(_ selector: HTMLSelector) -> HTMLSelection {
+        guard computed == nil else {
+            return HTMLSelection(selector: selector.description, nodes: [], faults: document.faults)
+        }
+        return document.css(selector, within: number)
+    }
+
+    public static func == (left: HTMLNode, right: HTMLNode) -> Bool {
+        left.place == right.place && left.computed == right.computed && left.document === right.document
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(place) }
+
+    // MARK: Helpers
+
+    /// Where the element's name stands on the page. Units: bytes.
+    package var offset: Int { Int(document.node(number).content.start) }
+
+    /// Texts as they stand in the element, scripts included.
+    package var writtenText: String {
+        guard value == nil, computed == nil, !document.node(number).is_text else { return text }
+        var text = ""
+        var child = document.node(number).first_child
+        while child != 0 {
+            let node = document.node(child)
+            if node.is_text { text += decodedText(node) }
+            child = node.next
+        }
+        return text
+    }
+
+    /// The text of an XML element such as `<link>` or `<loc>`, unless it is empty.
+    fileprivate var linkText: String? {
+        let text = writtenText[...].trimmed
+        return text.isEmpty ? nil : String(text)
+    }
+
+    /// Resolves a link against the `xml:base` attributes around this node, if there are any.
+    fileprivate func applyingXMLBase(to link: String) -> String {
+        var bases: [String] = []
+        var at = number
+        // The limit keeps the cost of a link constant on a page with huge tags.
+        var bytesLeft = 16 << 10
+        while at != 0 {
+            let node = document.node(at)
+            bytesLeft -= Int(node.attributes.end - node.attributes.start)
+            if bytesLeft >= 0, let base = document.attribute("xml:base", of: at) { bases.append(base) }
+            at = node.parent
+        }
+        guard !bases.isEmpty else { return link }
+        let base = bases.reversed().reduce(document.url) { document.resolve($1, against: $0) ?? $0 }
+        return document.resolve(link, against: base)?.href ?? link
+    }
+
+    /// In XML, `<style>` and `<script>` are ordinary elements, except inside embedded HTML.
+    private func isData(_ node: mocra_html_node) -> Bool {
+        document.isXML && document.node(node.parent).element == MOCRA_HTML_OTHER.rawValue
+    }
+
+    package func isWithin(_ other: HTMLNode) -> Bool {
+        var at = number
+        while at != 0, at != other.number { at = document.node(at).parent }
+        return at == other.number
+    }
+
+    /// A text with those that go on from it: tags of which nothing came do not divide it.
+    private func ownText(_ number: UInt32) -> String? {
+        var node = document.node(number)
+        guard node.is_text else { return nil }
+        var text = decodedText(node)
+        while node.next != 0, document.node(node.next).continues {
+            node = document.node(node.next)
+            text += decodedText(node)
+        }
+        return text
+    }
+
+    /// NULs in the text of a page stand for nothing (HTML Standard, section 13.2.6.4.7).
+    private func decodedText(_ node: mocra_html_node) -> String {
+        let form = mocra_html_form(UInt32(node.form))
+        let text = document.decoded(node.content.start..<node.content.end, form)
+        guard form == MOCRA_HTML_FORM_DATA, text.utf8.contains(0) else { return text }
+        return text.filter { $0 != "\0" }
+    }
+
+    /// The node behind this one and behind what ends with it; 0 at the end.
+    private func next(behind place: UInt32, _ text: inout CollapsedText) -> UInt32 {
+        var at = place
+        while at != number {
+            let node = document.node(at)
+            if !node.is_text, Self.standsApart(node) { text.separate() }
+            if node.next != 0 { return node.next }
+            at = node.parent
+        }
+        return 0
+    }
+
+    private static func isUnread(_ node: mocra_html_node) -> Bool {
+        let element = mocra_html_element(UInt32(node.element))
+        return element == MOCRA_HTML_SCRIPT || element == MOCRA_HTML_STYLE || element == MOCRA_HTML_TEMPLATE
+    }
+
+    /// Whether a reader sees a gap before and behind the element: blocks, cells, options, line breaks.
+    private static func standsApart(_ node: mocra_html_node) -> Bool {
+        let element = mocra_html_element(UInt32(node.element))
+        if element == MOCRA_HTML_BR || element == MOCRA_HTML_HR { return true }
+        let traits = UInt32(mocra_html_element_traits(element))
+        let parts = MOCRA_HTML_SPECIAL.rawValue | MOCRA_HTML_BLOCK.rawValue | MOCRA_HTML_ENDS_IMPLIED.rawValue
+        return traits & parts != 0 && traits & MOCRA_HTML_EMPTY.rawValue == 0 && !isUnread(node)
+    }
+}

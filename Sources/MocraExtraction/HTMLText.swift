@@ -1,0 +1,45 @@
+// The text of a page as UTF-8, whatever it came in. Must not know what is looked for in it.
+internal import CMocraHTML
+package import MocraFastPath
+
+package enum HTMLText {
+    /// The text of a body that may be no page: only HTML and XML say in themselves what they are written in.
+    package static func decoded(_ bytes: RawSpan, charset: String?, isMarkup: Bool) -> [UInt8] {
+        unsafe with(bytes, charset: charset, isMarkup: isMarkup) { text, _ in unsafe Array(text) }
+    }
+
+    /// Calls `body` with the page's text, and with the encoding that queries of its links are written in.
+    ///
+    /// A byte order mark beats `charset`, which is Content-Type's; an unknown one is ignored. Without either
+    /// the page's own `meta` counts, and then UTF-8 if it can be that, or a guess.
+    @unsafe
+    package static func with<Result>(
+        _ bytes: RawSpan, charset: String?, isMarkup: Bool = true,
+        _ body: (UnsafeBufferPointer<UInt8>, URLQueryEncoding) -> Result
+    ) -> Result {
+        unsafe bytes.withUnsafeBytes { buffer in
+            let bytes = unsafe Span<UInt8>(_unsafeBytes: buffer)
+            let mark = CharacterEncoding.byteOrderMark(of: bytes)
+            let page = bytes.extracting(droppingFirst: mark?.length ?? 0)
+            let declared = mark?.encoding ?? charset.flatMap(CharacterEncoding.init(label:))
+            let said = declared ?? (isMarkup ? prescanned(page) : nil)
+            if said ?? .utf8 == .utf8, TextDecoder.isCleanUTF8(page) {
+                return unsafe page.withUnsafeBufferPointer { unsafe body($0, .utf8) }
+            }
+            let encoding = said ?? TextDecoder.guess(page)
+            let text = TextDecoder.decode(page, from: encoding)
+            return unsafe text.withUnsafeBufferPointer { unsafe body($0, encoding.queryEncoding) }
+        }
+    }
+
+    /// What the page itself declares. Most that have to be asked say nothing, and that is soon seen: there is
+    /// neither an XML declaration nor the word.
+    private static func prescanned(_ body: Span<UInt8>) -> CharacterEncoding? {
+        let first = body.extracting(first: EncodingPrescan.bytesMax)
+        let hasWord = unsafe first.withUnsafeBufferPointer {
+            unsafe mocra_html_text_mentions_charset($0.baseAddress, $0.count)
+        }
+        guard hasWord || first.hasPrefix(ignoringCase: "<?xml") else { return nil }
+        return EncodingPrescan.encoding(of: body)
+    }
+}

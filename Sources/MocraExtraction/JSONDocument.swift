@@ -1,0 +1,142 @@
+// A text of JSON that can be asked for its values. Must not know how it was fetched.
+internal import CMocraJSON
+
+/// A text of JSON.
+///
+/// ```swift
+/// let document = try JSONDocument(text)
+/// for book in document.json("$.books[?@.price < 10]") { print(book["title"]?.text ?? "–") }
+/// ```
+///
+/// Ownership: has a copy of the text, so that it and what it gives out may be kept.
+///
+/// Complexity: linear in the bytes, once; a path then costs a pass over what it looks at.
+///
+/// Source: RFC 8259; of two members with one name the last counts, as in browsers. Arrays and objects may be
+/// 1,024 deep.
+///
+/// Guard of `@unchecked Sendable`: text and tree never change once they are made.
+@safe public final class JSONDocument: @unchecked Sendable {
+    private let text: UnsafeMutableBufferPointer<UInt8>
+    private let pointer: UnsafeMutablePointer<mocra_json_tree>
+    let tree: JSONTree
+    let faults: ExtractionFaults
+
+    /// Errors: `ExtractionError.malformed`, with the place.
+    public convenience init(_ text: String) throws(ExtractionError) {
+        try self.init(Array(text.utf8).span, faults: ExtractionFaults())
+    }
+
+    /// A text that is well-formed UTF-8.
+    package init(_ utf8: Span<UInt8>, faults: ExtractionFaults) throws(ExtractionError) {
+        let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: max(1, utf8.count))
+        unsafe utf8.withUnsafeBufferPointer { _ = unsafe copy.initialize(from: $0) }
+        let pointer = UnsafeMutablePointer<mocra_json_tree>.allocate(capacity: 1)
+        var fault = unsafe mocra_json_fault()
+        let result = unsafe mocra_json_tree_init(pointer, copy.baseAddress, utf8.count, &fault)
+        guard result == 0 else {
+            defer {
+                unsafe pointer.deallocate()
+                unsafe copy.deallocate()
+            }
+            let reason = unsafe fault.reason.map { unsafe String(cString: $0) } ?? "out of memory"
+            let before = unsafe copy[..<min(fault.offset, utf8.count)]
+            let line = unsafe before.split(separator: 0x0A, omittingEmptySubsequences: false)
+            throw .malformed(
+                line: unsafe line.count,
+                column: unsafe String(decoding: line.last ?? before[...], as: UTF8.self).count + 1,
+                reason: reason)
+        }
+        unsafe text = copy
+        unsafe self.pointer = unsafe pointer
+        unsafe tree = JSONTree(pointer)
+        self.faults = faults
+    }
+
+    deinit {
+        unsafe mocra_json_tree_free(pointer)
+        unsafe pointer.deallocate()
+        unsafe text.deallocate()
+    }
+
+    /// The value that the text is.
+    public var root: JSONNode { JSONNode(document: self, number: 0) }
+
+    /// What a JSONPath query finds, in its order. One that is wrong finds nothing, and is an error of the
+    /// page that the document is from.
+    public func json(_ path: String) -> JSONSelection { root.json(path) }
+
+    /// As above, with a query that is known to be right.
+    public func json(_ path: JSONPath) -> JSONSelection { root.json(path) }
+
+    /// The first thing that went wrong in a search of this document; nil while all is well.
+    public var fault: ExtractionError? { faults.fault }
+
+    func json(_ path: JSONPath, from root: UInt32) -> JSONSelection {
+        var search = JSONPathSearch(tree, root: root)
+        let found = search.nodes(path.query, from: root)
+        guard !search.isFailed else {
+            return JSONSelection(path.description, .tooCostly(selector: path.description), faults)
+        }
+        return JSONSelection(
+            path: path.description, nodes: found.map { JSONNode(document: self, number: $0) }, faults: faults)
+    }
+}
+
+/// What a JSONPath query found, in its order.
+public struct JSONSelection: Sequence, Sendable {
+    /// The query, for messages.
+    public let path: String
+    package let nodes: [JSONNode]
+    let fault: ExtractionError?
+    private let faults: ExtractionFaults
+
+    init(path: String, nodes: [JSONNode], faults: ExtractionFaults) {
+        self.path = path
+        self.nodes = nodes
+        self.faults = faults
+        fault = nil
+    }
+
+    /// None, because of a fault, which is noted.
+    package init(_ path: String, _ fault: ExtractionError, _ faults: ExtractionFaults) {
+        self.path = path
+        self.fault = fault
+        self.faults = faults
+        nodes = []
+        faults.note(fault)
+    }
+
+    public var count: Int { nodes.count }
+    public var isEmpty: Bool { nodes.isEmpty }
+    public subscript(index: Int) -> JSONNode { nodes[index] }
+    public func makeIterator() -> IndexingIterator<[JSONNode]> { nodes.makeIterator() }
+
+    /// The text of the first value.
+    ///
+    /// Errors: `ExtractionError.missing` when there is none: an interface that changed is to be noticed.
+    public func first() throws(ExtractionError) -> String {
+        if let fault { throw fault }
+        guard let first = nodes.first else { throw .missing(selector: path) }
+        return first.text
+    }
+
+    /// The text of each value.
+    public var texts: [String] { nodes.map(\.text) }
+
+    /// Each value as a type of yours.
+    ///
+    /// Errors: `ExtractionError.value` for the first that is none.
+    public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> [Value] {
+        if let fault { throw fault }
+        var values: [Value] = []
+        values.reserveCapacity(nodes.count)
+        for node in nodes { values.append(try node.decode(type)) }
+        return values
+    }
+
+    /// What a regular expression finds in the text of each value.
+    public func regex(_ pattern: String) -> TextMatches {
+        TextMatches(pattern, in: texts.map { Array($0.utf8) }, faults: faults)
+    }
+}

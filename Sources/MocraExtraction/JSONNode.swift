@@ -1,0 +1,181 @@
+// A value of a JSON document. Must not know paths.
+internal import CMocraJSON
+internal import FoundationEssentials
+
+/// A value of a JSON document.
+///
+/// Shape: as it was written. A number is converted when it is asked for, and loses nothing before.
+public struct JSONNode: Sendable, JSONRepresentable {
+    /// What a value is.
+    public enum Kind: Sendable {
+        case null, bool, number, string, array, object
+    }
+
+    let document: JSONDocument
+    let number: UInt32
+
+    public var kind: Kind {
+        switch document.tree.kind(of: number) {
+        case MOCRA_JSON_NULL: .null
+        case MOCRA_JSON_FALSE, MOCRA_JSON_TRUE: .bool
+        case MOCRA_JSON_NUMBER: .number
+        case MOCRA_JSON_STRING: .string
+        case MOCRA_JSON_ARRAY: .array
+        default: .object
+        }
+    }
+
+    /// What a string says; any other value as JSON, without white space.
+    public var text: String {
+        if kind == .string { return document.tree.withMeaning(number) { String(copying: $0) } }
+        return String(decoding: json, as: UTF8.self)
+    }
+
+    /// A whole number; nil for any other value, and for one beyond 64 bits, whose digits are in `text`.
+    public var int: Int? { kind == .number ? Int(text) : nil }
+
+    /// A number, rounded to the nearest that `Double` has; nil for any other value.
+    public var double: Double? { kind == .number ? Double(text) : nil }
+    public var bool: Bool? { kind == .bool ? document.tree.kind(of: number) == MOCRA_JSON_TRUE : nil }
+    public var isNull: Bool { kind == .null }
+
+    /// How many elements or members are in it.
+    public var count: Int { Int(document.tree[number].count) }
+
+    /// The value of an object's member; nil where there is none.
+    public subscript(name: String) -> JSONNode? {
+        guard kind == .object else { return nil }
+        return document.tree.member(Array(name.utf8).span, of: number).map(node)
+    }
+
+    /// An array's elements, or the values of an object's members.
+    ///
+    /// Complexity: O(elements); ask once for them all rather than for one after the other.
+    public var elements: [JSONNode] {
+        var elements: [JSONNode] = []
+        elements.reserveCapacity(count)
+        document.tree.forEachChild(of: number) { elements.append(node($0)) }
+        return elements
+    }
+
+    /// The names of an object's members, in their order.
+    public var names: [String] {
+        guard kind == .object else { return [] }
+        return elements.map { value in
+            document.tree.withMeaning(value.number - 1) { String(copying: $0) }
+        }
+    }
+
+    /// What a JSONPath query finds in this value, which is its `$`.
+    public func json(_ path: String) -> JSONSelection {
+        do throws(ExtractionError) {
+            return json(try JSONPath.known(path))
+        } catch {
+            return JSONSelection(path, error, document.faults)
+        }
+    }
+
+    /// As above, with a query that is known to be right.
+    public func json(_ path: JSONPath) -> JSONSelection { document.json(path, from: number) }
+
+    /// The value as a type of yours. Dates are ISO 8601, data is base64.
+    ///
+    /// Errors: `ExtractionError.value`, with the place.
+    public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> Value {
+        let decoder = JSONDecoder()
+        decoder.dateDecodingStrategy = .iso8601
+        do {
+            return try decoder.decode(type, from: Data(json))
+        } catch {
+            throw fault(error)
+        }
+    }
+
+    /// Writes the value as JSON, with all its digits.
+    public func writeJSON(to writer: inout JSONWriter) { writer.raw(json.span) }
+
+    /// Where the value is: a path that finds it alone, by RFC 9535 section 2.7.
+    ///
+    /// Complexity: O(values before it).
+    public var location: String {
+        var location = "$"
+        var at: UInt32 = 0
+        while at != number {
+            let parent = node(at)
+            let children = parent.elements
+            // The last one that begins at or before it has it.
+            guard let place = children.lastIndex(where: { $0.number <= number }) else { break }
+            at = children[place].number
+            if parent.kind == .array {
+                location += "[\(place)]"
+            } else {
+                let name = document.tree.withMeaning(at - 1) { String(copying: $0) }
+                location += "['\(name.unicodeScalars.map(Self.escaped).joined())']"
+            }
+        }
+        return location
+    }
+
+    // MARK: Helpers
+
+    private func node(_ number: UInt32) -> JSONNode { JSONNode(document: document, number: number) }
+
+    private static func escaped(_ scalar: Unicode.Scalar) -> String {
+        switch scalar {
+        case "'": return "\\'"
+        case "\\": return "\\\\"
+        case "\u{08}": return "\\b"
+        case "\t": return "\\t"
+        case "\n": return "\\n"
+        case "\u{0C}": return "\\f"
+        case "\r": return "\\r"
+        case "\0"..<" ":
+            let digits = String(scalar.value, radix: 16)
+            return "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
+        default: return String(scalar)
+        }
+    }
+
+    /// The value as JSON without white space, so that it fits in a line.
+    package var json: [UInt8] {
+        let isString = kind == .string
+        return document.tree.withWritten(number) { written in
+            var json: [UInt8] = []
+            json.reserveCapacity(written.count + 2)
+            if isString { json.append(UInt8(ascii: "\"")) }
+            var isInString = isString
+            var isEscaped = false
+            for index in written.indices {
+                let byte = written[index]
+                if !isInString, ASCII.isWhitespace(byte) { continue }
+                if !isEscaped, byte == UInt8(ascii: "\"") { isInString.toggle() }
+                isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
+                json.append(byte)
+            }
+            if isString { json.append(UInt8(ascii: "\"")) }
+            return json
+        }
+    }
+
+    private func fault(_ error: any Error) -> ExtractionError {
+        guard let error = error as? DecodingError else { return .value(location, reason: "\(error)") }
+        let (context, reason): (DecodingError.Context, String) =
+            switch error {
+            case .typeMismatch(_, let context), .valueNotFound(_, let context), .dataCorrupted(let context):
+                (context, context.debugDescription)
+            case .keyNotFound(let key, let context): (context, "\(key.stringValue) is missing")
+            @unknown default: (DecodingError.Context(codingPath: [], debugDescription: ""), "\(error)")
+            }
+        let path = context.codingPath.map { key in
+            key.intValue.map { "[\($0)]" } ?? "['\(key.stringValue)']"
+        }
+        return .value(location + path.joined(), reason: reason)
+    }
+}
+
+extension String {
+    /// The text of bytes that are UTF-8.
+    init(copying bytes: Span<UInt8>) {
+        self = unsafe bytes.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
+    }
+}

@@ -1,0 +1,268 @@
+// A sitemap from pieces of bytes to entries: unpacked, decoded, told by its first character what it is.
+// Must not know how it was fetched, nor what becomes of an entry.
+
+import MocraFastPath
+
+/// Why a sitemap could not be read on. What was found before stays found.
+package enum SitemapError: Error, Sendable, Equatable, CustomStringConvertible {
+    /// Its gzip data is damaged.
+    case corrupt
+    /// It grows beyond the ratio when it is unpacked.
+    case bomb
+    /// There is no memory to unpack it.
+    case memory
+
+    package var description: String {
+        switch self {
+        case .corrupt: "the sitemap's gzip data is corrupt"
+        case .bomb: "the sitemap expands beyond the decompression ratio"
+        case .memory: "not enough memory to decompress the sitemap"
+        }
+    }
+}
+
+/// Reads sitemaps, sitemap indexes, RSS and Atom feeds, and lists of URLs, packed with gzip or not.
+///
+/// Whatever the bytes, memory and time are bounded by `SitemapLimits` and the size of the input.
+///
+/// Ownership: owns the unpacker. Isolation: one thread at a time.
+/// Source: the sitemap protocol (sitemaps.org), RSS 2.0, RFC 4287.
+package struct SitemapParser: ~Copyable {
+    private enum Packing { case unknown, none, gzip }
+    private enum Content { case unknown, xml, text }
+
+    private let limits: SitemapLimits
+    private var packing = Packing.unknown
+    private var inflater: GzipInflater?
+    private var decoder = SitemapDecoder()
+    private var scanner: SitemapScanner
+    private var reader: SitemapReader
+    private var content = Content.unknown
+    /// The first bytes, until two of them tell whether they are gzip.
+    private var head: [UInt8] = []
+    private var line: [UInt8] = []
+    private var isLineTooLong = false
+    private var decodedBytes = 0
+    private var report = SitemapReport()
+    /// After a bound or an error: nothing more is read.
+    private var isOver = false
+    /// Whether one of `SitemapLimits` ended the reading.
+    package private(set) var isLimited = false
+
+    package init(_ limits: SitemapLimits = SitemapLimits()) {
+        self.limits = limits
+        scanner = SitemapScanner(valueBytesMax: limits.locationBytesMax + 1)
+        reader = SitemapReader(limits)
+    }
+
+    // MARK: Events
+
+    /// Takes the next bytes and hands over the entries that they complete.
+    package mutating func feed(_ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void) throws(SitemapError) {
+        // In parts, so that a large piece that is packed is never unpacked whole.
+        var start = 0
+        while start < piece.count, !isOver {
+            let end = min(start + 16_384, piece.count)
+            try take(piece.extracting(start..<end), found)
+            start = end
+        }
+    }
+
+    /// No more comes. Hands over what the last bytes complete.
+    ///
+    /// - Parameter isWhole: False when the body was cut by whoever received it, so that its last line may be
+    ///   half a URL.
+    package mutating func finish(
+        isWhole: Bool = true, _ found: (SitemapEntry) -> Void
+    ) throws(SitemapError) -> SitemapReport {
+        if !isWhole { report.isTruncated = true }
+        if packing == .unknown, !isOver {
+            packing = .none
+            let all = head
+            try unpacked(all.span, found)
+        }
+        if packing == .gzip, !isOver { try finishInflating(found) }
+        if !isOver {
+            var text: [UInt8] = []
+            decoder.finish(into: &text)
+            read(text, found)
+            readEnd(found)
+        }
+        report.skipped += reader.skipped
+        report.format = content == .text ? .text : reader.format ?? .unknown
+        return report
+    }
+
+    // MARK: Unpacking
+
+    private mutating func take(_ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void) throws(SitemapError) {
+        switch packing {
+        case .none: try unpacked(piece, found)
+        case .gzip: try inflate(piece, found)
+        case .unknown:
+            unsafe piece.withUnsafeBufferPointer { unsafe head.append(contentsOf: $0) }
+            guard head.count >= 2 else { return }
+            let all = head
+            head = []
+            if all[0] == 0x1F, all[1] == 0x8B {
+                packing = .gzip
+                do throws(GzipInflaterError) {
+                    inflater = try GzipInflater(
+                        decodedBytesMax: limits.decodedBytesMax, ratioMax: limits.ratioMax)
+                } catch {
+                    throw fail(error)
+                }
+            } else {
+                packing = .none
+            }
+            try take(all.span, found)
+        }
+    }
+
+    private mutating func inflate(
+        _ piece: Span<UInt8>, _ found: (SitemapEntry) -> Void
+    ) throws(SitemapError) {
+        // In small parts: what a part of 16 KiB may grow to within the ratio is megabytes.
+        var start = 0
+        while start < piece.count, !isOver {
+            let end = min(start + 1_024, piece.count)
+            var bytes: [UInt8] = []
+            var failure: GzipInflaterError?
+            do throws(GzipInflaterError) {
+                try inflater?.feed(piece.extracting(start..<end), into: &bytes)
+            } catch {
+                failure = error
+            }
+            try unpacked(bytes.span, found)
+            if let failure { throw fail(failure) }
+            if inflater?.isCut == true { cut() }
+            start = end
+        }
+    }
+
+    private mutating func finishInflating(_ found: (SitemapEntry) -> Void) throws(SitemapError) {
+        var bytes: [UInt8] = []
+        do throws(GzipInflaterError) {
+            if try inflater?.finish(into: &bytes) == false { report.isTruncated = true }
+        } catch {
+            throw fail(error)
+        }
+        try unpacked(bytes.span, found)
+    }
+
+    private mutating func fail(_ error: GzipInflaterError) -> SitemapError {
+        isOver = true
+        report.isTruncated = true
+        return switch error {
+        case .corrupt: .corrupt
+        case .bomb: .bomb
+        case .memory: .memory
+        }
+    }
+
+    /// A bound is reached: what was found counts, the rest is not read.
+    private mutating func cut() {
+        isLimited = true
+        isOver = true
+        report.isTruncated = true
+    }
+
+    // MARK: Content
+
+    private mutating func unpacked(
+        _ bytes: Span<UInt8>, _ found: (SitemapEntry) -> Void
+    ) throws(SitemapError) {
+        let room = limits.decodedBytesMax - decodedBytes
+        let isCut = bytes.count > room
+        let taken = bytes.extracting(0..<min(bytes.count, room))
+        decodedBytes += taken.count
+        var text: [UInt8] = []
+        decoder.feed(taken, into: &text)
+        read(text, found)
+        if isCut { cut() }
+    }
+
+    private mutating func read(_ text: [UInt8], _ found: (SitemapEntry) -> Void) {
+        for byte in text {
+            if isOver { return }
+            switch content {
+            case .xml: scan(byte, found)
+            case .text: lineByte(byte, found)
+            case .unknown:
+                if ASCII.isWhitespace(byte) { continue }
+                content = byte == UInt8(ascii: "<") ? .xml : .text
+                if content == .xml { scan(byte, found) } else { lineByte(byte, found) }
+            }
+        }
+    }
+
+    private mutating func readEnd(_ found: (SitemapEntry) -> Void) {
+        switch content {
+        case .xml:
+            var events: [SitemapScanner.Event] = []
+            scanner.finish { events.append($0) }
+            for event in events { take(event, found) }
+            if scanner.isInMarkup || reader.isInEntry { report.isTruncated = true }
+            reader.finish()
+        case .text: if !report.isTruncated { endLine(found) }
+        case .unknown: break
+        }
+    }
+
+    private mutating func scan(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
+        var event: SitemapScanner.Event?
+        var more: [SitemapScanner.Event] = []
+        scanner.feed(byte) { next in
+            if event == nil { event = next } else { more.append(next) }
+        }
+        guard let event else { return }
+        take(event, found)
+        for event in more { take(event, found) }
+    }
+
+    private mutating func take(_ event: SitemapScanner.Event, _ found: (SitemapEntry) -> Void) {
+        var complete: [SitemapEntry] = []
+        reader.take(event) { complete.append($0) }
+        for entry in complete { hand(entry, found) }
+    }
+
+    private mutating func hand(_ entry: SitemapEntry, _ found: (SitemapEntry) -> Void) {
+        guard report.entries < limits.entriesMax else { return cut() }
+        report.entries += 1
+        found(entry)
+    }
+
+    // MARK: Text
+
+    private mutating func lineByte(_ byte: UInt8, _ found: (SitemapEntry) -> Void) {
+        if byte == 0x0A || byte == 0x0D { return endLine(found) }
+        if line.isEmpty, ASCII.isWhitespace(byte) { return }
+        if line.isEmpty, byte == UInt8(ascii: "<"), report.entries == 0 {
+            // Words of a broken server in front of the real file.
+            content = .xml
+            return scan(byte, found)
+        }
+        if line.count < limits.locationBytesMax {
+            line.append(byte)
+        } else if !ASCII.isWhitespace(byte) {
+            isLineTooLong = true
+        }
+    }
+
+    /// The protocol wants whole URLs. Anything else may be anything, so it is nothing.
+    private mutating func endLine(_ found: (SitemapEntry) -> Void) {
+        defer {
+            line.removeAll(keepingCapacity: true)
+            isLineTooLong = false
+        }
+        while let last = line.last, ASCII.isWhitespace(last) { line.removeLast() }
+        guard !line.isEmpty else { return }
+        let isURL =
+            line.span.hasPrefix(ignoringCase: "http://") || line.span.hasPrefix(ignoringCase: "https://")
+        guard isURL, !isLineTooLong else {
+            report.skipped += 1
+            return
+        }
+        hand(SitemapEntry(kind: .page, location: String(decoding: line, as: UTF8.self)), found)
+    }
+}

@@ -1,0 +1,157 @@
+// What a regular expression finds: matches with their groups. Must not know how they are found.
+
+/// The matches of a regular expression, in the order of the page.
+///
+/// ```swift
+/// let price = try page.regex(#"price: ([0-9.]+)"#).first()
+/// for match in page.regex(#"(?<id>\d+): (?<name>\w+)"#) { print(match["id"], match["name"]) }
+/// ```
+///
+/// Complexity: a search each time that it is asked; `first()` and `isEmpty` end at the first match.
+public struct TextMatches: Sequence, Sendable {
+    /// The regular expression, for messages.
+    public let pattern: String
+    /// Nil when it is wrong, or when what it was to search is.
+    private let compiled: CompiledPattern?
+    private let sources: [[UInt8]]
+    private let faults: ExtractionFaults
+    private let fault: ExtractionError?
+
+    /// Offsets of matches that are kept of a text: 64 MiB.
+    private static let offsetsMax = 16 << 20
+
+    package init(_ pattern: TextPattern, in sources: [[UInt8]], faults: ExtractionFaults) {
+        self.pattern = pattern.description
+        self.sources = sources
+        self.faults = faults
+        compiled = pattern.compiled
+        fault = nil
+    }
+
+    /// None, because of a fault, which is noted.
+    init(_ pattern: String, _ fault: ExtractionError, faults: ExtractionFaults) {
+        self.pattern = pattern
+        self.faults = faults
+        self.fault = fault
+        sources = []
+        compiled = nil
+        faults.note(fault)
+    }
+
+    /// One that is asked for by its text.
+    package init(_ pattern: String, in sources: @autoclosure () -> [[UInt8]], faults: ExtractionFaults) {
+        do throws(ExtractionError) {
+            self.init(try TextPattern.known(pattern), in: sources(), faults: faults)
+        } catch {
+            self.init(pattern, error, faults: faults)
+        }
+    }
+
+    /// The value of the first match.
+    ///
+    /// Errors: `ExtractionError.missing` when there is none: a site that changed is to be noticed.
+    public func first() throws(ExtractionError) -> String {
+        if let fault { throw fault }
+        var fault: ExtractionError?
+        if let first = find(max: 1, &fault).first { return first.value }
+        throw fault ?? .missing(selector: pattern)
+    }
+
+    /// The same, nil where there is none.
+    package var firstValue: String? { firstMatch?.value }
+    package var firstMatch: TextMatch? { find(max: 1).first }
+
+    /// The value of each match.
+    public var texts: [String] { map(\.value) }
+    public var isEmpty: Bool { find(max: 1).isEmpty }
+    public func makeIterator() -> IndexingIterator<[TextMatch]> { find(max: .max).makeIterator() }
+
+    private func find(max: Int) -> [TextMatch] {
+        var fault: ExtractionError?
+        return find(max: max, &fault)
+    }
+
+    private func find(max: Int, _ fault: inout ExtractionError?) -> [TextMatch] {
+        guard let compiled else { return [] }
+        var matches: [TextMatch] = []
+        for source in sources where matches.count < max {
+            var search = TextSearch(compiled, source)
+            var offsets: [UInt32] = []
+            var count = 0
+            while matches.count + count < max, offsets.count < Self.offsetsMax, search.next(into: &offsets) {
+                count += 1
+            }
+            guard !search.isFailed, offsets.count < Self.offsetsMax else {
+                let tooCostly = ExtractionError.tooCostly(selector: pattern)
+                fault = tooCostly
+                faults.note(tooCostly)
+                return []
+            }
+            let table = TextMatch.Table(text: source, offsets: offsets, pattern: compiled)
+            matches += (0..<count).map { TextMatch(table: table, index: $0) }
+        }
+        return matches
+    }
+}
+
+/// A match of a regular expression.
+public struct TextMatch: Sendable {
+    /// What all matches in a text share.
+    final class Table: Sendable {
+        let text: [UInt8]
+        /// Begin and end of each match and of its groups.
+        let offsets: [UInt32]
+        let pattern: CompiledPattern
+
+        init(text: [UInt8], offsets: [UInt32], pattern: CompiledPattern) {
+            self.text = text
+            self.offsets = offsets
+            self.pattern = pattern
+        }
+    }
+
+    let table: Table
+    let index: Int
+
+    /// All that matched.
+    public var text: String { self[0] ?? "" }
+
+    /// The first group, where the expression has one that took part; else all that matched.
+    public var value: String { self[1] ?? text }
+
+    /// A group by its number, from 1, and all that matched by 0; nil for one that took no part.
+    public subscript(group: Int) -> String? {
+        guard (0..<table.pattern.groupCount).contains(group) else { return nil }
+        let at = 2 * (index * table.pattern.groupCount + group)
+        let (start, end) = (table.offsets[at], table.offsets[at + 1])
+        // With \K in an assertion a match may end before it begins.
+        guard start != .max, start <= end else { return nil }
+        return String(decoding: table.text[Int(start)..<Int(end)], as: UTF8.self)
+    }
+
+    /// A group by its name; nil for one that took no part, or that there is not.
+    public subscript(group: String) -> String? { table.pattern.names[group].flatMap { self[$0] } }
+
+    /// The text on either side of `value`, and whether the whole match starts and ends where `value` does.
+    package var context: (before: String, after: String, startsMatch: Bool, endsMatch: Bool) {
+        let whole = 2 * index * table.pattern.groupCount
+        let at = self[1] == nil ? whole : whole + 2
+        let (start, end) = (table.offsets[at], table.offsets[at + 1])
+        return (
+            String(decoding: table.text[..<Int(start)].suffix(48), as: UTF8.self),
+            String(decoding: table.text[Int(end)...].prefix(48), as: UTF8.self),
+            start == table.offsets[whole], end == table.offsets[whole + 1]
+        )
+    }
+}
+
+extension TextPattern {
+    /// A pattern in mocra's own source.
+    package init(literal: String) {
+        do { try self.init(literal) } catch { preconditionFailure("\(error)") }
+    }
+
+    package func firstMatch(in text: String, faults: ExtractionFaults = ExtractionFaults()) -> TextMatch? {
+        TextMatches(self, in: [Array(text.utf8)], faults: faults).firstMatch
+    }
+}

@@ -1,0 +1,21 @@
+package import MocraFastPath
+
+/// One fetch with all that was sent and received.
+package struct ArchivedPage: Sendable {
+    package var url: String
+    /// When the fetch began.
+    package var date: WallClockInstant
+    /// Head and content, as sent.
+    package var request: [UInt8]
+    /// As received, with its empty line.
+    package var responseHead: [UInt8]
+    /// Decoded.
+    package var body: [UInt8]
+    /// The answer has no body whatever its fields say: it is one to HEAD.
+    package var isHead = false
+    package var isTruncated = false
+    package var isHTTP2 = false
+    package var address: InternetAddress?
+    /// What else the crawl knows of the page.
+    package var facts: [(name: String, value: String)] = []
+}

@@ -1,0 +1,178 @@
+// One answer as a downloader hands it over: a lease on received buffers, or bytes that it owns.
+// Must not know of modules, of redirects or of retries.
+
+public import MocraFastPath
+
+/// Where an answer comes from.
+public enum AnswerOrigin: Sendable, Hashable {
+    case network
+    /// A cache; nobody was asked.
+    case cache
+    /// A cache, once the server had said that it still holds.
+    case confirmedCache
+}
+
+/// An answer whose bytes are owned here: what a downloader beside the built-in one, a cache or a test makes.
+public struct OwnedAnswer: Sendable {
+    public var status: Int
+    public var headers: [HeaderField]
+    /// The decoded body.
+    public var body: [UInt8]
+    /// Head and body as they were received.
+    public var wireBytes: Int
+    /// Whether the body was cut at the size limit.
+    public var isTruncated = false
+    public var timing = DownloadTiming()
+    public var remoteAddress: InternetAddress?
+    public var origin = AnswerOrigin.network
+
+    public init(status: Int, headers: [HeaderField] = [], body: [UInt8] = []) {
+        self.status = status
+        self.headers = headers
+        self.body = body
+        self.wireBytes = body.count
+    }
+}
+
+/// How long the phases of a fetch took.
+///
+/// Units: microseconds. A phase that did not happen, as on a reused connection, took 0.
+public struct DownloadTiming: Sendable, Equatable {
+    public var dnsUs = 0
+    public var connectUs = 0
+    public var tlsUs = 0
+    /// From the sent request to the first byte of the answer.
+    public var firstByteUs = 0
+    /// From the start until the last byte; 0 when it was not measured.
+    public var totalUs = 0
+
+    public init() {}
+
+    init(_ timing: FetchTiming) {
+        dnsUs = timing.dnsUs
+        connectUs = timing.connectUs
+        tlsUs = timing.tlsUs
+        firstByteUs = timing.firstByteUs
+        totalUs = timing.totalUs
+    }
+
+    /// A moment at which the request had left for sure, of a fetch that is known to be over at `end`; nil
+    /// when the downloader did not measure.
+    ///
+    /// Reckoned from the end backwards: what the thread spent elsewhere makes it later than the truth, never
+    /// earlier, so a delay that counts from it is not undercut.
+    package func requestLeft(before end: LoopInstant) -> LoopInstant? {
+        guard totalUs > 0 else { return nil }
+        // Each of the four is cut to whole microseconds, which may make the difference four too many.
+        let sinceUs = max(0, totalUs - dnsUs - connectUs - tlsUs - 4)
+        let since = UInt64(sinceUs) * 1_000
+        return LoopInstant(nanoseconds: end.nanoseconds - min(end.nanoseconds, since))
+    }
+}
+
+/// One answer, of whichever origin.
+///
+/// Ownership: owns the received buffers, if it is a lease, until it is destroyed.
+public struct Download: ~Copyable, Sendable {
+    private enum Content: ~Copyable, Sendable {
+        case lease(FetchResponse)
+        case owned(OwnedAnswer)
+    }
+
+    private let content: Content
+    public let status: Int
+    public let timing: DownloadTiming
+    public let wireBytes: Int
+    public let bodyBytes: Int
+    public let isTruncated: Bool
+    /// Whom it came from; nil where that is not known.
+    public let remoteAddress: InternetAddress?
+    public let origin: AnswerOrigin
+
+    /// Takes over a lease of the fetch core.
+    public init(_ response: consuming FetchResponse) {
+        status = response.status
+        timing = DownloadTiming(response.timing)
+        wireBytes = response.wireBytes
+        bodyBytes = response.bodyBytes
+        isTruncated = response.isTruncated
+        remoteAddress = response.remoteAddress
+        origin = .network
+        content = .lease(response)
+    }
+
+    /// An answer made of bytes.
+    public init(_ answer: OwnedAnswer) {
+        status = answer.status
+        timing = answer.timing
+        wireBytes = answer.wireBytes
+        bodyBytes = answer.body.count
+        isTruncated = answer.isTruncated
+        remoteAddress = answer.remoteAddress
+        origin = answer.origin
+        content = .owned(answer)
+    }
+
+    /// False also for an answer that did not come by the fetch core.
+    var isHTTP2: Bool {
+        switch content {
+        case .lease(let response): return response.isHTTP2
+        case .owned: return false
+        }
+    }
+
+    /// Whether the body is large media that was not downloaded in full.
+    var isBodySkipped: Bool {
+        switch content {
+        case .lease(let response): return response.isBodySkipped
+        case .owned: return false
+        }
+    }
+
+    /// The first field of that name, nil when there is none. Give the name in lower case.
+    public borrowing func header(_ name: String) -> String? {
+        switch content {
+        case .lease(let response): return response.header(name)
+        case .owned(let answer):
+            return answer.headers.first { $0.name.lowercased() == name }?.value
+        }
+    }
+
+    /// Calls `visit` with name and value of each field, in the order received.
+    public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
+        switch content {
+        case .lease(let response): response.forEachHeader(visit)
+        case .owned(let answer):
+            for field in answer.headers { visit(field.name, field.value) }
+        }
+    }
+
+    /// The whole answer as an archive keeps it, with what it knows of the way here.
+    package borrowing func archived() -> ArchivedPage {
+        var page = ArchivedPage(
+            url: "", date: WallClockInstant(milliseconds: 0), request: [], responseHead: [], body: [])
+        switch content {
+        case .lease(let response):
+            page.responseHead = response.headCopy()
+            page.body = response.bodyCopy()
+            page.isHTTP2 = response.isHTTP2
+        case .owned(let answer):
+            page.responseHead = HTTPHead.make(
+                status: answer.status, fields: answer.headers.map { ($0.name, $0.value) })
+            page.body = answer.body
+        }
+        page.isTruncated = isTruncated
+        page.address = remoteAddress
+        return page
+    }
+
+    /// Lends the decoded body. Complexity: O(1), or one copy when the body spans several buffers.
+    public borrowing func withBody<Result, Failure: Error>(
+        _ read: (RawSpan) throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        switch content {
+        case .lease(let response): return try response.withBody(read)
+        case .owned(let answer): return try unsafe read(answer.body.span.bytes)
+        }
+    }
+}

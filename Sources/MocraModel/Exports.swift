@@ -1,0 +1,2 @@
+@_exported public import MocraExtraction
+@_exported public import MocraStore

@@ -1,0 +1,71 @@
+// Where a queued URL stands in the store: by host, and within the host in the order in which it goes.
+// Must not know what else is kept of it.
+
+import MocraFastPath
+
+/// The key of a row of table `frontier`.
+///
+/// ```
+/// byte  0        8          12      16         24
+///       | host   | priority | depth | sequence |
+/// ```
+/// All numbers have their highest byte first, so that the rows of a host lie together, in the order in which
+/// they go: the highest priority first, then (breadth first) the smallest depth, then as discovered.
+///
+/// The key never changes: a shorter way found later lowers the depth in the row, not in the key.
+package struct FrontierKey: Sendable, Hashable, Comparable {
+    package static let byteCount = 24
+
+    /// `KeyLayout.hostKey`.
+    package var host: UInt64
+    /// The priority turned over: the highest is 0.
+    package var order: UInt32
+    package var depth: UInt32
+    /// Ascends with every URL that a store ever took.
+    package var sequence: UInt64
+
+    package init(host: UInt64, order: UInt32, depth: UInt32, sequence: UInt64) {
+        self.host = host
+        self.order = order
+        self.depth = depth
+        self.sequence = sequence
+    }
+
+    /// - Parameter depth: nil where depth does not count (best first).
+    package init(host: UInt64, priority: Int, depth: Int?, sequence: UInt64) {
+        self.host = host
+        order = Self.order(of: priority)
+        self.depth = UInt32(clamping: depth ?? 0)
+        self.sequence = sequence
+    }
+
+    package init(_ bytes: RawSpan) throws(RowError) {
+        var reader = RowReader(bytes)
+        host = try reader.sortable64()
+        order = try reader.sortable32()
+        depth = try reader.sortable32()
+        sequence = try reader.sortable64()
+        try reader.finish()
+    }
+
+    package var bytes: [UInt8] {
+        var writer = RowWriter(capacity: Self.byteCount)
+        writer.sortable(host)
+        writer.sortable(order)
+        writer.sortable(depth)
+        writer.sortable(sequence)
+        return writer.bytes
+    }
+
+    /// A priority as it sorts: clamped to 32 bits and turned over.
+    static func order(of priority: Int) -> UInt32 {
+        UInt32(bitPattern: Int32.max &- Int32(clamping: priority))
+    }
+
+    package static func < (left: FrontierKey, right: FrontierKey) -> Bool {
+        if left.host != right.host { return left.host < right.host }
+        if left.order != right.order { return left.order < right.order }
+        if left.depth != right.depth { return left.depth < right.depth }
+        return left.sequence < right.sequence
+    }
+}

@@ -1,0 +1,84 @@
+// Items on their way to the sinks, as lines of JSON.
+// Must not know of files or queues.
+
+package import MocraFastPath
+
+/// Some items, each one line of JSON with its line feed.
+public struct ItemBatch: Sendable {
+    /// The page that emitted the items. Their ids derive from it.
+    package struct Source: Sendable, Equatable {
+        package var run: RunIdentifier
+        /// `CompiledModule.identity(of:)`.
+        package var page: URLFingerprint
+        /// Whether the items have the site module's timing and discovery fields, which ids ignore.
+        package var hasCrawlFields: Bool
+
+        package init(run: RunIdentifier, page: URLFingerprint, hasCrawlFields: Bool) {
+            self.run = run
+            self.page = page
+            self.hasCrawlFields = hasCrawlFields
+        }
+    }
+
+    private static let firstBytes = 512
+
+    private var writer = JSONWriter()
+    /// How many items there are.
+    public private(set) var count = 0
+    /// What names the items when their place is put behind it; nil where nothing but their order does. The
+    /// same for the same items after a crash.
+    public private(set) var origin: String?
+    /// The `_mocra_id` of each item. Empty while `origin` is nil.
+    package private(set) var ids: [String] = []
+    /// Nil for a batch that no run emitted, and for one stored by an earlier version.
+    package var source: Source?
+
+    public init() {}
+
+    /// Items that were written before.
+    package init(lines: [UInt8], count: Int) {
+        writer = JSONWriter(wholeLines: lines)
+        self.count = count
+    }
+
+    /// The lines.
+    public var lines: [UInt8] { writer.bytes }
+
+    public var isEmpty: Bool { count == 0 }
+
+    /// Each item without its line feed. A line feed within a string is escaped.
+    package var splitLines: [ArraySlice<UInt8>] { lines.split(separator: UInt8(ascii: "\n")) }
+
+    /// The same items with `_mocra_id` as their last member. An item that is not an object stays as it is.
+    /// Complexity: O(size of the lines).
+    package func identified(as ids: [String], origin: String) -> ItemBatch {
+        var identified: [UInt8] = []
+        identified.reserveCapacity(lines.count + count * (origin.utf8.count + 24))
+        for (id, line) in zip(ids, splitLines) {
+            if line.last == UInt8(ascii: "}") {
+                identified += line.dropLast()
+                if line.count > 2 { identified.append(UInt8(ascii: ",")) }
+                identified += "\"_mocra_id\":\"".utf8
+                identified += id.utf8
+                identified += "\"}".utf8
+            } else {
+                identified += line
+            }
+            identified.append(UInt8(ascii: "\n"))
+        }
+        var batch = ItemBatch(lines: identified, count: count)
+        (batch.origin, batch.ids, batch.source) = (origin, ids, source)
+        return batch
+    }
+
+    /// Complexity: O(size of the item's text), amortised.
+    public mutating func append(_ item: some JSONRepresentable) {
+        // Room for an item as most are, at once.
+        if count == 0 { writer = JSONWriter(capacity: Self.firstBytes) }
+        writer.value(item)
+        writer.endLine()
+        count += 1
+        // The new item has no id yet.
+        if origin != nil { (origin, ids) = (nil, []) }
+    }
+}

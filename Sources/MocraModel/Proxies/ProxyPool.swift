@@ -1,0 +1,131 @@
+// Several proxies for one crawl. Which is next is ProxyPoolMachine's matter.
+
+public import MocraFastPath
+import Synchronization
+
+/// Lets the fetches of a run go through several proxies, and leaves out those that fail for a while.
+///
+/// ```swift
+/// try engine.use(ProxyPool([FetchProxy("socks5://one.example"), FetchProxy("http://two.example:8080")]))
+/// ```
+/// A page whose proxy failed is tried again through another one. Isolation: any thread.
+public final class ProxyPool: Sendable {
+    /// Its settings.
+    public struct Options: Sendable, Equatable {
+        /// So many failures in a row, and a proxy rests.
+        public var failuresMax = 3
+        /// How long.
+        public var rest: Duration = .seconds(300)
+        /// Fetches a second through each proxy; nil: as many as come.
+        public var rateLimit: Double?
+        /// Whether a host is always asked through the same proxy, as long as that is well: for sites that tie
+        /// a session to an address.
+        public var keepsHosts = false
+        /// Statuses by which sites turn an address away, and not a page.
+        public var refusals: Set<Int> = [403, 407, 429]
+        /// Where fewer than this share of the proxies are well, `refill` is asked for others.
+        public var refillBelow = 0.3
+
+        public init() {}
+    }
+
+    /// Gives the proxies there are now, by tier.
+    public typealias Refill = @Sendable () async throws -> [[FetchProxy]]
+
+    /// A fetch's proxy, to be given back.
+    package struct Turn: Sendable {
+        fileprivate let number: Int
+        package let proxy: FetchProxy
+    }
+
+    private struct State {
+        var machine: ProxyPoolMachine
+        var isRefilling = false
+        var refilledAt: LoopInstant?
+    }
+
+    private static let lastID = Atomic<Int>(0)
+
+    /// Unlike the pool's address in memory, this is never reused.
+    package let id = ProxyPool.lastID.add(1, ordering: .relaxed).newValue
+    private let options: Options
+    private let refill: Refill?
+    private let state: Mutex<State>
+    /// A service is not asked more often. Units: milliseconds.
+    private static let refillMsMin = 10_000
+    /// Longer nobody waits for its answer. Units: milliseconds.
+    private static let refillMsMax = 30_000
+
+    /// Proxies that are all as good.
+    public convenience init(_ proxies: [FetchProxy], options: Options = Options()) {
+        self.init(tiers: [proxies], options: options)
+    }
+
+    /// - Parameters:
+    ///   - tiers: The first ones are used as long as one of them is well, the next ones in their place.
+    ///   - rates: Fetches a second through single proxies, in the place of `Options.rateLimit`.
+    ///   - refill: Where more come from; also the first ones, where `tiers` has none.
+    public init(
+        tiers: [[FetchProxy]], options: Options = Options(), rates: [FetchProxy: Double] = [:],
+        refill: Refill? = nil
+    ) {
+        precondition(
+            options.failuresMax > 0 && options.rateLimit ?? 1 > 0, "a pool that would let nothing pass")
+        self.options = options
+        self.refill = refill
+        var machine = ProxyPoolMachine(options, rates: rates)
+        machine.list(tiers)
+        state = Mutex(State(machine: machine))
+    }
+
+    /// A proxy for a fetch, once its rate allows; nil: none is well now, or none is known yet. Others are
+    /// asked for meanwhile.
+    package func take(for host: Substring) async -> Turn? {
+        if let refill, wantsRefill() { Task { await self.refill(refill) } }
+        let now = LoopInstant.now()
+        guard let next = state.withLock({ $0.machine.take(for: host, at: now) }) else { return nil }
+        // Cancelled, it does not sleep, and the fetch ends.
+        if next.at > now { try? await Task.sleep(for: .nanoseconds(next.at.nanoseconds - now.nanoseconds)) }
+        return Turn(number: next.number, proxy: next.proxy)
+    }
+
+    private func wantsRefill() -> Bool {
+        let now = LoopInstant.now()
+        return state.withLock { state in
+            let isTooSoon = state.refilledAt.map { $0.milliseconds(to: now) < Self.refillMsMin } ?? false
+            guard !state.isRefilling, !isTooSoon, state.machine.wellShare(at: now) < options.refillBelow
+            else {
+                return false
+            }
+            (state.isRefilling, state.refilledAt) = (true, now)
+            return true
+        }
+    }
+
+    private func refill(_ refill: @escaping Refill) async {
+        // Those there are serve on where the service fails, or does not answer.
+        let tiers = await TimeLimit.result(withinMs: Self.refillMsMax) { (try? await refill()) ?? [] }
+        state.withLock { state in
+            if let tiers, tiers.contains(where: { !$0.isEmpty }) { state.machine.list(tiers) }
+            state.isRefilling = false
+        }
+    }
+
+    /// `isKept`: the answer came from a cache, and no proxy was asked.
+    package func answered(_ turn: Turn, status: Int, isKept: Bool) {
+        ended(turn, isKept ? .unclear : options.refusals.contains(status) ? .failed : .answered)
+    }
+
+    package func failed(_ turn: Turn, _ error: FetchError) {
+        switch error.kind {
+        // What the site did behind the proxy says nothing about it.
+        case .proxy where error.code == "PROXY_REFUSED": ended(turn, .unclear)
+        case .proxy, .connect, .timeoutConnect: ended(turn, .failed)
+        default: ended(turn, .unclear)
+        }
+    }
+
+    private func ended(_ turn: Turn, _ report: ProxyPoolMachine.Report) {
+        state.withLock { $0.machine.ended(turn.number, report, at: .now()) }
+    }
+}

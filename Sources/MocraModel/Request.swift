@@ -1,0 +1,180 @@
+// What a module asks the engine to fetch.
+// Must not know of the frontier's bookkeeping: depth, attempts and the redirect chain are PendingRequest's.
+
+public import MocraFastPath
+
+/// A page to fetch, as a module asks for it.
+///
+/// A string literal makes a GET request: `let start: [Request] = ["https://example.org/"]`.
+///
+/// Shape: small, since a page has hundreds of them; what few requests have is apart and shared by copies.
+public struct Request: Sendable {
+    /// What few requests have.
+    private struct Details: Sendable {
+        var method = "GET"
+        var headers: [HeaderField] = []
+        var body: [UInt8] = []
+        var meta: [String: String] = [:]
+        var timeoutMs: Int?
+        var maxRetries: Int?
+        var node: NodeKey?
+        var session: String?
+        var downloader: String?
+        var notBefore: WallClockInstant?
+        var responseCache: CacheUse?
+        var idempotencyKey: String?
+    }
+
+    private final class SharedDetails: Sendable {
+        let value: Details
+
+        init(_ value: Details) { self.value = value }
+    }
+
+    /// What to fetch. Its fragment is dropped, since no server sees one.
+    public var url: WebURL
+    /// Higher goes first within its host; beside that, order is by depth and then by discovery.
+    public var priority = 0
+    /// Fetch even if the URL was seen before in this run.
+    public var dontFilter = false
+    /// Whether it lies a step deeper than the page that asks; false for what a list names that is no page of
+    /// its own, such as a sitemap.
+    public var isStep = true
+    /// Nil while all are as they are for most.
+    private var shared: SharedDetails?
+
+    private var details: Details {
+        get { shared?.value ?? Details() }
+        set { shared = SharedDetails(newValue) }
+    }
+
+    public var method: String {
+        get { shared?.value.method ?? "GET" }
+        set { details.method = newValue }
+    }
+    /// Header fields beside those that the engine writes; one given here wins.
+    public var headers: [HeaderField] {
+        get { shared?.value.headers ?? [] }
+        set { details.headers = newValue }
+    }
+    public var body: [UInt8] {
+        get { shared?.value.body ?? [] }
+        set { details.body = newValue }
+    }
+    /// The author's own notes, handed back with the response.
+    public var meta: [String: String] {
+        get { shared?.value.meta ?? [:] }
+        set { details.meta = newValue }
+    }
+    /// The total timeout of one fetch; nil for the module's or the configuration's.
+    /// Units: milliseconds.
+    public var timeoutMs: Int? {
+        get { shared?.value.timeoutMs }
+        set { details.timeoutMs = newValue }
+    }
+    /// At most so many retries, where the table of error kinds allows more; nil for the configuration's.
+    public var maxRetries: Int? {
+        get { shared?.value.maxRetries }
+        set { details.maxRetries = newValue }
+    }
+    /// The node whose `parse` gets the response; nil for the node that asks.
+    public var node: NodeKey? {
+        get { shared?.value.node }
+        set { details.node = newValue }
+    }
+
+    /// Whose cookies go with it, by a name of the author's choice: each has a jar of its own. Nil for those
+    /// of the module, or of any session of its pool; give that of a page to go on as whoever saw it.
+    public var session: String? {
+        get { shared?.value.session }
+        set { details.session = newValue }
+    }
+    /// The downloader that fetches it, as `Engine.use(_:named:)` names it; nil for the run's.
+    public var downloader: String? {
+        get { shared?.value.downloader }
+        set { details.downloader = newValue }
+    }
+
+    /// It waits in its host's queue until then, and the run with it; nil: it does not wait. A kept run that
+    /// is resumed has not forgotten.
+    public var notBefore: WallClockInstant? {
+        get { shared?.value.notBefore }
+        set { details.notBefore = newValue }
+    }
+
+    /// How far a run's `ResponseCache` serves it; nil for as its module says.
+    public var responseCache: CacheUse? {
+        get { shared?.value.responseCache }
+        set { details.responseCache = newValue }
+    }
+
+    /// What it is known by in this run, in the place of URL, method and body: a second request with that key
+    /// is a duplicate, whatever else it says. For URLs that carry a token or a time.
+    ///
+    /// With a method that changes something it is sent as well, as `Idempotency-Key`, so that a server that
+    /// knows the field does nothing twice when a try is repeated.
+    ///
+    /// Source: draft-ietf-httpapi-idempotency-key-header-06 §2.
+    public var idempotencyKey: String? {
+        get { shared?.value.idempotencyKey }
+        set { details.idempotencyKey = newValue?.isEmpty == true ? nil : newValue }
+    }
+
+    /// A GET request.
+    public init(_ url: WebURL) {
+        self.url = url
+    }
+
+    /// A GET request for the URL that `text` spells.
+    ///
+    /// Errors: `URLError` when it is not an http or https URL.
+    public init(_ text: String, base: WebURL? = nil) throws(URLError) {
+        self.init(try WebURL(text, base: base))
+    }
+}
+
+extension Request: ExpressibleByStringLiteral {
+    /// A GET request for a URL written in the source. A literal that is no URL is the programmer's error and
+    /// traps.
+    public init(stringLiteral value: String) {
+        do {
+            self.init(try WebURL(value))
+        } catch {
+            preconditionFailure("the literal \"\(value)\" is not a URL: \(error)")
+        }
+    }
+}
+
+extension Request {
+    /// What tells the server of the key; nil where a second try does no harm.
+    package var idempotencyField: HeaderField? {
+        guard let idempotencyKey, !["GET", "HEAD", "OPTIONS", "TRACE"].contains(method) else { return nil }
+        return HeaderField("Idempotency-Key", idempotencyKey)
+    }
+
+    /// What makes two requests the same one within a run: the key that it was given, or the URL for a GET,
+    /// method and body besides otherwise.
+    ///
+    /// `namespace` keeps the modules of one engine apart, and is the same in every process. Complexity:
+    /// O(length of URL and body).
+    package func identity(namespace: UInt64) -> URLFingerprint {
+        var fingerprint = url.fingerprint
+        if let idempotencyKey {
+            // No URL begins like that.
+            fingerprint = URLFingerprint(Array("key \(idempotencyKey)".utf8).span)
+        } else if shared != nil, method != "GET" || !body.isEmpty {
+            let other = URLFingerprint((Array(method.utf8) + [0] + body).span)
+            fingerprint = URLFingerprint(
+                high: fingerprint.high ^ other.high, low: fingerprint.low &+ other.low)
+        }
+        return Self.identity(ofGet: fingerprint, namespace: namespace)
+    }
+
+    /// The identity of a GET request without an idempotency key, from the fingerprint of its URL.
+    package static func identity(ofGet url: URLFingerprint, namespace: UInt64) -> URLFingerprint {
+        URLFingerprint(high: url.high ^ namespace, low: url.low)
+    }
+
+    /// Whether it has nothing but its URL.
+    var isBare: Bool { shared == nil && priority == 0 && !dontFilter }
+}

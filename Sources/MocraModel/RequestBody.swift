@@ -1,0 +1,146 @@
+// Requests that bring something along: parameters, the fields of a form, JSON, files.
+// Must not know of pages.
+
+public import MocraFastPath
+
+extension Request {
+    /// A GET request with these parameters behind those that the URL has: `Request(search, query: ["q":
+    /// "tea"])`.
+    ///
+    /// Errors: `URLError.tooLong`.
+    public init(_ url: WebURL, query: KeyValuePairs<String, String>) throws(URLError) {
+        let parts = [String(url.query ?? ""), FormEncoding.text(Array(query))]
+        self.init(try url.withQuery(parts.filter { !$0.isEmpty }.joined(separator: "&")))
+    }
+
+    /// A POST request with these fields, as a form sends them.
+    public init(_ url: WebURL, form: KeyValuePairs<String, String>) {
+        self.init(url, post: Array(FormEncoding.text(Array(form)).utf8), FormEncoding.type)
+    }
+
+    /// A POST request with a value as JSON. Dates are ISO 8601, data is base64.
+    ///
+    /// Errors: `JSONEncodingError`.
+    public init(_ url: WebURL, json: some Encodable) throws(JSONEncodingError) {
+        self.init(url, post: try EncodedJSON(json).bytes, "application/json")
+    }
+
+    /// A POST request with fields and files (`multipart/form-data`, RFC 7578).
+    public init(_ url: WebURL, parts: [FormPart]) {
+        let (body, type) = FormEncoding.multipart(parts)
+        self.init(url, post: body, type)
+    }
+
+    init(_ url: WebURL, post body: [UInt8], _ type: String) {
+        self.init(url)
+        method = "POST"
+        headers = [HeaderField("Content-Type", type)]
+        self.body = body
+    }
+}
+
+/// A field of a form, or a file in it.
+public struct FormPart: Sendable, Hashable {
+    public var name: String
+    public var content: [UInt8]
+    /// Nil for a field.
+    public var filename: String?
+    /// Its media type; nil for a field.
+    public var contentType: String?
+
+    /// A field.
+    public init(_ name: String, _ value: String) {
+        self.name = name
+        content = Array(value.utf8)
+    }
+
+    /// A file.
+    public init(
+        _ name: String, file: [UInt8], named filename: String, type: String = "application/octet-stream"
+    ) {
+        self.name = name
+        content = file
+        self.filename = filename
+        contentType = type
+    }
+}
+
+/// How forms are written.
+package enum FormEncoding {
+    package static var type: String { "application/x-www-form-urlencoded" }
+
+    /// `name=value&name=value`, in UTF-8.
+    ///
+    /// Source: URL Standard, section 5.2.
+    package static func text(_ fields: [(key: String, value: String)]) -> String {
+        let digits = Array("0123456789ABCDEF".utf8)
+        var text: [UInt8] = []
+        func append(_ part: String) {
+            for byte in part.utf8 {
+                switch byte {
+                case 48...57, 65...90, 97...122, UInt8(ascii: "*"), UInt8(ascii: "-"), UInt8(ascii: "."),
+                    UInt8(ascii: "_"):
+                    text.append(byte)
+                case UInt8(ascii: " "): text.append(UInt8(ascii: "+"))
+                default: text += [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
+                }
+            }
+        }
+        for (name, value) in fields {
+            if !text.isEmpty { text.append(UInt8(ascii: "&")) }
+            append(name)
+            text.append(UInt8(ascii: "="))
+            append(value)
+        }
+        return String(decoding: text, as: UTF8.self)
+    }
+
+    /// The same parts have the same boundary, so that a request is known when it is asked for again.
+    ///
+    /// Source: HTML Standard, section 4.10.21.7.
+    static func multipart(_ parts: [FormPart]) -> (body: [UInt8], type: String) {
+        let contents = Array(parts.map(\.content).joined())
+        var seed = URLFingerprint(contents.span)
+        var boundary = Self.boundary(seed)
+        while contents.contains(boundary) {
+            seed = URLFingerprint(boundary.span)
+            boundary = Self.boundary(seed)
+        }
+        var body: [UInt8] = []
+        for part in parts {
+            body += "--".utf8 + boundary
+            body += "\r\nContent-Disposition: form-data; name=\"\(escaped(part.name))\"".utf8
+            if let filename = part.filename { body += "; filename=\"\(escaped(filename))\"".utf8 }
+            if let type = part.contentType { body += "\r\nContent-Type: \(oneLine(type))".utf8 }
+            body += "\r\n\r\n".utf8 + part.content + "\r\n".utf8
+        }
+        body += "--".utf8 + boundary + "--\r\n".utf8
+        return (body, "multipart/form-data; boundary=\(String(decoding: boundary, as: UTF8.self))")
+    }
+
+    private static func boundary(_ seed: URLFingerprint) -> [UInt8] {
+        Array("mocra-\(String(seed.high, radix: 36))-\(String(seed.low, radix: 36))".utf8)
+    }
+
+    private static func escaped(_ text: String) -> String {
+        text.unicodeScalars.reduce(into: "") { escaped, character in
+            switch character {
+            case "\"": escaped += "%22"
+            case "\r": escaped += "%0D"
+            case "\n": escaped += "%0A"
+            default: escaped.unicodeScalars.append(character)
+            }
+        }
+    }
+
+    private static func oneLine(_ text: String) -> String {
+        String(String.UnicodeScalarView(text.unicodeScalars.filter { $0.value >= 32 }))
+    }
+}
+
+extension WebURL {
+    /// The same page with another query.
+    package func withQuery(_ query: String) throws(URLError) -> WebURL {
+        try WebURL("\(origin)\(path)" + (query.isEmpty ? "" : "?\(query)"))
+    }
+}

@@ -1,0 +1,229 @@
+// What a module sees of an answer: status, header fields, body, and what the page says about itself.
+// Must not know of the frontier or of sinks. The bytes belong to Download.
+
+public import MocraFastPath
+import Synchronization
+
+/// An answer, lent to a node's `parse`.
+///
+/// Ownership: holds the received buffers until it is destroyed, which is when `parse` returns; take out what
+/// is to be kept.
+public struct Response: ~Copyable, Sendable {
+    /// The request that this answers, with `meta`.
+    public let request: Request
+    /// The steps from a start: 0 for a start, its page's depth + 1 for a link, the same for a redirect's
+    /// target.
+    public let depth: Int
+    /// The page that had the link; nil for a start.
+    public let parent: WebURL?
+    /// The URLs that redirected to this one, the first one first.
+    public let redirectChain: [WebURL]
+    /// How long the fetch took from its start to the end of the body.
+    /// Units: milliseconds.
+    public let fetchMs: Int
+    /// When the answer was whole.
+    public let fetchedAt: WallClockInstant
+    /// Why its URL ends with an error although it was answered (`redirect_loop`); nil otherwise.
+    public package(set) var failure: FetchFailure?
+
+    package let download: Download
+    package let facts = FactsMemory()
+    private let robotsPolicy: PageRobotsPolicy
+
+    package init(
+        _ download: consuming Download, pending: PendingRequest, depth: Int, fetchMs: Int,
+        fetchedAt: WallClockInstant, robotsPolicy: PageRobotsPolicy = .ignoring
+    ) {
+        self.robotsPolicy = robotsPolicy
+        request = pending.request
+        parent = pending.parent
+        redirectChain = pending.redirectChain
+        self.depth = depth
+        self.fetchMs = fetchMs
+        self.fetchedAt = fetchedAt
+        self.download = download
+    }
+}
+
+extension Response {
+    /// The URL that was fetched, without its fragment.
+    public var url: WebURL { request.url }
+    public var meta: [String: String] { request.meta }
+    public var status: Int { download.status }
+    package var isHTTP2: Bool { download.isHTTP2 }
+    /// Whether a large media body was not downloaded.
+    package var isBodySkipped: Bool { download.isBodySkipped }
+    /// Decoded bytes.
+    public var bodyBytes: Int { download.bodyBytes }
+    /// Head and body as they were received.
+    public var wireBytes: Int { download.wireBytes }
+    /// Whether the body was cut at `download_config.max_response_size`.
+    public var isTruncated: Bool { download.isTruncated }
+    public var timing: DownloadTiming { download.timing }
+    /// Whether it was fetched, or kept from an earlier time.
+    public var origin: AnswerOrigin { download.origin }
+    public var isSuccess: Bool { (200..<300).contains(status) }
+
+    /// The first field of that name, nil when there is none. Give the name in lower case.
+    public borrowing func header(_ name: String) -> String? {
+        download.header(name)
+    }
+
+    /// Calls `visit` with name and value of each field, in the order received.
+    public borrowing func forEachHeader(_ visit: (String, String) -> Void) {
+        download.forEachHeader(visit)
+    }
+
+    /// Lends the decoded body. Complexity: O(1), or one copy when the body spans several buffers.
+    public borrowing func withBody<Result, Failure: Error>(
+        _ read: (RawSpan) throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        try download.withBody(read)
+    }
+
+    /// The media type as the server named it; nil when it did not, or in no way that can be read.
+    public var contentType: ContentType? {
+        header("content-type").flatMap(ContentType.parse)
+    }
+
+    /// Whether the body is HTML: by its media type, or by its first bytes when the server names none.
+    public var isHTML: Bool {
+        if let contentType { return contentType.isHTML }
+        return withBody { ContentType.sniffsAsHTML($0) }
+    }
+
+    /// Where a redirect points: an answer with status 301, 302, 303, 307 or 308 and a Location field that is
+    /// an http or https URL. Nil for everything else.
+    ///
+    /// Source: RFC 9110 §15.4. A fragment of the request is not handed on, since none is ever sent.
+    public var redirectTarget: WebURL? {
+        guard Redirects.statuses.contains(status), let location = header("location") else { return nil }
+        return Redirects.target(of: location, from: url)
+    }
+
+    /// Title, links and base of an HTML page. A `Refresh` header adds a link to a response of any type.
+    ///
+    /// Complexity: one pass over the body, the first time; then O(1).
+    public var page: PageFacts { facts.value { scan.facts } }
+
+    /// As `page`, without resolving each link.
+    package var scan: PageScan {
+        facts.scan {
+            var scan = bodyScan
+            if let target = refreshTarget { scan.links.prepend(PageLink(url: target, kind: .metaRefresh)) }
+            return scan
+        }
+    }
+
+    private var bodyScan: PageScan {
+        let type = contentType
+        guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
+            return PageScan(summary: PageFacts(baseURL: url), links: PageLinks(base: url))
+        }
+        return withBody { body in
+            HTMLExtractor.scan(body, documentURL: url, charset: type?.charset, isXML: type?.isXHTML ?? false)
+        }
+    }
+
+    /// The URL in a `Refresh` header, which has the syntax of the `meta` element.
+    private var refreshTarget: WebURL? {
+        guard let field = header("refresh") else { return nil }
+        let bytes = Array(field.utf8)
+        guard let range = RefreshDirective.urlRange(in: bytes.span) else { return nil }
+        return Redirects.target(of: String(decoding: bytes[range], as: UTF8.self), from: url)
+    }
+
+    /// What the page asks of this crawler by X-Robots-Tag and meta elements; nothing when
+    /// `politeness.robots` is "ignore".
+    ///
+    /// Complexity: as for `page`, where robots count.
+    public var robots: RobotsDirectives {
+        guard robotsPolicy.obeysDirectives else { return RobotsDirectives() }
+        var headers: [String] = []
+        // Seldom there, and there may be several.
+        if header("x-robots-tag") != nil {
+            forEachHeader { name, value in
+                if name.lowercased() == "x-robots-tag" { headers.append(value) }
+            }
+        }
+        return robotsPolicy.directives(headers: headers, metas: scan.summary.robots)
+    }
+
+    /// The links that the page lets this crawler follow: all, unless its `robots` say otherwise.
+    public var followableLinks: [PageLink] {
+        let robots = robots
+        if robotsPolicy.followsAll(robots) { return page.links }
+        return page.links.filter { robotsPolicy.follows($0, robots) }
+    }
+
+    /// Whether `followableLinks` has all links of the page.
+    package var allowsAllLinks: Bool { robotsPolicy.followsAll(robots) }
+
+    /// The page's title; nil when it has none or is not HTML.
+    public var title: String? { scan.summary.title }
+
+    /// The page as a tree that can be asked for its elements.
+    ///
+    /// Complexity: one pass over the body and a copy of it, the first time; then O(1).
+    public var document: HTMLDocument {
+        facts.document {
+            let type = contentType
+            return withBody {
+                HTMLDocument(
+                    $0, url: url, contentType: type, faults: facts.faults)
+            }
+        }
+    }
+
+    /// What a CSS selector matches on the page: elements, or with `::text` and `::attr(NAME)` at its end
+    /// texts and values.
+    ///
+    /// Errors: a selector that is wrong, or takes too long on this page, matches nothing, and fails the page
+    /// once `parse` has returned.
+    public func css(_ selector: String) -> HTMLSelection { document.css(selector) }
+
+    /// A copy for an archive.
+    package borrowing func archived() -> ArchivedPage { download.archived() }
+
+    /// The page's links in document order, absolute, repeats included.
+    public func links() -> [PageLink] { page.links }
+}
+
+/// Remembers what was found out about a page, so that title and links cost one pass together.
+package final class FactsMemory: Sendable {
+    /// What few pages are asked for.
+    struct Searched {
+        var html: HTMLDocument?
+        var json: Result<JSONDocument, ExtractionError>?
+        var text: [UInt8]?
+        var faults: ExtractionFaults?
+    }
+
+    private let memory = Mutex<PageFacts?>(nil)
+    private let scanned = Mutex<PageScan?>(nil)
+    let searched = Mutex(Searched())
+
+    /// Not under the lock while it computes: a second caller at the same time computes the same once more.
+    func value(_ compute: () -> PageFacts) -> PageFacts {
+        if let known = memory.withLock({ $0 }) { return known }
+        let fresh = compute()
+        memory.withLock { $0 = fresh }
+        return fresh
+    }
+
+    /// As `value`.
+    func scan(_ make: () -> PageScan) -> PageScan {
+        if let known = scanned.withLock({ $0 }) { return known }
+        let fresh = make()
+        scanned.withLock { $0 = fresh }
+        return fresh
+    }
+
+    /// As `value`.
+    func document(_ make: () -> HTMLDocument) -> HTMLDocument {
+        if let known = searched.withLock({ $0.html }) { return known }
+        let fresh = make()
+        searched.withLock { $0.html = fresh }
+        return fresh
+    }
+}

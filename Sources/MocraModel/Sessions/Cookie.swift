@@ -1,0 +1,111 @@
+// A cookie as a jar keeps it, and the reasons for which none is kept.
+// Must not know a clock or a jar.
+
+/// A cookie: a name with a value, and where it goes.
+public struct Cookie: Sendable, Hashable {
+    /// Empty for one that consists of a value alone.
+    public var name: String
+    public var value: String
+    /// The host, in the form of `WebURL.host`; without a dot at its start.
+    public var domain: String
+    /// Whether hosts below `domain` get it too.
+    public var includesSubdomains: Bool
+    /// It goes to this path and to what lies below it.
+    public var path: String
+    /// Whether it goes over https alone.
+    public var isSecure: Bool
+    /// Whether a page's scripts would not see it. Without effect here; kept for whoever reads a saved jar.
+    public var isHTTPOnly = false
+    /// Nil: it lasts as long as its session.
+    public var expiresAt: WallClockInstant?
+
+    /// A cookie for one host, or with `includesSubdomains` for a domain.
+    public init(
+        _ name: String, _ value: String, domain: String, includesSubdomains: Bool = false, path: String = "/",
+        isSecure: Bool = true, expiresAt: WallClockInstant? = nil
+    ) {
+        self.name = name
+        self.value = value
+        self.domain = domain
+        self.includesSubdomains = includesSubdomains
+        self.path = path
+        self.isSecure = isSecure
+        self.expiresAt = expiresAt
+    }
+}
+
+extension Cookie {
+    /// What two cookies of a jar never share. Source: RFC 6265bis §5.7, step 23.
+    package struct Identity: Sendable, Hashable {
+        package var domain: String
+        package var includesSubdomains: Bool
+        package var path: String
+        package var name: String
+    }
+
+    package var identity: Identity {
+        Identity(domain: domain, includesSubdomains: includesSubdomains, path: path, name: name)
+    }
+
+    /// Name and value together. Source: RFC 6265bis §5.6.
+    static let pairBytesMax = 4_096
+
+    /// What is wrong with name and value; nil when nothing is.
+    ///
+    /// A tab in a name, which the specification lets pass, no cookies.txt could hold.
+    var pairFault: CookieFault? {
+        if name.isEmpty, value.isEmpty { return .empty }
+        if name.utf8.count + value.utf8.count > Self.pairBytesMax { return .tooLong }
+        let isClean =
+            name.utf8.allSatisfy { $0 >= 0x20 && $0 != 0x7F }
+            && value.utf8.allSatisfy { $0 >= 0x20 && $0 != 0x7F || $0 == 0x09 }
+        return isClean ? nil : .controlCharacter
+    }
+
+    /// Why no jar would keep it; nil when one would.
+    package var fault: CookieFault? {
+        do throws(CookieFault) {
+            _ = try CookieJar.site(of: self)
+        } catch {
+            return error
+        }
+        return pairFault ?? (CookieJar.keepsPromise(self, hasPath: true) ? nil : .prefix)
+    }
+
+    /// How the pair stands in a Cookie field.
+    func append(to field: inout String) {
+        if !field.isEmpty { field += "; " }
+        if !name.isEmpty {
+            field += name
+            field += "="
+        }
+        field += value
+    }
+}
+
+/// Why a cookie is not kept.
+public enum CookieFault: Error, Sendable, Hashable, CaseIterable, CustomStringConvertible {
+    case empty
+    case tooLong
+    case controlCharacter
+    case foreignDomain
+    case publicSuffix
+    case secureOverHTTP
+    case shadowsSecure
+    case prefix
+    case sameSiteNone
+
+    public var description: String {
+        switch self {
+        case .empty: "it has neither a name nor a value"
+        case .tooLong: "name and value have more than \(Cookie.pairBytesMax) bytes together"
+        case .controlCharacter: "it has a control character"
+        case .foreignDomain: "its domain does not match the host"
+        case .publicSuffix: "its domain is a public suffix"
+        case .secureOverHTTP: "only an https page may set a Secure cookie"
+        case .shadowsSecure: "an http page cannot replace the Secure cookie of that name"
+        case .prefix: "it does not meet the requirements of its __Host- or __Secure- prefix"
+        case .sameSiteNone: "SameSite=None needs Secure"
+        }
+    }
+}

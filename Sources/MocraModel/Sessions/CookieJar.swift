@@ -1,0 +1,309 @@
+// The cookies of one session: who may set them, who gets them, and what goes when there are too many.
+// Must not know a clock, a socket or a store: the present is an argument.
+
+public import MocraFastPath
+
+/// The cookies that a browser would have, by its rules.
+///
+/// Every request counts as one of its own site, whatever page had the link: SameSite protects a person whose
+/// browser is led astray, and what a module asks for it wants.
+///
+/// Shape: a value; copies share memory until one changes.
+/// Source: RFC 6265bis §5.
+public struct CookieJar: Sendable {
+    /// What a jar holds at most.
+    public struct Limits: Sendable, Equatable {
+        /// Cookies of a registrable domain with all hosts below it.
+        public var cookiesPerSite = 180
+        /// What all cookies take in memory, about; those of the sites that were asked least lately go first.
+        /// Units: bytes.
+        public var bytesMax = 64 << 20
+
+        public init() {}
+    }
+
+    /// A cookie with what decides which one goes, and which one is named first.
+    package struct Entry: Sendable, Equatable {
+        package var cookie: Cookie
+        /// Grows with each new cookie; one that replaces another has that one's.
+        package var order: UInt64
+        fileprivate var usedAt: UInt64 = 0
+
+        package init(cookie: Cookie, order: UInt64) {
+            self.cookie = cookie
+            self.order = order
+        }
+
+        /// What it takes in memory, about. Units: bytes.
+        fileprivate var bytes: Int {
+            200 + cookie.name.utf8.count + cookie.value.utf8.count + cookie.path.utf8.count
+                + cookie.domain.utf8.count
+        }
+    }
+
+    private struct Site: Sendable {
+        var entries: [Entry] = []
+        var usedAt: UInt64 = 0
+    }
+
+    /// A Cookie field is not made longer, since common servers refuse one of more than 8 KiB with its name.
+    static let fieldBytesMax = 8_150
+
+    private let limits: Limits
+    private var sites: [String: Site] = [:]
+    private var bytes = 0
+    private var lastOrder: UInt64 = 0
+    /// Counts uses, in place of a clock.
+    private var uses: UInt64 = 0
+
+    /// An empty jar.
+    public init(limits: Limits = Limits()) {
+        self.limits = limits
+    }
+
+    // MARK: Changes
+
+    /// Takes what an answer of `url` says in a Set-Cookie field.
+    ///
+    /// - Errors: why it is not kept. A browser passes over such a cookie, and so may the caller.
+    public mutating func set(
+        _ field: String, from url: WebURL, at now: WallClockInstant
+    ) throws(CookieFault) {
+        var changes: [Cookie.Identity] = []
+        try set(field, from: url, site: Self.site(of: url), at: now, &changes)
+    }
+
+    /// Adds a cookie, or removes the one in its place when it has expired.
+    ///
+    /// - Errors: as for one that a server sets.
+    public mutating func set(_ cookie: Cookie, at now: WallClockInstant) throws(CookieFault) {
+        if let fault = cookie.fault { throw fault }
+        var changes: [Cookie.Identity] = []
+        put(cookie, try Self.site(of: cookie), at: now, &changes)
+    }
+
+    /// As above, and adds to `changes` which cookies are not as they were before.
+    package mutating func set(
+        _ field: String, from url: WebURL, site: String, at now: WallClockInstant,
+        _ changes: inout [Cookie.Identity]
+    ) throws(CookieFault) {
+        let said = try SetCookie(field, at: now)
+        var cookie = Cookie(
+            said.name, said.value, domain: String(url.host), path: said.path ?? Self.folder(of: url.path),
+            isSecure: said.isSecure, expiresAt: said.expiresAt)
+        cookie.isHTTPOnly = said.isHTTPOnly
+        if let fault = cookie.pairFault { throw fault }
+        if let domain = said.domain, !domain.isEmpty {
+            guard Self.isHost(url.host, within: domain) else { throw .foreignDomain }
+            // The site is the registrable domain, so whatever is shorter is a public suffix. A host that is
+            // one itself, and an address, may name itself and means itself alone.
+            let isOwnSuffix = url.registrableDomain == nil
+            if isOwnSuffix ? domain != url.host : domain.utf8.count < site.utf8.count { throw .publicSuffix }
+            cookie.domain = domain
+            cookie.includesSubdomains = !isOwnSuffix
+        }
+        if cookie.isSecure, !url.isSecure { throw .secureOverHTTP }
+        if !cookie.isSecure, !url.isSecure, shadowsSecure(cookie, site) { throw .shadowsSecure }
+        if said.sameSite == SetCookie.SameSite.none, !cookie.isSecure { throw .sameSiteNone }
+        if !Self.keepsPromise(cookie, hasPath: said.path != nil) { throw .prefix }
+        put(cookie, site, at: now, &changes)
+    }
+
+    /// Puts back what was in a jar before.
+    package mutating func restore(_ entry: Entry, site: String) {
+        lastOrder = max(lastOrder, entry.order)
+        sites[site, default: Site()].entries.append(entry)
+        bytes += entry.bytes
+    }
+
+    /// Forgets all cookies.
+    public mutating func removeAll() {
+        sites = [:]
+        bytes = 0
+    }
+
+    // MARK: Questions
+
+    /// The value of the Cookie field for a request; nil when no cookie goes there.
+    ///
+    /// Not a mere question: what is used stays longer. Complexity: the cookies of the URL's site.
+    public mutating func field(for url: WebURL, at now: WallClockInstant) -> String? {
+        field(for: url, site: Self.site(of: url), at: now)
+    }
+
+    package mutating func field(for url: WebURL, site name: String, at now: WallClockInstant) -> String? {
+        guard let place = sites.index(forKey: name) else { return nil }
+        uses += 1
+        sites.values[place].usedAt = uses
+        let (host, path, isSecure) = (url.host, url.path, url.isSecure)
+        var found: [(pathBytes: Int, order: UInt64, index: Int)] = []
+        for (index, entry) in sites.values[place].entries.enumerated() {
+            let cookie = entry.cookie
+            guard isSecure || !cookie.isSecure, !Self.isOver(cookie, at: now),
+                cookie.includesSubdomains ? Self.isHost(host, within: cookie.domain) : cookie.domain == host,
+                Self.isPath(path, within: cookie.path)
+            else { continue }
+            found.append((cookie.path.utf8.count, entry.order, index))
+        }
+        guard !found.isEmpty else { return nil }
+        found.sort { $0.pathBytes != $1.pathBytes ? $0.pathBytes > $1.pathBytes : $0.order < $1.order }
+        var field = ""
+        for (_, _, index) in found {
+            let cookie = sites.values[place].entries[index].cookie
+            let length = field.utf8.count + cookie.name.utf8.count + cookie.value.utf8.count + 3
+            guard length <= Self.fieldBytesMax else { continue }
+            cookie.append(to: &field)
+            sites.values[place].entries[index].usedAt = uses
+        }
+        return field
+    }
+
+    /// All that have not expired, by domain and then as they came.
+    public func cookies(at now: WallClockInstant) -> [Cookie] {
+        sites.sorted { $0.key < $1.key }.flatMap { site in
+            site.value.entries.sorted { $0.order < $1.order }.map(\.cookie)
+                .filter { !Self.isOver($0, at: now) }
+        }
+    }
+
+    package func entry(_ identity: Cookie.Identity, site: String) -> Entry? {
+        sites[site]?.entries.first { $0.cookie.identity == identity }
+    }
+
+    // MARK: Rules
+
+    /// What cookies are counted by, and may be shared within: the registrable domain, or the host where it
+    /// has none.
+    package static func site(of url: WebURL) -> String { String(url.registrableDomain ?? url.host) }
+
+    package static func site(of cookie: Cookie) throws(CookieFault) -> String {
+        // A domain is a host as URLs have it, or no request would ever match.
+        guard let url = try? WebURL("http://\(cookie.domain)/"), url.host == cookie.domain else {
+            throw .foreignDomain
+        }
+        guard let domain = url.registrableDomain else {
+            if cookie.includesSubdomains { throw .publicSuffix }
+            return cookie.domain
+        }
+        return String(domain)
+    }
+
+    package static func isOver(_ cookie: Cookie, at now: WallClockInstant) -> Bool {
+        cookie.expiresAt.map { $0 <= now } ?? false
+    }
+
+    /// Source: RFC 6265bis §5.1.3.
+    private static func isHost(_ host: some StringProtocol, within domain: String) -> Bool {
+        let (host, domain) = (host.utf8, domain.utf8)
+        guard host.count >= domain.count, host.suffix(domain.count).elementsEqual(domain) else {
+            return false
+        }
+        return host.count == domain.count || host.dropLast(domain.count).last == UInt8(ascii: ".")
+    }
+
+    /// Source: RFC 6265bis §5.1.4.
+    private static func isPath(_ path: some StringProtocol, within folder: String) -> Bool {
+        let (path, folder) = (path.utf8, folder.utf8)
+        guard path.starts(with: folder) else { return false }
+        return path.count == folder.count || folder.last == UInt8(ascii: "/")
+            || path.dropFirst(folder.count).first == UInt8(ascii: "/")
+    }
+
+    /// Source: RFC 6265bis §5.1.4.
+    private static func folder(of path: Substring) -> String {
+        guard let slash = path.lastIndex(of: "/"), slash > path.startIndex else { return "/" }
+        return String(path[..<slash])
+    }
+
+    /// What a name's prefix promises, in any letter case; a cookie without a name could pass for one with it.
+    ///
+    /// Source: RFC 6265bis §5.7, steps 20 to 22.
+    static func keepsPromise(_ cookie: Cookie, hasPath: Bool) -> Bool {
+        func hasPrefix(_ text: String, _ prefix: String) -> Bool {
+            text.utf8.count >= prefix.utf8.count
+                && text.prefix(prefix.count).lowercased() == prefix
+        }
+        if cookie.name.isEmpty {
+            return !hasPrefix(cookie.value, "__secure-") && !hasPrefix(cookie.value, "__host-")
+        }
+        if hasPrefix(cookie.name, "__secure-") { return cookie.isSecure }
+        guard hasPrefix(cookie.name, "__host-") else { return true }
+        return cookie.isSecure && !cookie.includesSubdomains && hasPath && cookie.path == "/"
+    }
+
+    /// Whether an http page would take the place of a Secure cookie. Source: RFC 6265bis §5.7, step 16.
+    private func shadowsSecure(_ cookie: Cookie, _ site: String) -> Bool {
+        sites[site]?.entries.contains { entry in
+            let other = entry.cookie
+            return other.isSecure && other.name == cookie.name && Self.isPath(cookie.path, within: other.path)
+                && (Self.isHost(cookie.domain, within: other.domain)
+                    || Self.isHost(other.domain, within: cookie.domain))
+        } ?? false
+    }
+
+    // MARK: Keeping
+
+    /// Adds a cookie without a fault to its site.
+    package mutating func put(
+        _ cookie: Cookie, _ name: String, at now: WallClockInstant, _ changes: inout [Cookie.Identity]
+    ) {
+        let identity = cookie.identity
+        var site = sites.removeValue(forKey: name) ?? Site()
+        defer { if !site.entries.isEmpty { sites[name] = site } }
+        uses += 1
+        site.usedAt = uses
+        if let index = site.entries.firstIndex(where: { $0.cookie.identity == identity }) {
+            let before = site.entries[index]
+            if Self.isOver(cookie, at: now) {
+                site.entries.remove(at: index)
+                bytes -= before.bytes
+                return changes.append(identity)
+            }
+            site.entries[index].cookie = cookie
+            site.entries[index].usedAt = uses
+            bytes += site.entries[index].bytes - before.bytes
+            if before.cookie != cookie { changes.append(identity) }
+            return
+        }
+        guard !Self.isOver(cookie, at: now) else { return }
+        if site.entries.count >= limits.cookiesPerSite { evict(from: &site, at: now, &changes) }
+        lastOrder += 1
+        var entry = Entry(cookie: cookie, order: lastOrder)
+        entry.usedAt = uses
+        site.entries.append(entry)
+        bytes += entry.bytes
+        changes.append(identity)
+        if bytes > limits.bytesMax { evictSites(&changes) }
+    }
+
+    /// Makes room for one more: what has expired goes, else what is not Secure, else what was used least
+    /// lately.
+    private mutating func evict(
+        from site: inout Site, at now: WallClockInstant, _ changes: inout [Cookie.Identity]
+    ) {
+        let over = site.entries.filter { Self.isOver($0.cookie, at: now) }
+        let victims =
+            over.isEmpty
+            ? site.entries.min {
+                $0.cookie.isSecure != $1.cookie.isSecure ? $1.cookie.isSecure : $0.usedAt < $1.usedAt
+            }.map { [$0] } ?? [] : over
+        let orders = Set(victims.map(\.order))
+        site.entries.removeAll { orders.contains($0.order) }
+        for victim in victims {
+            bytes -= victim.bytes
+            changes.append(victim.cookie.identity)
+        }
+    }
+
+    /// Drops whole sites, an eighth of the jar at a time, so that it need not look through all for each.
+    private mutating func evictSites(_ changes: inout [Cookie.Identity]) {
+        let wanted = limits.bytesMax / 8 * 7
+        for (name, site) in sites.sorted(by: { $0.value.usedAt < $1.value.usedAt }) where bytes > wanted {
+            sites[name] = nil
+            for entry in site.entries {
+                bytes -= entry.bytes
+                changes.append(entry.cookie.identity)
+            }
+        }
+    }
+}

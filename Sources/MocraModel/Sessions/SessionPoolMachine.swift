@@ -1,0 +1,78 @@
+// Which session of a module's pool the next page gets, and which of them are used up.
+// Pure: must not know cookies, a clock or a task.
+
+/// How a module spreads its pages over sessions, each with cookies of its own, as if several people came.
+public struct SessionPool: Sendable, Hashable {
+    /// Sessions at a time.
+    public var size: Int
+    /// After so many pages another session takes its place.
+    public var pagesMax: Int
+    /// Statuses by which a site turns a session away rather than a page: the session is dropped with its
+    /// cookies, and the page fetched again by another one. 429 is none of them, since it asks all to wait.
+    public var refusals: Set<Int>
+
+    public init(size: Int = 10, pagesMax: Int = 50, refusals: Set<Int> = [401, 403]) {
+        self.size = size
+        self.pagesMax = pagesMax
+        self.refusals = refusals
+    }
+}
+
+/// The sessions of a pool with what is known of them.
+package struct SessionPoolMachine: Sendable {
+    private struct Member: Sendable {
+        var pages = 0
+        var active = 0
+        var lastTurn = 0
+        /// It gets no more pages, and goes with its last fetch.
+        var isOver = false
+    }
+
+    let options: SessionPool
+    private var members: [Int: Member] = [:]
+    private var made = 0
+    private var turns = 0
+
+    /// - Parameter numbers: Sessions that have cookies already.
+    package init(_ options: SessionPool, known numbers: [Int] = []) {
+        self.options = options
+        for number in numbers { members[number] = Member() }
+        made = numbers.max() ?? 0
+    }
+
+    /// The session for the next page: the one it `wants`, where it goes on from another page of that session
+    /// and that is not over; else the least busy one.
+    package mutating func take(wants: Int? = nil) -> Int {
+        let number = choose(wants)
+        turns += 1
+        members[number, default: Member()].active += 1
+        members[number, default: Member()].lastTurn = turns
+        return number
+    }
+
+    private mutating func choose(_ wanted: Int?) -> Int {
+        // One that this process has not made is of the process before it.
+        if let wanted, members[wanted].map({ !$0.isOver }) ?? (wanted > made) { return wanted }
+        let open = members.filter { !$0.value.isOver }
+        if open.count >= options.size,
+            let next = open.min(by: {
+                ($0.value.active, $0.value.lastTurn) < ($1.value.active, $1.value.lastTurn)
+            })
+        {
+            return next.key
+        }
+        repeat { made += 1 } while members[made] != nil
+        return made
+    }
+
+    /// A fetch is over; `isPage`: with an answer. True: the session is as well, and its cookies can go.
+    package mutating func ended(_ number: Int, isPage: Bool, isRefused: Bool) -> Bool {
+        guard var member = members[number] else { preconditionFailure("a session that was not taken") }
+        member.active -= 1
+        if isPage { member.pages += 1 }
+        if isRefused || member.pages >= options.pagesMax { member.isOver = true }
+        let isGone = member.isOver && member.active == 0
+        members[number] = isGone ? nil : member
+        return isGone
+    }
+}

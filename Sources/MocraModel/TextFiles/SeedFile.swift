@@ -1,0 +1,134 @@
+import Glibc
+package import MocraFastPath
+
+/// A crawl's own copy of a large seed list: one serialized URL per line.
+///
+/// The copy never changes, so a byte offset in it stays valid when the user's list is edited or was a pipe.
+///
+/// Isolation: any thread. Reads may block.
+package final class SeedFile: Sendable {
+    /// What a crawl records to find its copy again and detect damage.
+    package struct Record: Codable, Equatable, Sendable {
+        /// The content's SHA-256, in hexadecimal.
+        package let digest: String
+        package let count: Int
+        let byteCount: Int
+
+        package var fileName: String { digest.prefix(16) + SeedFile.nameSuffix }
+    }
+
+    enum Storage {
+        case descriptor(Int32)
+        case memory([UInt8])
+    }
+
+    static let temporaryName = "seed-copy.new"
+    private static let nameSuffix = ".seed-copy"
+    /// More than the longest line.
+    private static let blockBytes = 2 * WebURL.lengthBytesMax
+
+    package let record: Record
+    private let path: String
+    private let storage: Storage
+
+    init(_ record: Record, path: String, storage: Storage) {
+        (self.record, self.path, self.storage) = (record, path, storage)
+    }
+
+    /// Opens a copy that `SeedFileWriter` made.
+    package convenience init(_ record: Record, directory: String) throws(StoreError) {
+        let path = directory + "/" + record.fileName
+        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw Self.unreadable(path, code: errno) }
+        self.init(record, path: path, storage: .descriptor(descriptor))
+    }
+
+    deinit {
+        if case .descriptor(let descriptor) = storage { close(descriptor) }
+    }
+
+    /// Whether a file in a state directory is such a copy, complete or not.
+    package static func isOwnName(_ name: String) -> Bool {
+        name == temporaryName || name.utf8.count == 16 + nameSuffix.utf8.count && name.hasSuffix(nameSuffix)
+    }
+
+    /// Visits every URL, and then checks the file against its record.
+    package func forEach(_ body: (WebURL) -> Void) throws(StoreError) {
+        try forEachLine { line throws(StoreError) in body(try url(line)) }
+    }
+
+    /// As `forEach`, for at most `record.count` unparsed lines.
+    package func forEachLine(_ body: (Span<UInt8>) throws(StoreError) -> Void) throws(StoreError) {
+        var hasher = ContentHasher()
+        var (offset, count) = (0, 0)
+        while true {
+            let block = try block(at: offset)
+            let (lines, length) = try Self.split(block.span, countMax: record.count - count, body)
+            hasher.update(block.span.extracting(first: length))
+            (offset, count) = (offset + length, count + lines)
+            guard lines == 0 else { continue }
+            guard block.isEmpty, hasher.finish().description == record.digest else { throw damaged }
+            return
+        }
+    }
+
+    /// The URLs from a byte offset on, and the offset after them. Empty at the end of the file.
+    package func read(at offset: Int, countMax: Int) throws(StoreError) -> (urls: [WebURL], end: Int) {
+        let block = try block(at: offset)
+        var urls: [WebURL] = []
+        let (_, length) = try Self.split(block.span, countMax: countMax) { line throws(StoreError) in
+            urls.append(try url(line))
+        }
+        guard length > 0 || offset == record.byteCount else { throw damaged }
+        return (urls, offset + length)
+    }
+
+    package func url(_ line: Span<UInt8>) throws(StoreError) -> WebURL {
+        guard let url = try? WebURL(utf8: line) else { throw damaged }
+        return url
+    }
+
+    private static func split(
+        _ block: Span<UInt8>, countMax: Int, _ body: (Span<UInt8>) throws(StoreError) -> Void
+    ) throws(StoreError) -> (count: Int, length: Int) {
+        var (count, start, end) = (0, 0, 0)
+        while end < block.count, count < countMax {
+            if block[end] == 0x0A {
+                try body(block.extracting(start..<end))
+                (count, start) = (count + 1, end + 1)
+            }
+            end += 1
+        }
+        return (count, start)
+    }
+
+    private func block(at offset: Int) throws(StoreError) -> [UInt8] {
+        switch storage {
+        case .memory(let bytes):
+            return Array(bytes.dropFirst(offset).prefix(Self.blockBytes))
+        case .descriptor(let descriptor):
+            var block = [UInt8](repeating: 0, count: Self.blockBytes)
+            while true {
+                let count = unsafe pread(descriptor, &block, Self.blockBytes, offset)
+                if count < 0, errno == EINTR { continue }
+                guard count >= 0 else { throw Self.unreadable(path, code: errno) }
+                block.removeLast(block.count - count)
+                return block
+            }
+        }
+    }
+
+    private static let remedy =
+        "restore it, pass the same list again with --from, or start again with --fresh"
+
+    private var damaged: StoreError {
+        .io(path: path, reason: "the crawl's copy of its seed list is damaged: \(Self.remedy)")
+    }
+
+    private static func unreadable(_ path: String, code: Int32) -> StoreError {
+        .io(
+            path: path,
+            reason: "the crawl's copy of its seed list cannot be read"
+                + " (\(SmallFile.Failure(code: code).reason)): \(remedy)")
+    }
+}

@@ -1,0 +1,95 @@
+// The one reader for text files that users save: seed lists, cookies, proxies, keys and secrets.
+
+/// Why a text file cannot be used. Never quotes the file's content.
+package struct TextFileError: Error, Sendable, Equatable, CustomStringConvertible {
+    package let path: String
+    package let reason: String
+    package var isMissing = false
+
+    package init(path: String, reason: String, isMissing: Bool = false) {
+        self.path = path
+        self.reason = reason
+        self.isMissing = isMissing
+    }
+
+    package var description: String { "\(Redaction.path(path)): \(reason)" }
+}
+
+/// Text in UTF-8 or UTF-16, with or without a byte order mark, and with any line ending.
+package struct TextFile: Sendable {
+    package struct Line: Sendable {
+        /// Starts at 1.
+        package let number: Int
+        package var text: String
+        /// The line is not valid UTF-8 and was decoded as Windows-1252.
+        var hasGuessedEncoding = false
+
+        var isBlankOrComment: Bool { text.first { !$0.isWhitespace } ?? "#" == "#" }
+
+        /// The trimmed text before any `#` that follows white space.
+        package var withoutComment: Substring {
+            var rest = text[...]
+            while let mark = rest.utf8.firstIndex(of: UInt8(ascii: "#")) {
+                rest = text[text.utf8.index(after: mark)...]
+                if text[..<mark].last?.isWhitespace == true {
+                    return text[..<mark].trimmed
+                }
+            }
+            return text[...].trimmed
+        }
+    }
+
+    let path: String
+    /// As `LineDecoder` returns them.
+    let bytes: [UInt8]
+
+    /// Reads a file or pipe.
+    package init(path: String, bytesMax: Int = 16 << 20) throws(TextFileError) {
+        self.path = path
+        bytes = try TextReader(path: path, bytesMax: bytesMax).read(countMin: .max)
+    }
+
+    package init(_ bytes: [UInt8], name: String) throws(TextFileError) {
+        var decoder = LineDecoder(name: name)
+        path = name
+        self.bytes = try decoder.decode(bytes, isLast: true)
+    }
+
+    /// Every line, without its line ending. Complexity: O(n).
+    var lines: [Line] { Self.lines(of: bytes) }
+
+    /// All lines, joined by line feeds.
+    package var text: String { lines.map(\.text).joined(separator: "\n") }
+
+    /// The lines that are neither blank nor comments.
+    package var entries: [Line] { lines.filter { !$0.isBlankOrComment } }
+
+    /// The content without leading comments and surrounding blank lines. A comment needs a space after its
+    /// `#` here, and is never the last line, because a password may start with that character.
+    package func secret() throws(TextFileError) -> String {
+        var rest = lines[...]
+        while rest.last?.text.allSatisfy(\.isWhitespace) == true { rest.removeLast() }
+        while rest.count > 1, let first = rest.first?.text[...].trimmed,
+            first.isEmpty || first == "#" || first.hasPrefix("# ")
+        {
+            rest.removeFirst()
+        }
+        try requireUnicode(rest)
+        return rest.map(\.text).joined(separator: "\n")
+    }
+
+    /// Rejects lines whose encoding was guessed, for values that must be exact.
+    package func requireUnicode(_ lines: some Sequence<Line>) throws(TextFileError) {
+        guard let line = lines.first(where: \.hasGuessedEncoding) else { return }
+        throw TextFileError(path: path, reason: "line \(line.number) is not UTF-8; save the file as UTF-8")
+    }
+
+    /// Splits at LF, CRLF and CR. An empty line follows a final line ending.
+    package static func lines(of bytes: [UInt8]) -> [Line] {
+        var cursor = LineCursor(bytes)
+        var lines: [Line] = []
+        while let line = cursor.popFirst() { lines.append(line) }
+        if [nil, 0x0A, 0x0D].contains(bytes.last) { lines.append(Line(number: cursor.number, text: "")) }
+        return lines
+    }
+}

@@ -1,0 +1,87 @@
+// The answers of an archive, each with what the crawl knew of it. Must not know modules.
+
+import MocraFastPath
+
+/// Goes through the answers of one file: a record together with the metadata that refers to it.
+package struct ArchivedAnswers: ~Copyable {
+    package struct Answer: Sendable {
+        /// `response`, `revisit` or `resource`.
+        package var record: WARCRecord
+        /// Nil in the archives of others.
+        package var facts: ArchivedFacts?
+        /// What the file's own record says of the crawl.
+        package var crawl: [(name: String, value: String)]
+        package var place: Place
+    }
+
+    package struct Place: Sendable, Hashable {
+        var path: String
+        package var offset: Int
+        /// Among the answers that share a gzip member.
+        var index = 0
+    }
+
+    private let path: String
+    private var reader: WARCReader
+    private var crawl: [(name: String, value: String)] = []
+    /// Its metadata may come yet.
+    private var waiting: Answer?
+    private var lastPlace: Place?
+    /// Where the file breaks off, once that was met: everything before it counts.
+    package private(set) var truncation: WARCError?
+    /// The first of the damaged sections that were skipped, and how many there were.
+    package private(set) var damage: [WARCError] = []
+    package private(set) var damageCount = 0
+
+    package init(path: String, from offset: Int = 0, blockBytesMax: Int) throws(WARCError) {
+        self.path = path
+        reader = try WARCReader(path: path, from: offset, blockBytesMax: blockBytesMax)
+    }
+
+    /// Reads a record again.
+    static func record(at place: Place) throws(WARCError) -> WARCRecord? {
+        var answers = try ArchivedAnswers(path: place.path, from: place.offset, blockBytesMax: 1 << 30)
+        for _ in 0..<place.index { _ = try answers.next() }
+        return try answers.next()?.record
+    }
+
+    /// The next answer; nil at the end.
+    ///
+    /// Errors: the file cannot be read, or is not an archive.
+    package mutating func next() throws(WARCError) -> Answer? {
+        while let entry = try nextEntry() {
+            let record = entry.record
+            switch record.kind {
+            case .response, .revisit, .resource:
+                // Crawlers also store DNS lookups, logs and screenshots under these types.
+                guard record.url?.lowercased().hasPrefix("http") ?? (record.kind != .resource) else {
+                    continue
+                }
+                var place = Place(path: path, offset: entry.offset)
+                if let lastPlace, lastPlace.offset == place.offset { place.index = lastPlace.index + 1 }
+                lastPlace = place
+                let answer = waiting
+                waiting = Answer(record: record, crawl: crawl, place: place)
+                if let answer { return answer }
+            case .metadata:
+                let id = waiting?.record.field("WARC-Record-ID")
+                guard let id, record.field("WARC-Concurrent-To") == id else { continue }
+                waiting?.facts = ArchivedFacts(WARCRecord.fields(ofBlock: record.block))
+            case .warcinfo: crawl = WARCRecord.fields(ofBlock: record.block)
+            case .request, .conversion, .continuation, nil: break
+            }
+        }
+        return waiting.take()
+    }
+
+    private mutating func nextEntry() throws(WARCError) -> WARCReader.Entry? {
+        let (entry, skipped) = try reader.nextIntact()
+        if case .truncated = skipped {
+            truncation = skipped
+        } else if let skipped {
+            damageCount += 1
+            if damage.count < 10 { damage.append(skipped) }
+        }
+        return entry
+    }
+}

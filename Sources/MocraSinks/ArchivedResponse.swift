@@ -1,0 +1,66 @@
+// Rebuilds an HTTP response from the records of an archive, undoing transfer and content codings.
+
+package import MocraFastPath
+
+extension WARCRecord {
+    /// The HTTP head at the start of the block. A `resource` record has none, and counts as status 200.
+    var httpHead: HTTPHead.Parsed? {
+        guard kind == .resource else { return HTTPHead.read(block) }
+        let type = field("Content-Type") ?? "application/octet-stream"
+        return HTTPHead.Parsed(status: 200, fields: [(name: "Content-Type", value: type)], end: 0)
+    }
+}
+
+/// What a `response`, `revisit` or `resource` record stands for.
+package enum ArchivedResponse {
+    case read(WebURL, OwnedAnswer)
+    case unreadable(reason: String)
+
+    package init(_ record: WARCRecord, originals: ArchivedOriginals) throws(WARCError) {
+        var payload: WARCRecord? = record
+        if record.kind == .revisit { payload = try originals.original(of: record) }
+        self = Self.response(record, payload: payload)
+    }
+
+    private static func response(_ record: WARCRecord, payload: WARCRecord?) -> ArchivedResponse {
+        guard let url = record.url.flatMap({ try? WebURL($0) }) else {
+            return .unreadable(reason: "the record has no valid WARC-Target-URI")
+        }
+        guard let payload else {
+            return .unreadable(reason: "the revisit's original is missing; add the archive that has it")
+        }
+        guard var head = payload.httpHead else {
+            return .unreadable(reason: "the record has no HTTP response")
+        }
+        guard let body = body(in: payload.block, after: head) else {
+            return .unreadable(reason: "the body is corrupt, or its content encoding is not supported")
+        }
+        if record.kind == .revisit, let own = record.httpHead, own.status != 304 { head = own }
+        let headers = HTTPHead.asReceived(head.fields).map { HeaderField($0.name, $0.value) }
+        var answer = OwnedAnswer(status: head.status, headers: headers, body: body.bytes)
+        answer.isTruncated =
+            !body.isComplete || payload.field("WARC-Truncated") != nil
+            || payload.field("WARC-Segment-Number") != nil
+        return .read(url, answer)
+    }
+
+    /// Some writers store the decoded body under the original headers, so neither coding is taken on trust.
+    private static func body(in block: [UInt8], after head: HTTPHead.Parsed) -> (
+        bytes: [UInt8], isComplete: Bool
+    )? {
+        var body = (bytes: Array(block.dropFirst(head.end)), isComplete: true)
+        if head.value("transfer-encoding")?.lowercased().contains("chunked") ?? false {
+            body = HTTPHead.unchunked(body.bytes) ?? body
+        } else if let length = head.value("content-length").flatMap({ Int($0) }) {
+            body.isComplete = body.bytes.count >= length
+        }
+        guard let encoding = head.value("content-encoding"), !body.bytes.isEmpty else { return body }
+        let stored = body.bytes
+        let decoded = ContentDecoding.decode(stored.span, encoding: encoding, bytesMax: 1 << 30)
+        if let decoded, decoded.isComplete { return (decoded.bytes, body.isComplete) }
+        let isText = stored.prefix(512).allSatisfy { $0 >= 0x20 || 0x09...0x0D ~= $0 }
+        let lacksMagic = encoding.lowercased() == "gzip" && stored[0] != 0x1F
+        // Content-Length then describes the compressed body, which says nothing about this one.
+        return isText || lacksMagic ? (stored, true) : decoded
+    }
+}

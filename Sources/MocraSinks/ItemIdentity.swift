@@ -1,0 +1,71 @@
+import MocraFastPath
+
+extension ItemBatch {
+    /// The items with their ids. Complexity: O(size of the lines).
+    ///
+    /// An id is `RUN-HASH`. The hash covers the page's identity, the item's position and its content, so
+    /// a repeated fetch yields the same id on any node. Item ids are stored data: never change the hash.
+    package func identified(from source: Source) -> ItemBatch {
+        let run = source.run.description
+        let page = source.page.mixed(with: URLFingerprint(high: source.run.high, low: source.run.low))
+        var ids: [String] = []
+        ids.reserveCapacity(count)
+        var all = page
+        for (position, line) in splitLines.enumerated() {
+            let content = source.hasCrawlFields ? Self.pageContent(line.span) : URLFingerprint(line.span)
+            let hash = page.mixed(with: URLFingerprint(high: 0, low: UInt64(position))).mixed(with: content)
+            all = all.mixed(with: hash)
+            ids.append(Self.id(run, hash))
+        }
+        return identified(as: ids, origin: Self.id(run, all))
+    }
+
+    /// The items with the ids `NAME-POSITION`, for a batch that has no source.
+    package func identified(by name: String) -> ItemBatch {
+        identified(as: (0..<count).map { "\(name)-\($0)" }, origin: name)
+    }
+
+    private static func id(_ run: String, _ hash: URLFingerprint) -> String {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(run.utf8.count + 33)
+        bytes += run.utf8
+        bytes.append(UInt8(ascii: "-"))
+        for index in 0..<32 {
+            let word = index < 16 ? hash.high : hash.low
+            let digit = UInt8(truncatingIfNeeded: word >> UInt64(60 - 4 * (index % 16))) & 15
+            bytes.append(digit + (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10))
+        }
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// The site module's fields that describe how and when a page was fetched, quoted.
+    private static let crawlFields = [
+        "redirect_chain", "depth", "parent", "wire_bytes", "message", "fetch_ms", "fetched_at",
+    ].map { Array("\"\($0)\"".utf8) }
+
+    /// The hash of an item without its crawl fields.
+    private static func pageContent(_ line: Span<UInt8>) -> URLFingerprint {
+        var hash = URLFingerprint(high: 0, low: 0)
+        var members = JSONLineMembers(line)
+        do {
+            while let member = try members.next() {
+                if isCrawlField(line.extracting(member.name)) { continue }
+                let text = line.extracting(member.name.lowerBound..<member.value.upperBound)
+                hash = hash.mixed(with: URLFingerprint(text))
+            }
+            return hash
+        } catch {
+            // A middleware replaced the item with a value that is not an object.
+            return URLFingerprint(line)
+        }
+    }
+
+    private static func isCrawlField(_ name: Span<UInt8>) -> Bool {
+        for field in crawlFields where field.count == name.count {
+            var index = 0
+            while index < name.count, field[index] == name[index] { index += 1 }
+            if index == name.count { return true }
+        }
+        return false
+    }
+}

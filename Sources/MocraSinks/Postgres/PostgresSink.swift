@@ -1,0 +1,254 @@
+// Items as rows of a Postgres table.
+// Must not know how batches are cut or repeated (ItemSender), nor libpq's pointers (PostgresConnection).
+
+import MocraFastPath
+import Synchronization
+
+/// Inserts items into a table, a batch a transaction, each once.
+///
+/// The table has the identity of an item as its key, the item, and the time of its insertion:
+///
+/// ```sql
+/// CREATE TABLE items (id text PRIMARY KEY, item jsonb NOT NULL, inserted_at timestamptz NOT NULL DEFAULT
+/// now())
+/// ```
+///
+/// It is made if it is missing. An item that comes again, because the connection broke or the crawl was
+/// killed, has the same identity and changes nothing. While the server is away the crawl waits, and connects
+/// again with growing pauses; a run that keeps its state has the items until they are taken.
+public final class PostgresSink: Sink, ServerSink {
+    /// Everything has a default.
+    public struct Options: Sendable {
+        /// The table, perhaps with its schema: `crawl.items`.
+        public var table = "items"
+        /// A file with where and as whom to connect, a URI or `key=value` pairs as libpq has them. What it
+        /// leaves out, or everything without it, comes from `PGHOST` and the other variables. Read for each
+        /// connection, so that a password can be changed while a crawl runs.
+        public var dsnFile: String?
+        /// Items in a transaction.
+        public var batch = 1_000
+        /// For a connection, and for a transaction. Units: milliseconds.
+        public var timeoutMs = 30_000
+        /// Where items go, one a line, that the table's own constraints keep out; nil: the first ends the
+        /// run.
+        public var refusedFile: String?
+        /// Pages whose items may wait before whoever brings more has to.
+        public var capacity = 64
+
+        public init() {}
+    }
+
+    public let name: String
+    package let sender: ItemSender
+
+    /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
+    ///
+    /// Errors: `SinkError`, when the file cannot be read or the table has no name.
+    public convenience init(
+        options: Options = Options(), onTrouble: @escaping @Sendable (String?) -> Void = { _ in }
+    ) throws(SinkError) {
+        var sending = ItemSenderOptions()
+        sending.bytesMax = 8 << 20
+        try self.init(options: options, sending: sending, onTrouble: onTrouble)
+    }
+
+    init(
+        options: Options, sending: ItemSenderOptions, onTrouble: @escaping @Sendable (String?) -> Void
+    ) throws(SinkError) {
+        precondition(options.batch > 0 && options.timeoutMs > 0 && options.capacity > 0)
+        var sending = sending
+        sending.itemsMax = options.batch
+        sending.refusedFile = options.refusedFile
+        name = "PostgresSink \(options.table)"
+        sender = ItemSender(
+            try PostgresReceiver(options), capacity: options.capacity, options: sending, onTrouble: onTrouble)
+    }
+
+    public func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
+
+    /// Returns when the server has committed every item; there is no way back, and no need for one.
+    public func commit() async throws(SinkError) -> UInt64? {
+        try await sender.flush()
+        return nil
+    }
+
+    public func close() async throws(SinkError) { try await sender.close() }
+
+    /// Why the table cannot be reached; nil: it is there, if need be from now on.
+    package static func probe(_ options: Options) async throws(SinkError) -> String? {
+        try await PostgresReceiver(options).probe()
+    }
+}
+
+/// Makes a statement of each batch, on a thread that may wait for the server.
+private actor PostgresReceiver: ItemReceiver {
+    nonisolated let place: String
+    private nonisolated let thread: NamedThread
+    private let options: PostgresSink.Options
+    /// The table's name, quoted.
+    private let table: String
+    private var connection: PostgresConnection?
+    private var hasConnected = false
+
+    nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
+
+    init(_ options: PostgresSink.Options) throws(SinkError) {
+        guard !options.table.contains("://"), !options.table.contains("password=") else {
+            throw .refused(
+                place: "Postgres", reason: "the table name looks like a DSN; put the DSN in a file")
+        }
+        let parts = options.table.split(separator: ".", omittingEmptySubsequences: false)
+        place = "the Postgres table \(options.table)"
+        guard (1...2).contains(parts.count), parts.allSatisfy({ !$0.isEmpty && !$0.utf8.contains(0) }) else {
+            throw .refused(place: place, reason: "the name must be TABLE or SCHEMA.TABLE")
+        }
+        table = parts.map { "\"\($0.replacing("\"", with: "\"\""))\"" }.joined(separator: ".")
+        self.options = options
+        do throws(TextFileError) {
+            _ = try PostgresDSN(path: options.dsnFile)
+        } catch {
+            throw .refused(place: place, reason: error.description)
+        }
+        thread = NamedThread(name: "mocra-postgres")
+    }
+
+    func take(_ items: [OutgoingItem]) -> ItemReceipt {
+        do throws(PostgresFailure) {
+            try connect()
+            do throws(PostgresFailure) {
+                try insert(items)
+            } catch {
+                guard error.isOfData else { throw error }
+                // One item must not keep the others out, nor itself: as a text everything has a place.
+                for item in items { try insertAlone(item) }
+            }
+            return .taken
+        } catch {
+            // Whatever state it is in: a new one costs little beside a failure.
+            connection = nil
+            if error.isOfConstraint || error.isOfData { return .unfit(error.message) }
+            return error.isPassing ? .failed(error.message) : .refused(error.message)
+        }
+    }
+
+    private func insert(_ items: [OutgoingItem]) throws(PostgresFailure) {
+        _ = try connection?.run(
+            """
+            INSERT INTO \(table) (id, item)
+            SELECT pair->>0, pair->1 FROM jsonb_array_elements($1::jsonb) AS pair
+            ON CONFLICT (id) DO NOTHING
+            """, [Self.pairs(items)])
+    }
+
+    private func insertAlone(_ item: OutgoingItem) throws(PostgresFailure) {
+        do throws(PostgresFailure) {
+            try insert([item])
+        } catch {
+            guard error.isOfData else { throw error }
+            _ = try connection?.run(
+                "INSERT INTO \(table) (id, item) VALUES ($1, to_jsonb($2::text)) ON CONFLICT (id) DO NOTHING",
+                [item.identity, String(decoding: item.json, as: UTF8.self)])
+        }
+    }
+
+    /// Connects, and closes.
+    func probe() -> String? {
+        defer { close() }
+        do throws(PostgresFailure) {
+            try connect()
+            return nil
+        } catch {
+            return error.message
+        }
+    }
+
+    func close() {
+        connection = nil
+        thread.stop()
+    }
+
+    private func connect() throws(PostgresFailure) {
+        guard connection == nil else { return }
+        let dsn: PostgresDSN
+        do throws(TextFileError) {
+            dsn = try PostgresDSN(path: options.dsnFile)
+        } catch {
+            throw PostgresFailure(message: error.description)
+        }
+        let new: PostgresConnection
+        do throws(PostgresFailure) {
+            new = try PostgresConnection.open(dsn, timeoutMs: options.timeoutMs) { Task.isCancelled }
+        } catch {
+            // Credentials that worked before are probably being rotated, so retry until the file changes.
+            throw hasConnected ? PostgresFailure(message: error.message) : error
+        }
+        hasConnected = true
+        try createTable(new)
+        connection = new
+    }
+
+    private func createTable(_ connection: PostgresConnection) throws(PostgresFailure) {
+        // Whoever may insert need not be allowed to make tables.
+        guard try connection.run("SELECT to_regclass($1)::text", [table]) == nil else { return }
+        do throws(PostgresFailure) {
+            _ = try connection.run(
+                """
+                CREATE TABLE IF NOT EXISTS \(table) (
+                    id text PRIMARY KEY, item jsonb NOT NULL, inserted_at timestamptz NOT NULL DEFAULT now())
+                """, [])
+        } catch {
+            // IF NOT EXISTS does not see a table whose transaction has yet to commit.
+            guard error.isConcurrentCreation else { throw error }
+        }
+    }
+
+    /// `[["ID",ITEM],…]`
+    private static func pairs(_ items: [OutgoingItem]) -> String {
+        var bytes: [UInt8] = [UInt8(ascii: "[")]
+        for (index, item) in items.enumerated() {
+            bytes += (index > 0 ? ",[\"" : "[\"").utf8
+            bytes += item.identity.utf8
+            bytes += "\",".utf8
+            append(item.json, to: &bytes)
+            bytes.append(UInt8(ascii: "]"))
+        }
+        bytes.append(UInt8(ascii: "]"))
+        return String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// Pages may have NUL characters and halves of characters, which JSON writes as `\u0000` and `\ud83d` and
+    /// jsonb does not take: they become U+FFFD, as in HTML.
+    private static func append(_ json: [UInt8], to bytes: inout [UInt8]) {
+        var index = 0
+        while index < json.count {
+            guard json[index] == UInt8(ascii: "\\"), index + 1 < json.count else {
+                bytes.append(json[index])
+                index += 1
+                continue
+            }
+            // An escaped backslash is no begin of another escape.
+            var length = 2
+            if let unit = escape(json, at: index) {
+                length = 6
+                if (0xD800..<0xDC00).contains(unit), let next = escape(json, at: index + 6),
+                    (0xDC00..<0xE000).contains(next)
+                {
+                    length = 12
+                } else if unit == 0 || (0xD800..<0xE000).contains(unit) {
+                    bytes += "\\ufffd".utf8
+                    index += 6
+                    continue
+                }
+            }
+            bytes += json[index..<min(index + length, json.count)]
+            index += length
+        }
+    }
+
+    /// The UTF-16 unit of an escape `\uXXXX`; nil where there is none.
+    private static func escape(_ json: [UInt8], at index: Int) -> UInt16? {
+        guard index + 6 <= json.count, json[index] == UInt8(ascii: "\\"), json[index + 1] == UInt8(ascii: "u")
+        else { return nil }
+        return UInt16(String(decoding: json[(index + 2)..<(index + 6)], as: UTF8.self), radix: 16)
+    }
+}

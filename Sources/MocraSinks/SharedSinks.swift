@@ -1,0 +1,171 @@
+import Synchronization
+
+/// The sinks of a sharded run on one node, which the engines of all its shards there write to.
+///
+/// A shard moves between nodes, so it cannot rewind a sink: every item gets a `_mocra_id`, and arrives at
+/// least once. A file's committed length is stored beside the run, so that a crash leaves no partial record.
+package final class SharedSinks: Sendable {
+    private let sinks: [any Sink]
+    private let queues: [SinkQueue]
+
+    /// - Parameters:
+    ///   - sinks: Opened for appending, with names that are the same on every node.
+    ///   - warn: Reports a file that has lost items since this node wrote them.
+    package init(
+        _ sinks: [(name: String, sink: any Sink)], run: RunIdentifier, directory: String,
+        escapesFormulas: Bool, warn: (String) -> Void
+    ) async throws(SinkError) {
+        var queues: [SinkQueue] = []
+        for (name, sink) in sinks where !(sink is WARCSink) {
+            (sink as? CSVSink)?.escapesFormulas = escapesFormulas
+            try (sink as? any ServerSink)?.sender.refused.restore(run)
+            let queue = SinkQueue(
+                sink, name: name, positionPath: "\(directory)/\(name)\(Self.positionSuffix)")
+            if let warning = try await queue.resume() { warn(warning) }
+            queues.append(queue)
+        }
+        (self.sinks, self.queues) = (sinks.map(\.sink), queues)
+    }
+
+    package static let positionSuffix: String = ".position"
+
+    /// The sinks for one more engine, which does not close them.
+    package func makeShares() -> [any Sink] { queues.map(SinkShare.init) + sinks.filter { $0 is WARCSink } }
+
+    package var warnings: [CrawlWarning] { sinks.flatMap { ($0 as? any WarningSource)?.warnings ?? [] } }
+
+    /// Aborts deliveries that nobody waits for, and closes every sink. Returns the first error.
+    package func close() async -> SinkError? {
+        for queue in queues { await queue.stop() }
+        var failure: SinkError?
+        for sink in sinks {
+            do throws(SinkError) {
+                try await sink.close()
+            } catch {
+                failure = failure ?? error
+            }
+        }
+        return failure
+    }
+}
+
+/// Gives one sink the items of several engines, with one commit for all that wait. An engine that is
+/// cancelled stops waiting, and does not disturb the delivery.
+private actor SinkQueue {
+    private typealias Waiter = AsyncStream<SinkError?>.Continuation
+
+    /// How long items gather after a commit.
+    private static let gather: Duration = .milliseconds(100)
+
+    nonisolated let sink: any Sink
+    nonisolated let name: String
+    private let positionPath: String
+    private var waiting: [(batches: [ItemBatch], waiter: Waiter)] = []
+    private var worker: Task<Void, Never>?
+    private var isDelivering: Bool = false
+    private var failure: SinkError?
+
+    init(_ sink: any Sink, name: String, positionPath: String) {
+        (self.sink, self.name, self.positionPath) = (sink, name, positionPath)
+    }
+
+    /// Drops what an earlier process wrote after its last commit. Returns a warning if the file is shorter.
+    func resume() async throws(SinkError) -> String? {
+        let text: [UInt8]?
+        do throws(StoreError) {
+            text = try OwnedFile.read(positionPath)
+        } catch {
+            throw .cannotOpen(path: positionPath, reason: "\(error)")
+        }
+        guard let text else {
+            try await commit()
+            return nil
+        }
+        guard let position = UInt64(String(decoding: text, as: UTF8.self)) else {
+            throw .cannotOpen(path: positionPath, reason: "it does not hold a number")
+        }
+        do throws(SinkError) {
+            try await sink.rewind(to: position)
+            return nil
+        } catch .changed(let path, _) {
+            // One node's lost file must not stop the other sinks and shards.
+            try await commit()
+            return "\(path) was moved, deleted or shortened: its earlier items are not written again"
+        }
+    }
+
+    func deliver(_ batches: [ItemBatch]) async throws(SinkError) {
+        if let failure { throw failure }
+        let (results, waiter) = AsyncStream<SinkError?>.makeStream()
+        waiting.append((batches, waiter))
+        if worker == nil { worker = Task { await work() } }
+        for await result in results {
+            if let result { throw result }
+            return
+        }
+        throw .closed(path: name)
+    }
+
+    func stop() async {
+        failure = failure ?? .closed(path: name)
+        if isDelivering { (sink as? any ServerSink)?.sender.abort() }
+        worker?.cancel()
+        await worker?.value
+    }
+
+    private func work() async {
+        while !waiting.isEmpty {
+            preconditionIsolated()
+            let group = exchange(&waiting, with: [])
+            var result = failure
+            isDelivering = true
+            do throws(SinkError) {
+                if result == nil {
+                    for batch in group.flatMap(\.batches) { try await sink.write(batch) }
+                    try await commit()
+                }
+            } catch {
+                (result, failure) = (error, error)
+            }
+            isDelivering = false
+            for (_, waiter) in group { waiter.yield(result) }
+            // `stop` cuts the pause short.
+            try? await Task.sleep(for: Self.gather)
+        }
+        worker = nil
+    }
+
+    private func commit() async throws(SinkError) {
+        guard let position = try await sink.commit() else { return }
+        do throws(StoreError) {
+            try OwnedFile.replace(positionPath, Array("\(position)".utf8))
+        } catch {
+            throw .cannotWrite(path: positionPath, reason: "\(error)")
+        }
+    }
+}
+
+/// One engine's use of a shared sink. It holds the engine's items until their commit.
+package final class SinkShare: Sink {
+    private let queue: SinkQueue
+    private let batches: Mutex<[ItemBatch]> = Mutex([])
+    /// Asked before each delivery, which fails if it returns false.
+    package let permitsSending: CallbackSlot<@Sendable () -> Bool> = CallbackSlot()
+
+    fileprivate init(_ queue: SinkQueue) { self.queue = queue }
+
+    package var name: String { queue.name }
+    package var commitBytes: ClosedRange<Int> { queue.sink.commitBytes }
+
+    package func write(_ items: ItemBatch) async throws(SinkError) { batches.withLock { $0.append(items) } }
+
+    package func commit() async throws(SinkError) -> UInt64? {
+        let taken = batches.withLock { exchange(&$0, with: []) }
+        guard !taken.isEmpty else { return nil }
+        guard permitsSending.callback?() ?? true else { throw .closed(path: name) }
+        try await queue.deliver(taken)
+        return nil
+    }
+
+    package func close() async throws(SinkError) {}
+}

@@ -1,0 +1,211 @@
+// The files of an archive that is written: records go in, each packed for itself, and an index beside them.
+// Must not know threads or fetches.
+
+import MocraFastPath
+
+/// The answers of late whose bodies can be referred to, so that what a site repeats is stored once.
+///
+/// Two generations: when the younger one is full, the older one is forgotten. Memory: some 40 MB at most.
+struct ArchivedBodies: Sendable {
+    private static let generationMax = 100_000
+
+    private var young: [SHA1Digest: ArchivedOriginal] = [:]
+    private var old: [SHA1Digest: ArchivedOriginal] = [:]
+
+    subscript(digest: SHA1Digest) -> ArchivedOriginal? { young[digest] ?? old[digest] }
+
+    mutating func insert(_ digest: SHA1Digest, _ original: ArchivedOriginal) {
+        if young.count == Self.generationMax { (old, young) = (young, [:]) }
+        young[digest] = original
+    }
+}
+
+/// Writes an archive: one file, or numbered ones, each with a record about itself first.
+///
+/// Guard: whoever has it, one thread at a time.
+struct WARCFiles: ~Copyable {
+    struct Options: Sendable {
+        /// From which size on a numbered file ends; nil for one file without a number.
+        var rotateBytes: Int?
+        /// What the first record of each file says beside the usual.
+        var facts: [(name: String, value: String)] = []
+    }
+
+    /// So much may have been written at a time when the process died: more is not cut off.
+    static let tornBytesMax = 64 << 20
+
+    private let path: String
+    private var options: Options
+    private let numbered: NumberedFiles?
+    private let ids = UUIDv7Generator()
+    private var packer: FramePacker?
+    private var bodies = ArchivedBodies()
+    private var number: Int
+    private var file: JSONLinesFile
+    private var index: JSONLinesFile
+    /// Length of the file.
+    private var offset: Int
+    private var hasOldFiles: Bool
+
+    /// Opens the archive. One that goes on is cut behind its last whole record; another one is replaced by
+    /// the first page.
+    ///
+    /// Errors: `SinkError`; `unfit` for a file that is no archive, or damaged before its end.
+    init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
+        let numbered = options.rotateBytes.map { _ in NumberedFiles(path) }
+        let number = numbered.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
+        let place = numbered?.path(number) ?? path
+        let file = try Self.open(place, appending: appending)
+        let index = try JSONLinesFile(path: Self.indexPath(place), appending: appending)
+        let offset = appending ? try Self.recover(place, file, index) : 0
+        let isPacked = OutputCompression(path: path) == .gzip
+        var packer: FramePacker?
+        if isPacked {
+            packer = FramePacker(.gzip)
+            if packer == nil { throw .cannotOpen(path: path, reason: "out of memory for compression") }
+        }
+        self.packer = packer
+        (self.path, self.options, self.numbered, self.number) = (path, options, numbered, number)
+        (self.file, self.index, self.offset) = (file, index, offset)
+        hasOldFiles = numbered != nil && !appending
+    }
+
+    private static func open(_ path: String, appending: Bool) throws(SinkError) -> JSONLinesFile {
+        try JSONLinesFile(path: path, appending: appending, bufferBytes: 1 << 20, takesFrames: true)
+    }
+
+    /// `pages.cdxj` for `pages.warc.gz`.
+    static func indexPath(_ path: String) -> String {
+        var path = Substring(path.dropLast(OutputCompression(path: path).suffix.count))
+        if path.lowercased().hasSuffix(".warc") { path.removeLast(5) }
+        return path + ".cdxj"
+    }
+
+    /// Adds to what the files say of the crawl; not to one that is begun.
+    mutating func tell(_ facts: [(name: String, value: String)]) {
+        options.facts += facts
+    }
+
+    // MARK: Writing
+
+    /// Appends the records of a page; they reach the file with the next `commit`.
+    mutating func append(_ page: ArchivedPage) throws(SinkError) {
+        if let limit = options.rotateBytes, offset >= limit { try beginNext() }
+        if hasOldFiles, let numbered {
+            hasOldFiles = false
+            for files in [numbered, NumberedFiles(Self.indexPath(path))] {
+                guard files.remove(after: number) == nil else {
+                    throw .cannotWrite(
+                        path: path, reason: "a file from an earlier crawl could not be removed")
+                }
+            }
+        }
+        if offset == 0 { try write(info()) }
+        let records = ArchivedRecords(page, ids: ids) { bodies[$0] }
+        let start = offset
+        try write(records.answer)
+        if let line = WARCIndex.line(
+            for: records.answer, offset: start, length: offset - start, file: Self.name(file.path))
+        {
+            try index.write(line)
+        }
+        for record in records.others { try write(record) }
+        if let (digest, original) = records.original { bodies.insert(digest, original) }
+    }
+
+    /// Hands what was appended to the system; `isDurable`: returns once the disk has it.
+    mutating func commit(isDurable: Bool) throws(SinkError) {
+        if isDurable { _ = try file.commit() } else { try file.flush() }
+        // After that, so that it never names what is not there.
+        try index.flush()
+    }
+
+    /// Ends the archive, and puts its index in order.
+    mutating func close() throws(SinkError) {
+        try file.close()
+        try index.close()
+        try WARCIndex.sort(index.path)
+    }
+
+    private mutating func beginNext() throws(SinkError) {
+        guard let numbered else { preconditionFailure("a file without a number has no next one") }
+        // What it has may be referred to from the next one.
+        _ = try file.commit()
+        try close()
+        number += 1
+        file = try Self.open(numbered.path(number), appending: false)
+        index = try JSONLinesFile(path: Self.indexPath(numbered.path(number)))
+        offset = 0
+    }
+
+    private mutating func write(_ record: WARCRecord) throws(SinkError) {
+        var bytes = record.bytes
+        if packer != nil {
+            var member: [UInt8] = []
+            guard packer?.pack(bytes.span, into: &member) == true else {
+                throw .cannotWrite(path: path, reason: "out of memory for compression")
+            }
+            bytes = member
+        }
+        try file.write(bytes)
+        offset += bytes.count
+    }
+
+    private func info() -> WARCRecord {
+        let block = WARCRecord.block(
+            [
+                ("software", "mocra/\(Release.version)"), ("format", "WARC File Format 1.1"),
+                (
+                    "conformsTo",
+                    "http://iipc.github.io/warc-specifications/specifications/warc-format/warc-1.1/"
+                ),
+            ] + options.facts)
+        var record = WARCRecord(.warcinfo, id: ids.next(), date: .now(), block: block)
+        record.fields += [
+            ("WARC-Filename", Self.name(file.path)), ("Content-Type", "application/warc-fields"),
+        ]
+        return record
+    }
+
+    private static func name(_ path: String) -> String {
+        path.split(separator: "/").last.map(String.init) ?? path
+    }
+
+    // MARK: After a crash
+
+    /// Cuts off a record that was not written whole, and adds to the index what it lacks. Only what the index
+    /// does not know is read. Returns the length.
+    private static func recover(
+        _ path: String, _ file: JSONLinesFile, _ index: JSONLinesFile
+    ) throws(SinkError) -> Int {
+        let known = WARCIndex.end(of: JSONLinesFile.head(of: index.path, bytesMax: .max))
+        let length = file.length
+        // An index of another file says nothing about this one.
+        let isRight = known.offset <= length
+        try index.rewind(to: UInt64(isRight ? known.bytes : 0))
+        var end = isRight ? known.offset : 0
+        do throws(WARCError) {
+            // Heads are what an index is made of.
+            var reader = try WARCReader(path: path, from: end, blockBytesMax: 64 << 10)
+            while let entry = try reader.next() {
+                guard let length = entry.length else { break }
+                end = entry.offset + length
+                let line = WARCIndex.line(
+                    for: entry.record, offset: entry.offset, length: length, file: name(path))
+                if let line {
+                    do throws(SinkError) { try index.write(line) } catch {
+                        throw .cannotRead(path: index.path, reason: "\(error)")
+                    }
+                }
+            }
+        } catch {
+            // Of a file that is no archive at all nothing is cut off.
+            let isTorn = if case .truncated = error { true } else { end > 0 }
+            guard isTorn, length - end <= tornBytesMax else {
+                throw .unfit(path: path, reason: "\(error)")
+            }
+        }
+        try file.rewind(to: UInt64(end))
+        return end
+    }
+}

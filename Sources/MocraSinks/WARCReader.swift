@@ -1,0 +1,435 @@
+// Reads web archives, of whoever wrote them. Must not know what records are for.
+// Source: the WARC Format 1.1 (ISO 28500:2017), with its annex on packed records.
+
+import Glibc
+import MocraFastPath
+
+/// Why an archive cannot be read on.
+public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
+    /// The file cannot be opened or read; the reason is the system's.
+    case cannotRead(path: String, reason: String)
+    /// From this byte on the file is no archive, or damaged.
+    case damaged(path: String, offset: Int, reason: String)
+    /// The file ends within the record that begins at this byte.
+    case truncated(path: String, offset: Int)
+
+    /// One line: what, where, what to do.
+    public var description: String {
+        switch self {
+        case .cannotRead(let path, let reason): "\(path.debugDescription) cannot be read: \(reason)"
+        case .damaged(let path, let offset, let reason):
+            "\(path.debugDescription) is not valid WARC at byte \(offset): \(reason)"
+        case .truncated(let path, let offset):
+            "\(path.debugDescription) is truncated in the record at byte \(offset); earlier ones are usable"
+        }
+    }
+}
+
+/// Goes through the records of one file: plain, packed record by record, or packed as a whole.
+///
+/// Any bytes end in records or in a `WARCError`, in time linear in what they unpack to. Memory: one block up
+/// to the bound, fields of 64 KiB, and buffers.
+package struct WARCReader: ~Copyable {
+    /// A record with its place.
+    package struct Entry: Sendable {
+        var record: WARCRecord
+        /// Where it begins in the file, or the member of gzip that it stands in.
+        var offset: Int
+        /// Up to the next one; nil where it shares its member with others, or lacks its end.
+        var length: Int?
+        /// The block is longer than was asked for, and cut.
+        var isCut = false
+    }
+
+    private static let headBytesMax = 64 << 10
+    private static let pieceBytes = 64 << 10
+    private static let magic = Array("WARC/".utf8)
+    private static let terminator: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A]
+    /// Enough to recognise a version line, or a record's terminator with the start of the next record.
+    private static let lookaheadBytes = 16
+    private static let noVersion = "expected a record starting with WARC/"
+    private static let wrongLength = "the record does not match its Content-Length"
+
+    private let path: String
+    private let descriptor: Int32
+    private let blockBytesMax: Int
+    /// Read from the file and not unpacked yet.
+    private var input: [UInt8] = []
+    private var inputPosition = 0
+    /// Of the first byte behind `input`.
+    private var inputEnd: Int
+    private var content: [UInt8] = []
+    private var position = 0
+    /// Nil for a plain file.
+    private var members: GzipMemberReader?
+    private var memberStart = 0
+    private var isInMember = false
+    /// A record was read from the member that is being read.
+    private var hasRecordBefore = false
+    private var isMemberBroken = false
+    /// How much was read again in search of records and gzip members.
+    private var rewoundBytes = 0
+
+    /// - Parameters:
+    ///   - from: Where a record begins.
+    ///   - blockBytesMax: How much of a block is kept.
+    package init(path: String, from offset: Int = 0, blockBytesMax: Int = 1 << 30) throws(WARCError) {
+        self.path = path
+        self.blockBytesMax = blockBytesMax
+        inputEnd = offset
+        descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else {
+            throw .cannotRead(path: path, reason: unsafe String(cString: strerror(errno)))
+        }
+        // A pipe has no place to go to, and needs none.
+        if offset > 0, lseek(descriptor, off_t(offset), SEEK_SET) < 0 {
+            throw .cannotRead(path: path, reason: JSONLinesFile.reason(errno))
+        }
+        while input.count < 2, try read() {}
+        if input.starts(with: [0x1F, 0x8B]) {
+            members = GzipMemberReader()
+            if members == nil { throw .cannotRead(path: path, reason: "out of memory for decompression") }
+        }
+    }
+
+    deinit {
+        if descriptor >= 0 { close(descriptor) }
+    }
+
+    /// The next record; nil at the end of the file.
+    ///
+    /// - Parameter checksLength: Refuses a record that does not end where its Content-Length says.
+    mutating func next(checksLength: Bool = false) throws(WARCError) -> Entry? {
+        guard try passBlankLines() else { return nil }
+        let isPlain = members == nil
+        let start = isPlain ? contentOffset : memberStart
+        let sharesMember = !isPlain && hasRecordBefore
+        let head = try head(start)
+        if checksLength, isPlain { try checkEnd(of: start, blockBytes: head.length) }
+        var record = WARCRecord(fields: head.fields, block: [])
+        var rest = head.length
+        var tail: [UInt8] = []
+        while rest > 0 {
+            let count = min(rest, content.count - position)
+            let room = min(count, blockBytesMax - record.block.count)
+            record.block += content[position..<position + room]
+            if checksLength, !isPlain {
+                tail += content[position..<position + count].dropFirst(max(0, rest - Self.pieceBytes))
+            }
+            position += count
+            rest -= count
+            if rest > 0, try !fill() {
+                unread(tail)
+                throw .truncated(path: path, offset: start)
+            }
+        }
+        var entry = Entry(record: record, offset: start, isCut: record.block.count < head.length)
+        hasRecordBefore = true
+        if checksLength, !isPlain {
+            while content.count - position < Self.lookaheadBytes, try fill() {}
+            guard Self.isRecordEnd(content[position...].prefix(Self.lookaheadBytes)) else {
+                unread(tail)
+                // The offset is that of the member, which may hold the whole archive.
+                throw damaged(start, "\(Self.wrongLength) (\(record.url?.debugDescription ?? "no URL"))")
+            }
+        }
+        if isPlain {
+            if try endsPlainly() { entry.length = contentOffset - start }
+        } else if try endsMember(), !sharesMember {
+            entry.length = inputOffset - start
+        }
+        return entry
+    }
+
+    // MARK: Recovery
+
+    /// The next intact record, and the first error in what was skipped to reach it or the end of the file.
+    ///
+    /// Errors: the file cannot be read, or has no record in its first MiB.
+    package mutating func nextIntact() throws(WARCError) -> (entry: Entry?, skipped: WARCError?) {
+        var skipped: WARCError?
+        while true {
+            do throws(WARCError) {
+                if skipped != nil { try resynchronize() }
+                let entry = try next(checksLength: true)
+                if entry != nil, case .truncated(_, let offset) = skipped {
+                    skipped = damaged(offset, Self.wrongLength)
+                }
+                return (entry, skipped)
+            } catch {
+                if case .cannotRead = error { throw error }
+                if !hasRecordBefore, error == damaged(0, Self.noVersion),
+                    try !findVersionLine(within: 1 << 20)
+                {
+                    throw error
+                }
+                if skipped == nil { skipped = error }
+            }
+        }
+    }
+
+    /// Looks past the block without consuming it, so that an excessive length swallows no other record.
+    private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) {
+        let lastByte = off_t(contentOffset - 1 + min(blockBytes, 1 << 60))
+        var bytes = [UInt8](repeating: 0, count: 1 + Self.lookaheadBytes)
+        let count = unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
+        if count == 0 { throw .truncated(path: path, offset: start) }
+        // A pipe cannot be read ahead.
+        guard count < 0 || Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
+    }
+
+    private static func isRecordEnd(_ following: ArraySlice<UInt8>) -> Bool {
+        let rest = following.drop { $0 == 0x0A || $0 == 0x0D }
+        return following.starts(with: terminator) || magic.starts(with: rest.prefix(magic.count))
+    }
+
+    private func isVersionLine(at index: Int) -> Bool {
+        guard content[index] == Self.magic[0], content[index...].starts(with: Self.magic) else {
+            return false
+        }
+        let rest = content[index...].prefix(Self.lookaheadBytes).dropFirst(Self.magic.count)
+        let end = rest.drop { 48...57 ~= $0 || $0 == UInt8(ascii: ".") }
+        return end.count < rest.count && (end.first == 0x0D || end.first == 0x0A)
+    }
+
+    /// Advances to the next version line, the next gzip member or the end of the file.
+    private mutating func resynchronize() throws(WARCError) {
+        if isMemberBroken { return try findMember() }
+        _ = try findVersionLine(within: .max)
+    }
+
+    /// Rereading is limited to a multiple of the progress, which keeps the time linear.
+    private var mayRewind: Bool { rewoundBytes <= 8 * inputOffset + (1 << 20) }
+
+    /// Puts back the end of a compressed block whose length was wrong, since other records may start in it.
+    private mutating func unread(_ tail: [UInt8]) {
+        guard mayRewind else { return }
+        rewoundBytes += tail.count
+        content.replaceSubrange(0..<position, with: tail)
+        position = 0
+    }
+
+    private mutating func findVersionLine(within bytesMax: Int) throws(WARCError) -> Bool {
+        var searched = 0
+        repeat {
+            if let found = (position..<content.count).first(where: { isVersionLine(at: $0) }) {
+                position = found
+                return true
+            }
+            searched += content.count - position
+            if searched >= bytesMax { return false }
+            position = max(position, content.count - Self.lookaheadBytes)
+        } while try fill()
+        position = content.count
+        return false
+    }
+
+    /// Inflating a broken member may consume the following ones, so the search starts just after its first
+    /// byte.
+    private mutating func findMember() throws(WARCError) {
+        (content, position, isInMember, isMemberBroken) = ([], 0, false, false)
+        let target = memberStart + 1
+        let distance = inputOffset - target
+        if mayRewind {
+            rewoundBytes += distance
+            if distance <= inputPosition {
+                inputPosition -= distance
+            } else if lseek(descriptor, off_t(target), SEEK_SET) >= 0 {
+                (input, inputPosition, inputEnd) = ([], 0, target)
+            }
+        }
+        repeat {
+            while inputPosition + 2 < input.count {
+                if input[inputPosition] == 0x1F, input[inputPosition + 1] == 0x8B,
+                    input[inputPosition + 2] == 8
+                {
+                    return
+                }
+                inputPosition += 1
+            }
+        } while try read()
+        inputPosition = input.count
+    }
+
+    // MARK: Records
+
+    /// False at the end of the file.
+    private mutating func passBlankLines() throws(WARCError) -> Bool {
+        while true {
+            while position < content.count {
+                guard content[position] == 0x0A || content[position] == 0x0D else { return true }
+                position += 1
+            }
+            if try fill() { continue }
+            guard members != nil, try hasInput() else { return false }
+            beginMember()
+        }
+    }
+
+    /// Whether the two empty lines behind a record are there. Writers that forget them are read as well.
+    private mutating func endsPlainly() throws(WARCError) -> Bool {
+        for byte in Self.terminator {
+            guard try hasContent(), content[position] == byte else { return false }
+            position += 1
+        }
+        return true
+    }
+
+    /// Whether nothing but line ends is left of the member; it is read to its end then, and its checksum is
+    /// right.
+    private mutating func endsMember() throws(WARCError) -> Bool {
+        while true {
+            while position < content.count {
+                guard content[position] == 0x0A || content[position] == 0x0D else { return false }
+                position += 1
+            }
+            guard try fill() else { return true }
+        }
+    }
+
+    private mutating func head(
+        _ start: Int
+    ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
+        guard try startsRecord() else { throw damaged(start, Self.noVersion) }
+        var end = endOfHead(from: position)
+        while end == nil, content.count - position <= Self.headBytesMax {
+            // The end may lie across two pieces.
+            let known = max(0, content.count - position - 3)
+            guard try fill() else {
+                position = content.count
+                throw .truncated(path: path, offset: start)
+            }
+            end = endOfHead(from: known)
+        }
+        do throws(WARCError) {
+            guard let end else {
+                throw damaged(start, "the record header is longer than \(Self.headBytesMax) bytes")
+            }
+            let head = try fields(Array(content[position..<end]), start)
+            position = end
+            return head
+        } catch {
+            // A writer that crashed inside a header may have appended the next record to it.
+            let limit = end ?? content.count
+            position = (position + 1..<limit).last { isVersionLine(at: $0) } ?? limit
+            throw error
+        }
+    }
+
+    /// Whether the content continues with `WARC/`, as far as it continues.
+    private mutating func startsRecord() throws(WARCError) -> Bool {
+        while content.count - position < Self.magic.count, try fill() {}
+        return Self.magic.starts(with: content[position...].prefix(Self.magic.count))
+    }
+
+    /// Behind the first empty line, if it is there.
+    private func endOfHead(from start: Int) -> Int? {
+        var index = start
+        while let feed = content[index...].firstIndex(of: 0x0A) {
+            if feed + 1 < content.count, content[feed + 1] == 0x0A { return feed + 2 }
+            if feed + 2 < content.count, content[feed + 1] == 0x0D, content[feed + 2] == 0x0A {
+                return feed + 3
+            }
+            index = feed + 1
+        }
+        return nil
+    }
+
+    private func fields(
+        _ head: [UInt8], _ start: Int
+    ) throws(WARCError) -> (fields: [(name: String, value: String)], length: Int) {
+        var fields: [(name: String, value: String)] = []
+        for line in head.split(separator: 0x0A).dropFirst() {
+            if line.first == 0x20 || line.first == 0x09, !fields.isEmpty {
+                fields[fields.count - 1].value += " " + HTTPHead.text(line)
+            } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
+                fields.append((HTTPHead.text(line[..<colon]), HTTPHead.text(line[(colon + 1)...])))
+            }
+        }
+        guard fields.count(where: { $0.name.lowercased() == "warc-type" }) <= 1 else {
+            throw damaged(start, "the record header is cut off by another record")
+        }
+        let lengths = fields.filter { $0.name.lowercased() == "content-length" }
+        guard lengths.count == 1, lengths[0].value.utf8.allSatisfy({ 48...57 ~= $0 }),
+            let length = Int(lengths[0].value)
+        else { throw damaged(start, "the record needs exactly one numeric Content-Length") }
+        return (fields.filter { $0.name.lowercased() != "content-length" }, length)
+    }
+
+    private func damaged(_ offset: Int, _ reason: String) -> WARCError {
+        .damaged(path: path, offset: offset, reason: reason)
+    }
+
+    // MARK: Bytes
+
+    /// Of the first byte that is not unpacked.
+    private var inputOffset: Int { inputEnd - (input.count - inputPosition) }
+    /// Of the first byte that is not read, in a plain file.
+    private var contentOffset: Int { inputEnd - (content.count - position) }
+
+    private mutating func hasInput() throws(WARCError) -> Bool {
+        if inputPosition < input.count { return true }
+        return try read()
+    }
+
+    private mutating func hasContent() throws(WARCError) -> Bool {
+        if position < content.count { return true }
+        return try fill()
+    }
+
+    /// Reads a piece of the file behind `input`; false at its end.
+    private mutating func read() throws(WARCError) -> Bool {
+        input.removeFirst(inputPosition)
+        inputPosition = 0
+        let before = input.count
+        var failure: Int32 = 0
+        input += unsafe [UInt8](unsafeUninitializedCapacity: Self.pieceBytes) { buffer, count in
+            while true {
+                let read = unsafe Glibc.read(descriptor, buffer.baseAddress, buffer.count)
+                if read < 0, errno == EINTR { continue }
+                if read < 0 { failure = errno }
+                count = max(0, read)
+                return
+            }
+        }
+        guard failure == 0 else { throw .cannotRead(path: path, reason: JSONLinesFile.reason(failure)) }
+        inputEnd += input.count - before
+        return input.count > before
+    }
+
+    private mutating func beginMember() {
+        members?.restart()
+        memberStart = inputOffset
+        isInMember = true
+        hasRecordBefore = false
+    }
+
+    /// Adds to `content`; false at the end of the file, or of the member. What was read of it is dropped.
+    private mutating func fill() throws(WARCError) -> Bool {
+        if position > 0 {
+            content.removeFirst(position)
+            position = 0
+        }
+        guard members != nil else {
+            guard try hasInput() else { return false }
+            content += input[inputPosition...]
+            inputPosition = input.count
+            return true
+        }
+        let before = content.count
+        while isInMember, content.count == before {
+            if inputPosition == input.count, try !read() {
+                isMemberBroken = true
+                throw .truncated(path: path, offset: memberStart)
+            }
+            let bytes = input
+            let piece = bytes.span.extracting(inputPosition..<bytes.count)
+            guard let progress = members?.read(piece, into: &content, room: Self.pieceBytes) else { break }
+            inputPosition += progress.consumed
+            isMemberBroken = progress.isCorrupt
+            guard !progress.isCorrupt else { throw damaged(memberStart, "the gzip data is corrupt") }
+            if progress.isEnd { isInMember = false }
+        }
+        return content.count > before
+    }
+}

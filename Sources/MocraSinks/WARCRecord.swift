@@ -1,0 +1,72 @@
+// Records of web archives as text: head fields, block, digests. Must not know files or fetches.
+// Source: the WARC Format 1.1 (ISO 28500:2017).
+
+import MocraFastPath
+
+/// A record of an archive.
+package struct WARCRecord: Sendable {
+    enum Kind: String, Sendable {
+        case warcinfo, response, resource, request, metadata, revisit, conversion, continuation
+    }
+
+    /// Names as they stand in the file, in order.
+    var fields: [(name: String, value: String)]
+    var block: [UInt8]
+
+    init(fields: [(name: String, value: String)], block: [UInt8]) {
+        self.fields = fields
+        self.block = block
+    }
+
+    /// A record with the fields that all have; `Content-Length` comes last.
+    init(_ kind: Kind, id: UUIDv7, date: WallClockInstant, block: [UInt8]) {
+        fields = [
+            ("WARC-Type", kind.rawValue), ("WARC-Record-ID", Self.name(id)), ("WARC-Date", "\(date)"),
+            ("WARC-Block-Digest", Self.name(SHA1Digest(of: block.span))),
+        ]
+        self.block = block
+    }
+
+    /// The first field of that name, in any case.
+    package func field(_ name: String) -> String? {
+        let name = name.lowercased()
+        return fields.first { $0.name.lowercased() == name }?.value
+    }
+
+    var kind: Kind? { field("WARC-Type").flatMap { Kind(rawValue: $0.lowercased()) } }
+    package var url: String? { field("WARC-Target-URI").map(Self.withoutBrackets) }
+
+    /// The record as it stands in a file that is not packed.
+    var bytes: [UInt8] {
+        var text = "WARC/1.1\r\n"
+        for (name, value) in fields { text += "\(name): \(value)\r\n" }
+        text += "Content-Length: \(block.count)\r\n\r\n"
+        return Array(text.utf8) + block + Array("\r\n\r\n".utf8)
+    }
+
+    static func name(_ id: UUIDv7) -> String { "<urn:uuid:\(id)>" }
+    static func name(_ digest: SHA1Digest) -> String { "sha1:\(digest.base32)" }
+
+    /// Version 1.0 has URLs in angle brackets, and some writers too.
+    static func withoutBrackets(_ text: String) -> String {
+        text.hasPrefix("<") && text.hasSuffix(">") ? String(text.dropFirst().dropLast()) : text
+    }
+
+    /// Lines of `name: value` as a block, the form of `application/warc-fields`. A line end in a value would
+    /// be another field.
+    static func block(_ fields: [(name: String, value: String)]) -> [UInt8] {
+        var text = ""
+        for (name, value) in fields {
+            text += "\(name): \(String(value.map { $0.isNewline ? " " : $0 }))\r\n"
+        }
+        return Array(text.utf8)
+    }
+
+    /// What `block` made.
+    static func fields(ofBlock block: [UInt8]) -> [(name: String, value: String)] {
+        block.split(separator: UInt8(ascii: "\n")).compactMap { line in
+            guard let colon = line.firstIndex(of: UInt8(ascii: ":")) else { return nil }
+            return (HTTPHead.text(line[..<colon]), HTTPHead.text(line[(colon + 1)...]))
+        }
+    }
+}

@@ -1,0 +1,155 @@
+// Every answer of a crawl in a web archive. Must not know what pages mean, nor when a page is done: the lanes
+// wait for what they gave.
+
+import MocraFastPath
+import Synchronization
+
+/// Writes each answer with its request to an archive (WARC 1.1), with an index beside it.
+///
+/// Shape: `pages.warc.gz` has each record in a member of gzip of its own; `pages.warc` has them plain. An
+/// answer whose body was there before refers to that (`revisit`). `pages.cdxj` is the index, in order once
+/// the crawl has ended. Bodies are stored decoded; fields that told of their coding keep their value as
+/// `X-Crawler-Content-Encoding` and so on. Request fields stand as they were sent, secrets too.
+///
+/// A page is done only once its answer is in the archive: after a crash a page may be there twice, and never
+/// is one missing. Items pass it by.
+public final class WARCSink: Sink {
+    /// The path as given.
+    public let path: String
+
+    private struct State {
+        var pages: [(page: ArchivedPage, receipt: ArchiveReceipt)] = []
+        var isWriting = false
+        var isClosed = false
+        var isDurable = false
+        var failure: SinkError?
+    }
+
+    private let state = Mutex(State())
+    private let files: Mutex<WARCFiles>
+    private let thread = NamedThread(name: "mocra-archive")
+
+    public var name: String { "warc:\(path)" }
+
+    /// Opens the archive. One that another process left is cut behind its last whole record if it is to go on
+    /// (`appending`); otherwise the first page replaces it.
+    ///
+    /// - Parameters:
+    ///   - rotateBytes: From which size on a file ends and the next one begins; they are called
+    ///     `pages-00001.warc.gz` and so on. Nil for one file.
+    ///   - facts: What each file says about the crawl in its first record, such as `operator`.
+    ///
+    /// Errors: `SinkError`.
+    public init(
+        path: String, appending: Bool = false, rotateBytes: Int? = nil, facts: [(String, String)] = []
+    ) throws(SinkError) {
+        self.path = path
+        files = Mutex(
+            try WARCFiles(
+                path: path, appending: appending,
+                WARCFiles.Options(rotateBytes: rotateBytes, facts: facts.map { ($0.0, $0.1) })))
+    }
+
+    /// An archive is of pages.
+    public func write(_ items: ItemBatch) async throws(SinkError) {}
+
+    public func close() async throws(SinkError) {
+        let isFirst = state.withLock { state in
+            defer { state.isClosed = true }
+            return !state.isClosed
+        }
+        guard isFirst else { return }
+        let failure = await Awaiter<SinkError?>.wait { awaiter in
+            thread.post { [self] in
+                var failure = state.withLock { $0.failure }
+                do throws(SinkError) {
+                    try files.withLock { files throws(SinkError) in try files.close() }
+                } catch {
+                    failure = failure ?? error
+                }
+                awaiter.resume(failure)
+            }
+        }
+        thread.stop()
+        if let failure { throw failure }
+    }
+
+    // MARK: Pages
+
+    /// A run begins. `isDurable`: pages count as written once the disk has them.
+    package func begin(isDurable: Bool, _ facts: [(name: String, value: String)]) {
+        state.withLock { $0.isDurable = isDurable }
+        files.withLock { $0.tell(facts) }
+    }
+
+    /// Takes a page; never waits. Whoever gives pages waits for the receipt before the next one, which bounds
+    /// what is here.
+    package func add(_ page: ArchivedPage) -> ArchiveReceipt {
+        let receipt = ArchiveReceipt()
+        let (failure, wakes) = state.withLock { state -> (SinkError?, Bool) in
+            if let failure = state.failure { return (failure, false) }
+            if state.isClosed { return (.closed(path: path), false) }
+            state.pages.append((page, receipt))
+            defer { state.isWriting = true }
+            return (nil, !state.isWriting)
+        }
+        if let failure { receipt.tell(failure) }
+        if wakes { thread.post { [self] in writeAll() } }
+        return receipt
+    }
+
+    /// Writes what there is, again and again, and syncs once for all that came meanwhile.
+    private func writeAll() {
+        while true {
+            let (pages, isDurable) = state.withLock { state in
+                defer { state.pages = [] }
+                if state.pages.isEmpty { state.isWriting = false }
+                return (state.pages, state.isDurable)
+            }
+            if pages.isEmpty { return }
+            var failure: SinkError?
+            do throws(SinkError) {
+                try files.withLock { files throws(SinkError) in
+                    for (page, _) in pages { try files.append(page) }
+                    try files.commit(isDurable: isDurable)
+                }
+            } catch {
+                failure = error
+                state.withLock { $0.failure = error }
+            }
+            for (_, receipt) in pages { receipt.tell(failure) }
+        }
+    }
+}
+
+/// Whether a page is in the archive, on its way from the archive's thread to the lane that waits for that.
+package final class ArchiveReceipt: Sendable {
+    private enum State: Sendable {
+        case running
+        case awaited(Awaiter<SinkError?>)
+        case over(SinkError?)
+    }
+
+    private let state = Mutex(State.running)
+
+    func tell(_ failure: SinkError?) {
+        let awaiter = state.withLock { state -> Awaiter<SinkError?>? in
+            if case .awaited(let awaiter) = state { return awaiter }
+            state = .over(failure)
+            return nil
+        }
+        awaiter?.resume(failure)
+    }
+
+    /// Returns once the page is written, or will never be. Once.
+    package func wait() async -> SinkError? {
+        await Awaiter.wait { awaiter in
+            let known = state.withLock { state -> SinkError?? in
+                if case .over(let failure) = state { return .some(failure) }
+                state = .awaited(awaiter)
+                return nil
+            }
+            if let failure = known { awaiter.resume(failure) }
+        }
+    }
+}

@@ -1,0 +1,303 @@
+import MocraFastPath
+import Synchronization
+
+/// A thread that writes a store. While a batch is being written the next one gathers, so one sync
+/// serves all who wait for it.
+package final class GroupCommitter: Sendable {
+    enum Work: Sendable {
+        case submission(StoreWriter.Apply, StoreWriter.Then)
+        case body(@Sendable () -> Void)
+        /// Refuses the client's later submissions.
+        case leave(@Sendable () -> Void)
+        /// Ends the thread.
+        case end(@Sendable () -> Void)
+    }
+
+    struct Job: Sendable {
+        let client: CommitClient
+        let work: Work
+    }
+
+    private struct State {
+        var jobs: [Job] = []
+        /// Whether the thread is at work or was called to it.
+        var isAwake = false
+        var isEnded = false
+    }
+
+    /// How long submissions gather when a busy crawl allows it.
+    private let gatherUs: UInt32
+    let mayGather = Atomic<Bool>(false)
+    private let state = Mutex(State())
+    /// How many jobs wait, readable without the lock.
+    private let waiting = Atomic<Int>(0)
+    private let thread = NamedThread(name: "mocra-store")
+    private let rounds: CommitRounds
+
+    var path: String { rounds.store.path }
+
+    /// Starts the thread. `onFailure` is called once, at the first write that fails.
+    package init(
+        _ store: any Store, batchBytesMax: Int = 4 << 20, gatherUs: UInt32 = 10_000,
+        onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
+    ) {
+        precondition(batchBytesMax > 0)
+        self.gatherUs = gatherUs
+        rounds = CommitRounds(store, batchBytesMax: batchBytesMax, onFailure: onFailure)
+    }
+
+    deinit { thread.stop() }
+
+    /// False when the thread has ended.
+    func push(_ job: Job) -> Bool {
+        let (isTaken, wakes) = state.withLock { state in
+            if state.isEnded { return (false, false) }
+            state.jobs.append(job)
+            waiting.store(state.jobs.count, ordering: .relaxed)
+            let wakes = !state.isAwake
+            state.isAwake = true
+            return (true, wakes)
+        }
+        // A thread that is at work looks for more before it sleeps, so only the first of many wakes it.
+        if wakes { thread.post { self.work() } }
+        return isTaken
+    }
+
+    private func work() {
+        rounds.lookout.woke(byMail: true)
+        while take() {
+            if let ended = rounds.run(takeMore: { self.takeWaiting() }) { return end(ended) }
+            // A backlog needs no gathering, and a thread that has one must not rest.
+            if mayGather.exchange(false, ordering: .relaxed), waiting.load(ordering: .relaxed) < 32 {
+                thread.pause(us: gatherUs)
+            }
+        }
+    }
+
+    /// Takes what waits, if need be after a short look for it; false when the thread is to sleep.
+    private func take() -> Bool {
+        if takeWaiting() { return true }
+        if rounds.lookout.isDue {
+            let isFound = look()
+            rounds.lookout.ended(found: isFound)
+            if isFound, takeWaiting() { return true }
+        }
+        return state.withLock { state in
+            state.isAwake = !state.jobs.isEmpty
+            swap(&state.jobs, &rounds.jobs)
+            waiting.store(0, ordering: .relaxed)
+            return state.isAwake
+        }
+    }
+
+    private func takeWaiting() -> Bool {
+        guard waiting.load(ordering: .relaxed) > 0 else { return false }
+        return state.withLock { state in
+            swap(&state.jobs, &rounds.jobs)
+            waiting.store(0, ordering: .relaxed)
+            return !rounds.jobs.isEmpty
+        }
+    }
+
+    private func look() -> Bool {
+        let end = CommitRounds.nanoseconds() + CommitRounds.lookNanosecondsMax
+        repeat {
+            if waiting.load(ordering: .relaxed) > 0 { return true }
+        } while CommitRounds.nanoseconds() < end
+        return false
+    }
+
+    /// Refuses what came after the end, and stops the thread.
+    private func end(_ first: @Sendable () -> Void) {
+        let late = state.withLock { state in
+            state.isEnded = true
+            defer { state.jobs = [] }
+            return rounds.jobs + state.jobs
+        }
+        rounds.jobs = []
+        for job in late {
+            switch job.work {
+            case .submission(_, let then): then(.closed(path: path))
+            case .body(let body), .leave(let body), .end(let body): body()
+            }
+        }
+        thread.stop()
+        first()
+    }
+}
+
+/// One `StoreWriter` as its committer knows it.
+///
+/// Guard of `@unchecked Sendable`: only the committer's thread touches the variables.
+final class CommitClient: @unchecked Sendable {
+    let isDurable: Bool
+    /// The run whose prefix the client's keys get.
+    let run: RunStore?
+    let diskGuard: DiskGuard?
+    let statistics = Mutex(StoreWriterStatistics())
+    /// Submissions that wait for the current batch.
+    fileprivate var pendingCount = 0
+    /// One of its jobs waits for the next round, so all later ones must.
+    fileprivate var isDeferred = false
+    fileprivate var hasLeft = false
+
+    init(isDurable: Bool, run: RunStore?, diskGuard: DiskGuard?) {
+        self.isDurable = isDurable
+        self.run = run
+        self.diskGuard = diskGuard
+    }
+}
+
+/// Builds and writes the batches.
+///
+/// Guard of `@unchecked Sendable`: used on the committer's thread only.
+private final class CommitRounds: @unchecked Sendable {
+    private struct Outcome {
+        let client: CommitClient
+        let then: StoreWriter.Then
+        /// The submission's own error. Nil: it shares the fate of the batch.
+        var error: StoreError?
+    }
+
+    /// About what a wake-up costs both sides together.
+    static let lookNanosecondsMax: UInt64 = 50_000
+
+    let store: any Store
+    var lookout = MailLookout()
+    var jobs: [GroupCommitter.Job] = []
+    private let batchBytesMax: Int
+    private let onFailure: @Sendable (StoreError) -> Void
+    /// Jobs that must see the current batch written. They wait for the next round rather than end the batch,
+    /// so that one run's read does not cost the others a sync.
+    private var deferred: [GroupCommitter.Job] = []
+    private var batch = StoreBatch()
+    private var outcomes: [Outcome] = []
+    private var failure: StoreError?
+    private var hasUnsyncedWrites = false
+
+    init(_ store: any Store, batchBytesMax: Int, onFailure: @escaping @Sendable (StoreError) -> Void) {
+        self.store = store
+        self.batchBytesMax = batchBytesMax
+        self.onFailure = onFailure
+    }
+
+    /// Runs the jobs that were taken, and those that arrive meanwhile as long as the batch is not large.
+    /// An end is handed back, with the jobs behind it left in `jobs`.
+    func run(takeMore: () -> Bool) -> (@Sendable () -> Void)? {
+        if let ended = runJobs() { return ended }
+        while true {
+            while deferred.isEmpty, !batch.isEmpty, takeMore() {
+                if let ended = runJobs() { return ended }
+            }
+            write()
+            if deferred.isEmpty { return nil }
+            for job in deferred { job.client.isDeferred = false }
+            _ = takeMore()
+            jobs.insert(contentsOf: deferred, at: 0)
+            deferred.removeAll(keepingCapacity: true)
+            if let ended = runJobs() { return ended }
+        }
+    }
+
+    private func runJobs() -> (@Sendable () -> Void)? {
+        for index in jobs.indices {
+            let client = jobs[index].client
+            switch jobs[index].work {
+            case .submission(let apply, let then) where !client.isDeferred: add(apply, then, from: client)
+            case .body(let body) where !client.isDeferred && client.pendingCount == 0: body()
+            case .leave(let left) where !client.isDeferred && client.pendingCount == 0:
+                client.hasLeft = true
+                left()
+            case .end(let ended) where deferred.isEmpty:
+                write()
+                syncAtEnd(for: client)
+                jobs.removeFirst(index + 1)
+                return ended
+            case .submission, .body, .leave, .end:
+                client.isDeferred = true
+                deferred.append(jobs[index])
+            }
+        }
+        jobs.removeAll(keepingCapacity: true)
+        return nil
+    }
+
+    private func add(
+        _ apply: StoreWriter.Apply, _ then: @escaping StoreWriter.Then, from client: CommitClient
+    ) {
+        client.pendingCount += 1
+        if let error = client.hasLeft ? .closed(path: store.path) : failure {
+            return outcomes.append(Outcome(client: client, then: then, error: error))
+        }
+        let mark = batch.mark
+        batch.beginChanges(under: client.run?.prefix)
+        do throws(StoreError) {
+            try apply(&batch)
+            client.run?.noteChanges(to: batch.changedTables)
+            outcomes.append(Outcome(client: client, then: then))
+        } catch {
+            batch.rewind(to: mark)
+            outcomes.append(Outcome(client: client, then: then, error: error))
+        }
+        if batch.byteCount >= batchBytesMax { write() }
+    }
+
+    /// Writes the batch and tells all who wait. Without changes nothing is written.
+    private func write() {
+        if !batch.isEmpty { writeBatch() }
+        for outcome in outcomes {
+            let error = outcome.error ?? failure
+            outcome.client.pendingCount = 0
+            outcome.client.statistics.withLock { statistics in
+                statistics.submissions += 1
+                if error != nil { statistics.failures += 1 }
+            }
+            outcome.then(error)
+        }
+        outcomes.removeAll(keepingCapacity: true)
+    }
+
+    private func writeBatch() {
+        let isDurable = outcomes.contains { $0.error == nil && $0.client.isDurable }
+        let start = Self.nanoseconds()
+        do throws(StoreError) {
+            try store.write(batch, durably: isDurable)
+            hasUnsyncedWrites = !isDurable
+        } catch {
+            failure = error
+            onFailure(error)
+        }
+        let end = Self.nanoseconds()
+        let first = outcomes.first { $0.client.run != nil } ?? outcomes.first
+        first?.client.statistics.withLock { statistics in
+            statistics.writeNanoseconds += end - start
+            statistics.writeTimes.add(us: Int((end - start) / 1_000))
+            guard failure == nil else { return }
+            statistics.writes += 1
+            if isDurable { statistics.syncs += 1 }
+            statistics.bytes += batch.byteCount
+            statistics.largestBatchBytes = max(statistics.largestBatchBytes, batch.byteCount)
+            statistics.largestBatchSubmissions = max(
+                statistics.largestBatchSubmissions, outcomes.count { $0.error == nil })
+        }
+        batch.removeAll()
+        first?.client.diskGuard?.look(at: end)
+    }
+
+    /// One sync for all batches that had none. A failure shows only in the statistics, since async mode
+    /// promises nothing against a power cut.
+    private func syncAtEnd(for client: CommitClient) {
+        guard failure == nil, hasUnsyncedWrites else { return }
+        do throws(StoreError) {
+            try store.write(StoreBatch(), durably: true)
+            client.statistics.withLock { $0.syncs += 1 }
+        } catch {
+            failure = error
+            client.statistics.withLock { $0.failures += 1 }
+        }
+    }
+
+    /// By `LoopInstant`: in a target with several C modules `timespec` counts as a part of another one than
+    /// Glibc.
+    static func nanoseconds() -> UInt64 { LoopInstant.now().nanoseconds }
+}

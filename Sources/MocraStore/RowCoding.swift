@@ -1,0 +1,167 @@
+// How rows of the store are written: numbers, texts and bytes one after the other, without names.
+// Must not know what any row means.
+
+/// What is wrong with a row's bytes.
+package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
+    package var reason: String
+    /// Where, from the row's first byte.
+    package var offset: Int
+
+    package init(reason: String, offset: Int) {
+        self.reason = reason
+        self.offset = offset
+    }
+
+    package var description: String { "\(reason) at byte \(offset)" }
+}
+
+/// Builds a row.
+///
+/// A number is a LEB128 varint: seven bits a byte, the lowest first, the top bit set on all but the last. A
+/// signed one is folded first (0, -1, 1, -2, …). Texts and bytes stand after their length.
+package struct RowWriter: Sendable {
+    package private(set) var bytes: [UInt8] = []
+
+    package init(capacity: Int = 0) {
+        bytes.reserveCapacity(capacity)
+    }
+
+    package mutating func removeAll() { bytes.removeAll(keepingCapacity: true) }
+
+    package mutating func byte(_ value: UInt8) { bytes.append(value) }
+
+    package mutating func number(_ value: UInt64) {
+        var rest = value
+        while rest >= 0x80 {
+            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        bytes.append(UInt8(rest))
+    }
+
+    package mutating func number(_ value: Int) {
+        precondition(value >= 0, "a count below nought")
+        number(UInt64(value))
+    }
+
+    package mutating func signed(_ value: Int64) {
+        number(UInt64(bitPattern: (value << 1) ^ (value >> 63)))
+    }
+
+    package mutating func blob(_ value: [UInt8]) {
+        number(value.count)
+        bytes += value
+    }
+
+    /// Bytes without their length.
+    package mutating func append(_ value: RawSpan) {
+        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+    }
+
+    package mutating func text(_ value: some StringProtocol) {
+        number(value.utf8.count)
+        bytes += value.utf8
+    }
+
+    /// Eight bytes, the highest first: as part of a key it sorts by its value.
+    package mutating func sortable(_ value: UInt64) {
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
+    }
+
+    /// Four bytes, the highest first.
+    package mutating func sortable(_ value: UInt32) {
+        unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
+    }
+}
+
+/// Reads a row in place.
+///
+/// Errors: any bytes end in values or in a `RowError`, in time linear in their length.
+package struct RowReader: ~Escapable {
+    private let bytes: RawSpan
+    package private(set) var offset = 0
+
+    @_lifetime(copy bytes)
+    package init(_ bytes: RawSpan) {
+        self.bytes = bytes
+    }
+
+    package var isAtEnd: Bool { offset == bytes.byteCount }
+
+    package func finish() throws(RowError) {
+        guard isAtEnd else { throw RowError(reason: "unexpected trailing data", offset: offset) }
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func byte() throws(RowError) -> UInt8 {
+        guard offset < bytes.byteCount else { throw short() }
+        defer { offset += 1 }
+        return unsafe bytes.unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func number() throws(RowError) -> UInt64 {
+        var value: UInt64 = 0
+        for shift in stride(from: UInt64(0), to: 64, by: 7) {
+            let next = try byte()
+            let part = UInt64(next & 0x7f)
+            guard shift < 63 || part <= 1 else { break }
+            value |= part << shift
+            if next < 0x80 { return value }
+        }
+        throw RowError(reason: "integer exceeds 64 bits", offset: offset)
+    }
+
+    /// A number that counts something in memory.
+    @_lifetime(self: copy self)
+    package mutating func count() throws(RowError) -> Int {
+        let start = offset
+        guard let value = Int(exactly: try number()) else {
+            throw RowError(reason: "count out of range", offset: start)
+        }
+        return value
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func signed() throws(RowError) -> Int64 {
+        let folded = try number()
+        return Int64(bitPattern: folded >> 1) ^ -Int64(folded & 1)
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func blob() throws(RowError) -> [UInt8] {
+        let part = try part(try count())
+        return unsafe part.withUnsafeBytes { unsafe Array($0) }
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func text() throws(RowError) -> String {
+        let start = offset
+        let part = try part(try count())
+        let text = unsafe part.withUnsafeBytes { unsafe String(validating: $0, as: UTF8.self) }
+        guard let text else { throw RowError(reason: "invalid UTF-8", offset: start) }
+        return text
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func sortable64() throws(RowError) -> UInt64 {
+        unsafe UInt64(bigEndian: try part(8).unsafeLoadUnaligned(as: UInt64.self))
+    }
+
+    @_lifetime(self: copy self)
+    package mutating func sortable32() throws(RowError) -> UInt32 {
+        var value: UInt32 = 0
+        for _ in 0..<4 { value = value << 8 | UInt32(try byte()) }
+        return value
+    }
+
+    @_lifetime(copy self)
+    @_lifetime(self: copy self)
+    package mutating func part(_ count: Int) throws(RowError) -> RawSpan {
+        guard count <= bytes.byteCount - offset else { throw short() }
+        defer { offset += count }
+        return bytes.extracting(offset..<offset + count)
+    }
+
+    private func short() -> RowError { RowError(reason: "truncated row", offset: bytes.byteCount) }
+}

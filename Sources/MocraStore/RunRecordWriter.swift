@@ -1,0 +1,202 @@
+import FoundationEssentials
+import Glibc
+import Synchronization
+
+/// Makes a node's run records durable through the shared store's group commit, and copies each to its
+/// `run.json` afterwards. It does not interpret them.
+///
+/// Isolation: any thread. Changes take effect in the order of the calls; file work has its own thread.
+package final class RunRecordWriter: Sendable {
+    package typealias Encode = @Sendable () throws(StoreError) -> [UInt8]
+
+    private enum Change: Sendable {
+        case write(id: String, Encode, publishes: Bool)
+        case remove(id: String)
+        case none
+    }
+
+    private struct Request: Sendable {
+        let change: Change
+        let then: StoreWriter.Then
+    }
+
+    /// A request whose file work before the commit is done.
+    private struct Prepared: Sendable {
+        let request: Request
+        var record: [UInt8] = []
+        /// Of a run that is removed.
+        var prefix: KeyPrefix?
+        var needsSync = false
+        var error: StoreError?
+    }
+
+    private let dataDirectory: String
+    private let store: SharedStore
+    private let linkTarget: String
+    private let onFileError: @Sendable (StoreError) -> Void
+    private let thread = NamedThread(name: "mocra-records")
+    private let requests = Mutex<[Request]>([])
+
+    /// Where the directories of removed runs wait to be deleted. A rename needs it on their file system.
+    private var trash: String { dataDirectory + "/runs/" + Self.trashName }
+    package static let trashName = ".removed"
+
+    /// - Parameter onFileError: Receives errors that leave a `run.json` out of date or unused.
+    package init(
+        dataDirectory: String, store: SharedStore, onFileError: @escaping @Sendable (StoreError) -> Void
+    ) {
+        self.dataDirectory = dataDirectory
+        self.store = store
+        self.onFileError = onFileError
+        linkTarget = RunDirectory.linkTarget(in: dataDirectory)
+    }
+
+    deinit { thread.stop() }
+
+    /// Returns all records by run id, after importing those that exist only as a format 2 `run.json` and
+    /// repairing the files. Call it before any change.
+    ///
+    /// - Parameter check: Throws for a file that is no record.
+    package func load(
+        check: (_ path: String, [UInt8]) throws -> Void
+    ) throws -> [String: [UInt8]] {
+        let runs = try StoreDirectory(dataDirectory + "/runs")
+        try runs.make()
+        try? FileManager.default.removeItem(atPath: trash)
+        var batch = StoreBatch()
+        for id in try runs.names() {
+            let run = RunDirectory(of: id, in: dataDirectory)
+            if let stored = try store.database.value(.meta, SharedStore.recordKey(id)) {
+                guard run.hasOwnStore else { continue }
+                try run.refuseCopy(of: store)
+                // Version 0.1.0 can still run such a run, and then changes only the file.
+                guard let record = try OwnedFile.read(run.recordPath), record != stored,
+                    (try? check(run.recordPath, record)) != nil
+                else { continue }
+                batch.put(.meta, SharedStore.recordKey(id), record)
+                continue
+            }
+            guard let record = try OwnedFile.read(run.recordPath) else { continue }
+            if let original = run.originalID {
+                onFileError(.io(path: run.path, reason: "ignored, because it is a copy of run \(original)"))
+                continue
+            }
+            guard !run.isShared else {
+                throw StoreError.corrupt(
+                    path: store.database.path, reason: "it lacks the run in \(run.path), which links to it")
+            }
+            try check(run.recordPath, record)
+            batch.put(.meta, SharedStore.recordKey(id), record)
+        }
+        if !batch.isEmpty { try store.database.write(batch, durably: true) }
+        return try RunDirectory.repairAll(in: dataDirectory, from: store)
+    }
+
+    /// Stores a record. `then` is called once it is durable and the run's directory exists.
+    ///
+    /// - Parameter publishes: False leaves `run.json` as it is, for a state that may last only milliseconds.
+    package func write(
+        _ id: String, publishes: Bool = true, _ encode: @escaping Encode, then: @escaping StoreWriter.Then
+    ) {
+        add(Request(change: .write(id: id, encode, publishes: publishes), then: then))
+    }
+
+    /// Removes a run's directory, record and rows. The run must not be open for writing.
+    package func remove(_ id: String, then: @escaping StoreWriter.Then) {
+        add(Request(change: .remove(id: id), then: then))
+    }
+
+    /// Returns once all earlier changes have succeeded or failed.
+    package func flush() async {
+        await withCheckedContinuation { continuation in
+            add(Request(change: .none) { _ in continuation.resume() })
+        }
+    }
+
+    private func add(_ request: Request) {
+        let isFirst = requests.withLock { requests in
+            requests.append(request)
+            return requests.count == 1
+        }
+        if isFirst { thread.post { self.submitGroup() } }
+    }
+
+    private func submitGroup() {
+        var group = requests.withLock { requests in
+            defer { requests = [] }
+            return requests
+        }.map(prepare)
+        // A run's items must not lose their directory in a power cut, nor a directory outlive its record.
+        if group.contains(where: \.needsSync), let error = syncRuns() {
+            for index in group.indices where group[index].needsSync { group[index].error = error }
+        }
+        for prepared in group {
+            store.submit { [store] batch throws(StoreError) in
+                if let error = prepared.error { throw error }
+                switch prepared.request.change {
+                case .write(let id, _, _): batch.put(.meta, SharedStore.recordKey(id), prepared.record)
+                case .remove(let id):
+                    try store.deleteRows(of: id, &batch)
+                    batch.delete(.meta, SharedStore.recordKey(id))
+                case .none: break
+                }
+            } then: { error in
+                self.thread.post { self.finish(prepared, error) }
+            }
+        }
+    }
+
+    private func prepare(_ request: Request) -> Prepared {
+        var prepared = Prepared(request: request)
+        do throws(StoreError) {
+            switch request.change {
+            case .write(let id, let encode, _):
+                prepared.record = try encode()
+                prepared.needsSync = try RunDirectory(of: id, in: dataDirectory).make()
+            case .remove(let id):
+                prepared.prefix = try store.prefix(of: id)
+                try moveToTrash(RunDirectory(of: id, in: dataDirectory))
+                prepared.needsSync = true
+            case .none: break
+            }
+        } catch {
+            prepared.error = error
+        }
+        return prepared
+    }
+
+    private func finish(_ prepared: Prepared, _ error: StoreError?) {
+        if error == nil, case .write(let id, _, publishes: true) = prepared.request.change {
+            let run = RunDirectory(of: id, in: dataDirectory)
+            do throws(StoreError) {
+                try run.publish(prepared.record, linkTarget: linkTarget)
+            } catch {
+                // The run may have been removed while its record was being committed.
+                if unsafe access(run.path, F_OK) == 0 { onFileError(error) }
+            }
+        }
+        if error == nil, let prefix = prepared.prefix { store.reclaimer?.reclaim(prefix) }
+        prepared.request.then(error)
+    }
+
+    /// Deleting large files takes long, and would delay every dispatch on this thread.
+    private func moveToTrash(_ run: RunDirectory) throws(StoreError) {
+        let target = "\(trash)/\(UUID())"
+        _ = try RunDirectory(trash).make()
+        guard unsafe rename(run.path, target) == 0 || errno == ENOENT else {
+            throw StoreError(errno: errno, path: run.path, what: "cannot be removed")
+        }
+        // The next start deletes whatever is left.
+        Task.detached { try? FileManager.default.removeItem(atPath: target) }
+    }
+
+    private func syncRuns() -> StoreError? {
+        let path = dataDirectory + "/runs"
+        do throws(SmallFile.Failure) {
+            try SmallFile.syncDirectory(path)
+            return nil
+        } catch {
+            return StoreError(errno: error.code, path: path, what: "cannot be written")
+        }
+    }
+}

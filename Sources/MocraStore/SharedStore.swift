@@ -1,0 +1,192 @@
+import Synchronization
+
+/// The one database that holds all runs of a node, whose commits share its threads.
+///
+/// A run's keys start with its `KeyPrefix`. The store's own rows are in table `meta`:
+///
+/// ```
+/// "shared"      1; tells this store from a single run's
+/// "record/ID"   the run's record, as in its run.json
+/// "number/ID"   the run's key prefix, from its first start
+/// ```
+/// Isolation: any thread. At most one view of a run may write at a time.
+package final class SharedStore: RunStoreHost {
+    private struct State {
+        var lastNumber: UInt64
+        /// The owner and each open view. The last to release closes the database.
+        var references = 1
+        /// By thread number. Each starts when a run first needs it.
+        var committers: [GroupCommitter] = []
+    }
+
+    /// The subdirectory of the node's data directory that holds the store.
+    package static let directoryName = "shared"
+    static let markKey = Array("shared".utf8)
+
+    let database: RocksDBStore
+    /// Nil in a read-only store.
+    let reclaimer: SpaceReclaimer?
+    /// Uses thread 0. Nil in a read-only store.
+    private let writer: StoreWriter?
+    private let onFailure: @Sendable (StoreError) -> Void
+    private let state: Mutex<State>
+
+    package static func path(in dataDirectory: String) -> String { "\(dataDirectory)/\(directoryName)/store" }
+
+    static func numberKey(_ id: String) -> [UInt8] { Array("number/\(id)".utf8) }
+    static func recordKey(_ id: String) -> [UInt8] { Array("record/\(id)".utf8) }
+
+    /// Opens or creates the store of a node.
+    ///
+    /// - Parameter onFailure: Called when a write fails. No later write succeeds in this process.
+    package init(
+        dataDirectory: String, options: StoreOptions = StoreOptions(),
+        onFailure: @escaping @Sendable (StoreError) -> Void = { _ in }
+    ) throws(StoreError) {
+        var options = options
+        // Tables are compressed, and hold only the last version of each record.
+        options.logBytesLeftMax = 1 << 20
+        database = try RocksDBStore(path: Self.path(in: dataDirectory), options: options)
+        if try database.value(.meta, Self.markKey) == nil {
+            var batch = StoreBatch()
+            batch.put(.meta, Self.markKey, [1])
+            try database.write(batch, durably: true)
+        }
+        // A number goes in one batch with its run's rows, so that of a dropped run is safe to use again.
+        var lastNumber: UInt64 = 0
+        try database.scanMeta("number") { _, value in
+            let prefix = unsafe value.withUnsafeBytes { unsafe KeyPrefix(bytes: Array($0)) }
+            lastNumber = max(lastNumber, prefix?.number ?? 0)
+            return true
+        }
+        let hasFailed = Atomic(false)
+        let reportOnce: @Sendable (StoreError) -> Void = { error in
+            if !hasFailed.exchange(true, ordering: .relaxed) { onFailure(error) }
+        }
+        self.onFailure = reportOnce
+        let committer = GroupCommitter(database, onFailure: reportOnce)
+        state = Mutex(State(lastNumber: lastNumber, committers: [committer]))
+        writer = StoreWriter(owning: committer)
+        reclaimer = SpaceReclaimer(database)
+    }
+
+    /// Opens the store at `path` as it is now, also beside a running node.
+    package convenience init(reading path: String) throws(StoreError) {
+        self.init(reader: try RocksDBStore.openReadOnly(path: path))
+    }
+
+    init(reader: RocksDBStore) {
+        (database, writer, reclaimer) = (reader, nil, nil)
+        onFailure = { _ in }
+        state = Mutex(State(lastNumber: 0))
+    }
+
+    /// Writes what was submitted. The database closes once no view of a run is open.
+    package func close() async {
+        for committer in state.withLock({ $0.committers.dropFirst() }) {
+            await StoreWriter(owning: committer).stop()
+        }
+        await writer?.stop()
+        await reclaimer?.stop()
+        release()
+    }
+
+    package var rows: any Store { database }
+
+    package func numberKey(_ id: String) -> [UInt8] { Self.numberKey(id) }
+
+    package func committer(_ thread: Int) -> GroupCommitter? {
+        guard writer != nil else { return nil }
+        return state.withLock { state in
+            while state.committers.count <= thread {
+                state.committers.append(GroupCommitter(database, onFailure: onFailure))
+            }
+            return state.committers[thread]
+        }
+    }
+
+    package func release() {
+        let isLast = state.withLock { state in
+            state.references -= 1
+            return state.references == 0
+        }
+        if isLast { database.close() }
+    }
+
+    // MARK: Runs
+
+    /// Returns a view of a run's rows; nil if the run has never started and `creates` is false.
+    func open(_ run: RunDirectory, creates: Bool) throws(StoreError) -> RunStore? {
+        try state.withLock { state throws(StoreError) in
+            guard state.references > 0 else { throw .closed(path: database.path) }
+            state.references += 1
+        }
+        var view: RunStore?
+        defer { if view == nil { release() } }
+        if let prefix = try prefix(of: run.id) {
+            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: false)
+        } else if creates {
+            let prefix = try assignPrefix(to: run.id)
+            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: true)
+        }
+        return view
+    }
+
+    func prefix(of id: String) throws(StoreError) -> KeyPrefix? {
+        guard let row = try database.value(.meta, Self.numberKey(id)) else { return nil }
+        guard let prefix = KeyPrefix(bytes: row) else {
+            throw .corrupt(path: database.path, reason: "run \(id) has an invalid number")
+        }
+        return prefix
+    }
+
+    private func assignPrefix(to id: String) throws(StoreError) -> KeyPrefix {
+        let number = state.withLock { state in
+            state.lastNumber += 1
+            return state.lastNumber
+        }
+        guard let prefix = KeyPrefix(number: number) else {
+            throw .corrupt(path: database.path, reason: "the run numbers are used up")
+        }
+        // The run's first commit follows this one, and fails if it does.
+        submit {
+            $0.put(.meta, Self.numberKey(id), prefix.bytes)
+        } then: { _ in
+        }
+        return prefix
+    }
+
+    /// Submits changes to the store's own rows, which are always synced.
+    func submit(_ apply: @escaping StoreWriter.Apply, then: @escaping StoreWriter.Then) {
+        guard let writer else {
+            return then(.readOnly(path: database.path, reason: "it was opened read-only"))
+        }
+        writer.submit(apply, then: then)
+    }
+
+    /// As `submit`, and waits for the outcome.
+    func commit(_ apply: @escaping StoreWriter.Apply) async throws(StoreError) {
+        let error = await withCheckedContinuation { continuation in
+            submit(apply) { continuation.resume(returning: $0) }
+        }
+        if let error { throw error }
+    }
+
+    /// Deletes a run's rows and its number, but not its record. No view of the run may be writing.
+    func deleteRows(of id: String, _ batch: inout StoreBatch) throws(StoreError) {
+        guard let prefix = try prefix(of: id) else { return }
+        batch.delete(.meta, Self.numberKey(id))
+        try database.deleteRows(under: prefix, &batch)
+    }
+
+    /// The records of all runs, by run id.
+    func records() throws(StoreError) -> [String: [UInt8]] {
+        var records: [String: [UInt8]] = [:]
+        try database.scanMeta("record") { key, value in
+            let id = String(decoding: key.dropFirst("record/".count), as: UTF8.self)
+            records[id] = unsafe value.withUnsafeBytes { unsafe Array($0) }
+            return true
+        }
+        return records
+    }
+}

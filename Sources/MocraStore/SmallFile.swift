@@ -1,0 +1,86 @@
+// Files of a few kilobytes that are read and written as a whole: zone files, states, secrets.
+// Must not know what they say.
+
+import Glibc
+
+/// A small file, by its path.
+package enum SmallFile {
+    /// What the system says when it refuses.
+    package struct Failure: Error, Equatable {
+        package let code: Int32
+
+        package init(code: Int32) {
+            self.code = code
+        }
+
+        package var reason: String { unsafe String(cString: strerror(code)) }
+    }
+
+    /// Larger ones are taken for something else.
+    static let bytesMax = 4 << 20
+
+    package static func read(_ path: String) throws(Failure) -> [UInt8] {
+        guard !path.utf8.contains(0) else { throw Failure(code: EINVAL) }
+        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw Failure(code: errno) }
+        defer { close(descriptor) }
+        var bytes: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 1 << 14)
+        while true {
+            let count = unsafe Glibc.read(descriptor, &buffer, buffer.count)
+            if count < 0, errno == EINTR { continue }
+            guard count >= 0 else { throw Failure(code: errno) }
+            if count == 0 { return bytes }
+            guard bytes.count + count <= bytesMax else { throw Failure(code: EFBIG) }
+            bytes += buffer[..<count]
+        }
+    }
+
+    /// Puts new content in the place of the old at once; if `durably`, the disk has it on return. Readable
+    /// by the owner alone.
+    package static func replace(_ path: String, _ bytes: [UInt8], durably: Bool = true) throws(Failure) {
+        let temporary = path + ".new"
+        let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw Failure(code: errno) }
+        do throws(Failure) {
+            try write(bytes, to: descriptor, durably: durably)
+        } catch {
+            close(descriptor)
+            unsafe unlink(temporary)
+            throw error
+        }
+        guard close(descriptor) == 0, unsafe rename(temporary, path) == 0 else { throw Failure(code: errno) }
+        guard durably else { return }
+        // The name has to survive a power cut as well.
+        try syncDirectory(FilePaths.folder(of: path))
+    }
+
+    /// Makes the names in a directory durable.
+    package static func syncDirectory(_ folder: String) throws(Failure) {
+        let parent = unsafe open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard parent >= 0 else { throw Failure(code: errno) }
+        defer { close(parent) }
+        guard fsync(parent) == 0 else { throw Failure(code: errno) }
+    }
+
+    /// Adds to a file, which is made where there is none; on return the disk has it.
+    package static func append(_ bytes: [UInt8], to path: String) throws(Failure) {
+        let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw Failure(code: errno) }
+        defer { close(descriptor) }
+        try write(bytes, to: descriptor, durably: true)
+    }
+
+    private static func write(_ bytes: [UInt8], to descriptor: Int32, durably: Bool) throws(Failure) {
+        var written = 0
+        while written < bytes.count {
+            let count = unsafe bytes[written...].withUnsafeBytes {
+                unsafe Glibc.write(descriptor, $0.baseAddress, $0.count)
+            }
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { throw Failure(code: count < 0 ? errno : EIO) }
+            written += count
+        }
+        guard !durably || fsync(descriptor) == 0 else { throw Failure(code: errno) }
+    }
+}

@@ -1,0 +1,187 @@
+// Changes to a store that happen together or not at all, as plain bytes until they are written.
+// Must not know which store they go to.
+
+/// Puts and deletes, applied in order and atomically by `Store.write`.
+///
+/// Shape: one run of bytes, so that a batch that is kept and emptied allocates nothing.
+package struct StoreBatch: Sendable {
+    /// One change.
+    package enum Kind: UInt8, Sendable {
+        case put
+        case delete
+        /// All keys from the first one up to, but without, the second one.
+        case deleteRange
+    }
+
+    /// Where a batch was, to go back to.
+    package struct Mark: Sendable, Equatable {
+        fileprivate var bytes: Int
+        fileprivate var count: Int
+    }
+
+    /// Per change a header, the key, the value. The header, low bytes first:
+    ///
+    ///     | kind, 1 byte | table, 1 byte | length of the key's prefix, 1 byte | 0, 1 byte |
+    ///     | length of key with prefix, 4 bytes | length of value, 4 bytes |
+    private var bytes: [UInt8] = []
+    /// How many changes there are.
+    package private(set) var count = 0
+    /// Changes whenever the batch is emptied, which its writer does after writing it.
+    package private(set) var generation: UInt64 = 0
+    /// The tables that were changed since `beginChanges`, as bits of `StoreTable.mask`.
+    private(set) var changedTables: UInt32 = 0
+    private var keyPrefix: KeyPrefix?
+
+    private static let headerBytes = 12
+    private static let tables = StoreTable.allCases
+
+    package init() {}
+
+    package var isEmpty: Bool { count == 0 }
+
+    /// What the batch takes in memory, and about what it adds to the log. Units: bytes.
+    package var byteCount: Int { bytes.count }
+
+    /// Puts `prefix` before the keys of the changes that follow.
+    package mutating func beginChanges(under prefix: KeyPrefix?) {
+        keyPrefix = prefix
+        changedTables = 0
+    }
+
+    /// Adds the changes of another batch.
+    package mutating func append(contentsOf other: StoreBatch) {
+        other.forEach { kind, table, key, value in append(kind, table, key, value) }
+    }
+
+    /// Sets the value under `key`.
+    package mutating func put(_ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan) {
+        append(.put, table, key, value)
+    }
+
+    /// As with spans.
+    package mutating func put(_ table: StoreTable, _ key: [UInt8], _ value: [UInt8]) {
+        unsafe append(.put, table, key.span.bytes, value.span.bytes)
+    }
+
+    /// Removes `key`; no error when it is not there.
+    package mutating func delete(_ table: StoreTable, _ key: borrowing RawSpan) {
+        append(.delete, table, key, RawSpan())
+    }
+
+    /// As with a span.
+    package mutating func delete(_ table: StoreTable, _ key: [UInt8]) {
+        unsafe append(.delete, table, key.span.bytes, RawSpan())
+    }
+
+    /// Removes all keys from `lower` up to, but without, `upper`.
+    package mutating func deleteRange(_ table: StoreTable, from lower: [UInt8], below upper: [UInt8]) {
+        unsafe append(.deleteRange, table, lower.span.bytes, upper.span.bytes)
+    }
+
+    /// Where the batch is now.
+    package var mark: Mark { Mark(bytes: bytes.count, count: count) }
+
+    /// Drops what came after `mark`.
+    package mutating func rewind(to mark: Mark) {
+        precondition(mark.bytes <= bytes.count && mark.count <= count, "a mark of another batch")
+        bytes.removeLast(bytes.count - mark.bytes)
+        count = mark.count
+    }
+
+    package mutating func removeAll() {
+        bytes.removeAll(keepingCapacity: true)
+        count = 0
+        generation &+= 1
+    }
+
+    /// Visits the changes in order. Of a range the key is its lower end, the value its upper one.
+    package func forEach<E: Error>(
+        _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
+    ) throws(E) {
+        var offset = 0
+        while offset < bytes.count { offset = try change(at: offset, visit) }
+    }
+
+    /// As `forEach`, by table and then about by key; the changes of one key stay in order. A store that keeps
+    /// its keys sorted finds each place beside the one before it.
+    ///
+    /// - Parameter places: Memory for the order, kept from batch to batch.
+    func forEachByKey<E: Error>(
+        _ places: inout [UInt128], _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
+    ) throws(E) {
+        places.removeAll(keepingCapacity: true)
+        var tablesWithRanges: UInt32 = 0
+        var offset = 0
+        while offset < bytes.count {
+            let (start, prefixBytes) = (offset, Int(bytes[offset + 2]))
+            offset = change(at: offset) { kind, table, key, _ in
+                if kind == .deleteRange { tablesWithRanges |= table.mask }
+                // Table, the last two bytes of the prefix, eight bytes of the key, the offset in the batch.
+                let run = prefixBytes == 0 ? 0 : Self.prefix(key) >> 16 & 0xffff
+                let head = Self.prefix(key.extracting(droppingFirst: prefixBytes))
+                places.append(
+                    UInt128(table.index) << 120 | UInt128(run) << 104 | UInt128(head) << 40 | UInt128(start))
+            }
+        }
+        // What a range removes depends on what is before it, so its table keeps the order of the batch.
+        if tablesWithRanges != 0 {
+            for index in places.indices where tablesWithRanges >> UInt32(places[index] >> 120) & 1 == 1 {
+                places[index] &= 0xff << 120 | (1 << 40 - 1)
+            }
+        }
+        places.sort()
+        for place in places {
+            _ = try change(at: Int(truncatingIfNeeded: place & (1 << 40 - 1)), visit)
+        }
+    }
+
+    private static func prefix(_ key: RawSpan) -> UInt64 {
+        if key.byteCount >= 8 {
+            return unsafe UInt64(bigEndian: key.unsafeLoadUnaligned(as: UInt64.self))
+        }
+        var prefix: UInt64 = 0
+        for index in 0..<key.byteCount {
+            prefix |= UInt64(unsafe key.unsafeLoad(fromByteOffset: index, as: UInt8.self)) << (56 - 8 * index)
+        }
+        return prefix
+    }
+
+    /// Visits the change at `start`, and says where the next one begins.
+    private func change<E: Error>(
+        at start: Int, _ visit: (Kind, StoreTable, RawSpan, RawSpan) throws(E) -> Void
+    ) throws(E) -> Int {
+        let all = unsafe bytes.span.bytes
+        let first = unsafe all.unsafeLoadUnaligned(fromByteOffset: start, as: UInt64.self)
+        let valueBytes = Int(unsafe all.unsafeLoadUnaligned(fromByteOffset: start + 8, as: UInt32.self))
+        let keyStart = start + Self.headerBytes
+        let keyEnd = keyStart + Int(first >> 32)
+        guard let kind = Kind(rawValue: UInt8(truncatingIfNeeded: first)) else {
+            preconditionFailure("a torn batch")
+        }
+        try visit(
+            kind, Self.tables[Int(first >> 8 & 0xff)], all.extracting(keyStart..<keyEnd),
+            all.extracting(keyEnd..<keyEnd + valueBytes))
+        return keyEnd + valueBytes
+    }
+
+    private mutating func append(
+        _ kind: Kind, _ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan
+    ) {
+        let prefixBytes = keyPrefix == nil ? 0 : KeyPrefix.byteCount
+        guard let keyBytes = UInt32(exactly: prefixBytes + key.byteCount),
+            let valueBytes = UInt32(exactly: value.byteCount + (kind == .deleteRange ? prefixBytes : 0))
+        else { preconditionFailure("keys and values must be under 4 GiB") }
+        // One call for the whole header: byte by byte it cost more than key and value together.
+        let first = UInt64(kind.rawValue) | UInt64(table.index) << 8 | UInt64(prefixBytes) << 16
+        let header = (first | UInt64(keyBytes) << 32, valueBytes)
+        unsafe withUnsafeBytes(of: header) { header in
+            unsafe bytes.append(contentsOf: header.prefix(Self.headerBytes))
+        }
+        keyPrefix?.append(to: &bytes)
+        unsafe key.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        if kind == .deleteRange { keyPrefix?.append(to: &bytes) }
+        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        changedTables |= table.mask
+        count += 1
+    }
+}

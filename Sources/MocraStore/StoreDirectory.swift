@@ -1,0 +1,173 @@
+// The directory of a store as the file system shows it: whose it is, who holds it, how much it takes.
+// Must not open the database.
+
+import Glibc
+
+/// A store's directory.
+package struct StoreDirectory {
+    /// What a directory is to a store.
+    package enum Content: Equatable {
+        /// Empty, or left by a process that died while it made a store here: nothing was accepted yet.
+        case fresh
+        /// A store.
+        case store
+    }
+
+    package let path: String
+
+    package init(_ path: String) throws(StoreError) {
+        guard !path.isEmpty, !path.utf8.contains(0) else {
+            throw .io(path: path, reason: "invalid directory path")
+        }
+        self.path = path
+    }
+
+    /// Makes the directory, and those above it, where they are missing.
+    package func make() throws(StoreError) {
+        if let reason = FilePaths.refusal(of: path) { throw .io(path: Redaction.text(path), reason: reason) }
+        var missing: [String] = []
+        var above = path
+        var status = stat()
+        while unsafe stat(above, &status) != 0 {
+            guard errno == ENOENT else { throw failure(errno, "cannot be accessed") }
+            missing.append(above)
+            above = Self.parent(of: above)
+        }
+        guard status.st_mode & S_IFMT == S_IFDIR else {
+            throw .io(path: above, reason: "is a file, not a directory: choose another path")
+        }
+        for directory in missing.reversed() {
+            guard unsafe mkdir(directory, 0o755) == 0 || errno == EEXIST else {
+                throw failure(errno, "cannot be created")
+            }
+            // The entry in the parent has to survive a power cut as well as what is written below it.
+            let parent = unsafe open(Self.parent(of: directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+            guard parent >= 0 else { throw failure(errno, "cannot be created") }
+            defer { close(parent) }
+            guard fsync(parent) == 0 else { throw failure(errno, "cannot be created") }
+        }
+    }
+
+    /// Takes the directory for this process, for as long as the descriptor is open.
+    ///
+    /// A lock on the directory itself leaves no file behind, ends with the process however that ends, and
+    /// holds against a second opening in this process too. RocksDB's own lock would come too late: the
+    /// directory is read before RocksDB opens it. Where a file system knows no such lock, RocksDB's is left.
+    package func lock() throws(StoreError) -> Int32 {
+        let descriptor = unsafe open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw failure(errno, "cannot be opened") }
+        var result: Int32
+        repeat { result = flock(descriptor, LOCK_EX | LOCK_NB) } while result != 0 && errno == EINTR
+        if result != 0, errno == EWOULDBLOCK {
+            close(descriptor)
+            throw .locked(path: path)
+        }
+        return descriptor
+    }
+
+    /// Gives the directory back. Not by the close alone: a child process that is just being started has the
+    /// descriptor too, and would keep the lock until it becomes another program.
+    package static func unlock(_ descriptor: Int32) {
+        _ = flock(descriptor, LOCK_UN)
+        Glibc.close(descriptor)
+    }
+
+    /// Whether some process has the directory open for writing.
+    func isLocked() throws(StoreError) -> Bool {
+        let descriptor = unsafe open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw failure(errno, "cannot be opened") }
+        defer { close(descriptor) }
+        return flock(descriptor, LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK
+    }
+
+    /// Refuses what this process may not write, before RocksDB says so in its own words.
+    func checkWritable() throws(StoreError) {
+        guard unsafe access(path, R_OK | W_OK | X_OK) == 0 else { throw failure(errno, "cannot be written") }
+    }
+
+    /// What the directory is.
+    ///
+    /// Errors: one with other files in it, or a store without the file that leads to all others.
+    package func content() throws(StoreError) -> Content {
+        let names = try names().filter { $0 != "lost+found" }
+        if names.contains("CURRENT") { return .store }
+        if names.allSatisfy(Self.isOfCreation) { return .fresh }
+        let others = names.filter { !Self.isOfStore($0) }.sorted()
+        guard others.isEmpty || names.contains(where: { Self.isNumbered($0, ".sst") }) else {
+            let shown = others.prefix(3).joined(separator: ", ") + (others.count > 3 ? ", …" : "")
+            throw .foreign(path: path, reason: "it contains other files: \(shown)")
+        }
+        throw .corrupt(path: path, reason: "the file CURRENT is missing")
+    }
+
+    /// The logs that a start reads: RocksDB's own journal of its files, and the write-ahead log.
+    func logs() throws(StoreError) -> [String] {
+        try names().filter { $0.hasPrefix("MANIFEST-") || Self.isNumbered($0, ".log") }.sorted()
+    }
+
+    /// What the files take on the disk. Units: bytes. Files that go meanwhile count as nothing.
+    func bytesOnDisk() throws(StoreError) -> Int {
+        try sum(over: names()) { Int($0.st_blocks) * 512 }
+    }
+
+    /// The length of the files, without the space that is preallocated for the write-ahead log.
+    func fileBytes() throws(StoreError) -> Int { try sum(over: names()) { Int($0.st_size) } }
+
+    func hasTableFiles() throws(StoreError) -> Bool { try names().contains { Self.isNumbered($0, ".sst") } }
+
+    /// What is in the write-ahead log, which a start reads back. Units: bytes. The disk has more set aside.
+    func logBytes() throws(StoreError) -> Int {
+        try sum(over: names().filter { Self.isNumbered($0, ".log") }) { Int($0.st_size) }
+    }
+
+    private func sum(over names: [String], _ size: (stat) -> Int) -> Int {
+        names.reduce(0) { sum, name in
+            var status = stat()
+            return unsafe stat(path + "/" + name, &status) == 0 ? sum + size(status) : sum
+        }
+    }
+
+    package func names() throws(StoreError) -> [String] {
+        guard let directory = unsafe opendir(path) else { throw failure(errno, "cannot be read") }
+        defer { unsafe closedir(directory) }
+        var names: [String] = []
+        errno = 0
+        while let entry = unsafe readdir(directory) {
+            let name = unsafe withUnsafePointer(to: &entry.pointee.d_name) { name in
+                unsafe name.withMemoryRebound(to: CChar.self, capacity: 256) {
+                    unsafe String(cString: $0)
+                }
+            }
+            if name != ".", name != ".." { names.append(name) }
+            errno = 0
+        }
+        guard errno == 0 else { throw failure(errno, "cannot be read") }
+        return names
+    }
+
+    private func failure(_ number: Int32, _ what: String) -> StoreError {
+        StoreError(errno: number, path: path, what: what)
+    }
+
+    /// Whether RocksDB makes a file of this name before a new database has its file CURRENT.
+    private static func isOfCreation(_ name: String) -> Bool {
+        ["LOCK", "LOG", "IDENTITY", "MANIFEST-000001"].contains(name) || name.hasPrefix("LOG.old.")
+            || name.hasSuffix(".dbtmp")
+    }
+
+    private static func isOfStore(_ name: String) -> Bool {
+        isOfCreation(name) || ["MANIFEST-", "OPTIONS-"].contains { name.hasPrefix($0) }
+            || isNumbered(name, ".log") || isNumbered(name, ".sst")
+    }
+
+    private static func isNumbered(_ name: String, _ suffix: String) -> Bool {
+        name.hasSuffix(suffix) && name.dropLast(suffix.count).allSatisfy { "0"..."9" ~= $0 }
+    }
+
+    private static func parent(of path: String) -> String {
+        var bytes = Array(path.utf8)
+        while bytes.count > 1, bytes.last == UInt8(ascii: "/") { bytes.removeLast() }
+        guard let slash = bytes.lastIndex(of: UInt8(ascii: "/")) else { return "." }
+        return slash == 0 ? "/" : String(decoding: bytes[..<slash], as: UTF8.self)
+    }
+}

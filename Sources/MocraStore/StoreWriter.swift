@@ -1,0 +1,118 @@
+import Synchronization
+
+/// Submits changes to a store's group commit. In a `SharedStore`, the writers of all runs with the same
+/// thread number use one thread and share its batches; any other writer has a thread of its own.
+///
+/// Isolation: any thread submits. `apply`, `then` and `perform` run on the writer's thread, one at a time, in
+/// order of submission; what they alone touch needs no lock. They must not wait for another submission.
+/// Ownership: the store stays the caller's, and open until `stop` has returned.
+/// Shape: submissions wait in memory; the caller bounds how many are in flight.
+package final class StoreWriter: Sendable {
+    /// Adds changes to the batch that gathers.
+    package typealias Apply = @Sendable (inout StoreBatch) throws(StoreError) -> Void
+    /// Receives nil, or the error that kept the changes from the disk.
+    package typealias Then = @Sendable (StoreError?) -> Void
+
+    private let committer: GroupCommitter
+    private let client: CommitClient
+    private let ownsCommitter: Bool
+    private let isStopped = Atomic<Bool>(false)
+
+    /// - Parameters:
+    ///   - batchBytesMax: a batch that is as large is written before more is added to it. Units: bytes.
+    ///   - diskGuard: checks the disk after a write, if its interval has passed.
+    ///   - thread: which of a shared store's threads it uses.
+    package init(
+        _ store: any Store, syncMode: StoreSyncMode, batchBytesMax: Int = 4 << 20,
+        diskGuard: DiskGuard? = nil, thread: Int = 0
+    ) {
+        let run = store as? RunStore
+        let shared = run?.committer(thread)
+        committer = shared ?? GroupCommitter(store, batchBytesMax: batchBytesMax)
+        ownsCommitter = shared == nil
+        client = CommitClient(
+            isDurable: syncMode == .fsync, run: ownsCommitter ? nil : run, diskGuard: diskGuard)
+    }
+
+    /// The owner of one of a shared store's threads. Stopping it stops all writers that use the thread.
+    package init(owning committer: GroupCommitter) {
+        self.committer = committer
+        ownsCommitter = true
+        client = CommitClient(isDurable: true, run: nil, diskGuard: nil)
+    }
+
+    /// Hands changes over. Any thread; never waits.
+    ///
+    /// `apply` adds to the batch that gathers; when it throws, what it added is taken back and `then` gets
+    /// the error. `then` is called once the batch is on the disk (fsync) or written (async), or failed. After
+    /// a failed write everything fails with the same error, and `apply` is not called any more; what the
+    /// failed batch left on the disk shows after the next start. After `stop` the error is `.closed`, and
+    /// `then` may be called on the caller's thread.
+    package func submit(_ apply: @escaping Apply, then: @escaping Then) {
+        if !push(.submission(apply, then)) { then(.closed(path: committer.path)) }
+    }
+
+    /// Lets the thread pause briefly after its next write, so that the batch after that serves more
+    /// submissions with its one sync.
+    package func allowGathering() { committer.mayGather.store(true, ordering: .relaxed) }
+
+    /// As `submit`, and waits for the outcome.
+    package func commit(_ apply: @escaping Apply) async throws(StoreError) {
+        let error = await unsafe withUnsafeContinuation { continuation in
+            submit(apply) { unsafe continuation.resume(returning: $0) }
+        }
+        if let error { throw error }
+    }
+
+    /// Runs a closure once this writer's earlier submissions are written, and before its later ones are
+    /// applied. Returns false, without running it, after `stop`.
+    ///
+    /// Reads that need no more than what is stored by now can be done from any thread, without this.
+    @discardableResult
+    package func perform(_ body: @escaping @Sendable () -> Void) -> Bool {
+        push(.body(body))
+    }
+
+    /// Writes what was submitted before and refuses what comes later.
+    ///
+    /// In async mode, a writer with its own thread then syncs. A run in a shared store leaves that to the
+    /// commit of its final record.
+    package func stop() async {
+        await unsafe withUnsafeContinuation { (continuation: UnsafeContinuation<Void, Never>) in
+            let resume: @Sendable () -> Void = { unsafe continuation.resume() }
+            let job = GroupCommitter.Job(client: client, work: ownsCommitter ? .end(resume) : .leave(resume))
+            if !committer.push(job) { resume() }
+        }
+        isStopped.store(true, ordering: .relaxed)
+    }
+
+    /// What was written so far. From any thread.
+    package var statistics: StoreWriterStatistics { client.statistics.withLock { $0 } }
+
+    private func push(_ work: GroupCommitter.Work) -> Bool {
+        !isStopped.load(ordering: .relaxed) && committer.push(GroupCommitter.Job(client: client, work: work))
+    }
+}
+
+/// What a writer did since its start. A batch that several writers share counts for the first of them.
+package struct StoreWriterStatistics: Sendable, Equatable {
+    /// Submissions that were taken, whatever became of them.
+    package var submissions = 0
+    /// Submissions that ended with an error.
+    package var failures = 0
+    /// Batches.
+    package var writes = 0
+    /// Batches that were synced.
+    package var syncs = 0
+    /// Bytes of all batches.
+    package var bytes = 0
+    /// The largest batch. Units: bytes.
+    package var largestBatchBytes = 0
+    /// The most submissions in one batch.
+    package var largestBatchSubmissions = 0
+    /// Time spent in writes, syncs included.
+    package var writeNanoseconds: UInt64 = 0
+    package var writeTimes = DurationHistogram()
+
+    package init() {}
+}

@@ -1,0 +1,20 @@
+// A task that waits for one value.
+// Must not know what for.
+
+/// Resumed exactly once, from any thread; what is dropped without it hangs its task for ever.
+@usableFromInline @safe package struct Awaiter<Value: Sendable>: Sendable {
+    @usableFromInline let continuation: UnsafeContinuation<Value, Never>
+
+    @inlinable init(continuation: UnsafeContinuation<Value, Never>) {
+        unsafe self.continuation = continuation
+    }
+
+    @inlinable package func resume(_ value: Value) {
+        unsafe continuation.resume(returning: value)
+    }
+
+    /// Suspends the task until the awaiter that `body` is given is resumed.
+    @inlinable package static func wait(_ body: (Awaiter) -> Void) async -> Value {
+        await unsafe withUnsafeContinuation { body(unsafe Awaiter(continuation: $0)) }
+    }
+}

@@ -1,0 +1,48 @@
+import MocraEngine
+import MocraRaft
+import Testing
+
+@testable import MocraCluster
+
+struct CommandVersionTests {
+    private func machine(_ versions: [MemberID: UInt8]) -> ControlMachine {
+        var machine = ControlMachine()
+        for (member, version) in versions {
+            var profile = ControlNode.Profile(name: "n\(member)")
+            profile.commandVersion = version
+            _ = machine.apply(.renew(member: member, profile: profile, acceptsRuns: true, wallClockMs: 0))
+        }
+        return machine
+    }
+
+    @Test func oldestMemberDecides() {
+        var machine = machine([1: 2, 2: 3, 3: 1])
+        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]))
+        _ = machine.apply(.expire(member: 3, renewals: 1))
+        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 3]), "a member that is down counts")
+        #expect(!machine.permits(.raiseVersion(to: 2), members: [1, 2, 4]), "4 has never reported")
+        #expect(!machine.permits(.raiseVersion(to: 2), members: []))
+        #expect(machine.permits(.raiseVersion(to: 2), members: [1, 2]))
+        #expect(!machine.permits(.raiseVersion(to: 3), members: [1, 2]))
+        #expect(machine.permits(.setPaused(scope: "namespace", isPaused: true), members: [1, 2, 3]))
+    }
+
+    @Test func versionNeverGoesDown() {
+        var machine = machine([1: 2, 2: 1])
+        #expect(machine.apply(.raiseVersion(to: 2)) == .done)
+        #expect(machine.apply(.raiseVersion(to: 1)) == .stale)
+        #expect(machine.commandVersion == 2 && machine.commandVersion(understoodBy: [1, 2]) == 2)
+    }
+
+    @Test func snapshotNamesTheVersionThatCanReadIt() throws {
+        var machine = machine([1: 2])
+        let before = ControlCodec.snapshot(machine, CacheMachine())
+        #expect(before[0] == 1 && !String(decoding: before, as: UTF8.self).contains("raisedVersion"))
+        _ = machine.apply(.raiseVersion(to: 2))
+        var after = ControlCodec.snapshot(machine, CacheMachine())
+        #expect(try after[0] == 2 && ControlCodec.state(from: after).0.commandVersion == 2)
+        after[0] = CommandVersion.supported + 1
+        let error = try #require(throws: ClusterError.self) { try ControlCodec.state(from: after) }
+        #expect(error.description.contains("upgrade mocra on this node"))
+    }
+}

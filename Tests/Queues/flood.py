@@ -1,0 +1,52 @@
+"""A node survives a flood of tasks: flood.py PATH_OF_MOCRA [--seconds N] [--rounds N].
+
+The tasks share one idempotency key, so the node does little but receive and acknowledge them. That exposes
+races in the consumer, including those that only an optimized build has.
+"""
+
+import argparse
+import time
+
+from brokers import NATS, NATSClient, task
+from harness import Lab, main, merged, site_module
+
+BACKLOG, BATCH = 300_000, 2_000
+
+
+def publish(client: NATSClient, message: bytes, count: int) -> None:
+    for _ in range(count // BATCH):
+        for _ in range(BATCH):
+            client.send(f"{NATS.name}.task", message)
+        for _ in range(BATCH):
+            assert b'"seq"' in client.receive()
+
+
+def test_flood_of_duplicate_tasks(lab: Lab) -> None:
+    broker, origin = NATS(lab), lab.origin()
+    config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
+    [node] = lab.cluster(1, config).nodes
+    message = task("pages", idempotency_key="flood")
+    node.wait_for_run(node.dispatch("pages", idempotency_key="flood"))
+    published = acknowledged = 0
+    deadline = time.monotonic() + lab.options.seconds
+    with NATSClient(broker.port) as client:
+        stream = client.stream(f"{NATS.name}.task")
+        while time.monotonic() < deadline:
+            assert node.is_running, f"the node exited with {node.process.returncode}"
+            [consumer] = client.request(f"$JS.API.CONSUMER.LIST.{stream}", b"")["consumers"]
+            acknowledged = consumer["ack_floor"]["stream_seq"]
+            count = min(BACKLOG - (published - acknowledged), 10 * BATCH) // BATCH * BATCH
+            publish(client, message, count)
+            published += count
+            if not count:
+                time.sleep(0.2)
+    assert acknowledged > 0 and len(node.runs()) == 1 and len(origin.log) == 1
+    print(f"{acknowledged} of {published} tasks acknowledged")
+    assert node.stop() == 11
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--seconds", type=int, default=120, help="length of a round")
+    parser.add_argument("--rounds", type=int, default=1)
+    main([test_flood_of_duplicate_tasks] * parser.parse_known_args()[0].rounds, parser)
