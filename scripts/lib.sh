@@ -106,8 +106,7 @@ build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}
 # build_optimized_except MODULE,… OPTION…: a release build in which those Swift modules are not optimized,
 # which compiles them in a third of the time.
 # - The Swift runtime is linked statically, so the same binaries can be installed and packaged.
-# - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops. It also
-#   optimizes C++ less, which is only the TOML parser and BoringSSL, whose ciphers are in assembly.
+# - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops.
 build_optimized_except() {
     local module options=(-c release --static-swift-stdlib --toolset "$root/scripts/release-toolset.json")
     for module in ${1//,/ }; do options+=(-Xswiftc "-DUNOPTIMIZED_$module"); done

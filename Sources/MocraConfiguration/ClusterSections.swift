@@ -28,7 +28,7 @@ public struct RaftConfiguration: Sendable, Equatable {
     public var graceMs = 30_000
     /// The number of shards that spread a run over all nodes. With 0, each run executes on one node.
     public var shards: Int = 0
-    /// Keeps the cluster at or below this command version. Nil allows the newest that this build has.
+    /// Stops the cluster from rising above this command version. Nil allows this build's newest.
     public var maxCommandVersion: Int?
 
     public init() {}

@@ -207,6 +207,7 @@ extension EngineConfiguration {
                 + " later. With 0, each run executes on one node."),
         ConfigurationKey(
             "raft.max_command_version", .optionalNumber(\.raft.maxCommandVersion, 1...255, .count),
-            "Keeps the cluster at or below this command version, so that an upgrade can be rolled back."),
+            "Stops the cluster from rising above this command version, so that an upgrade can be rolled back."
+        ),
     ]
 }

@@ -241,10 +241,8 @@ package struct TableReader {
     }
 
     /// The required `type` of an output.
-    ///
-    /// - Parameter others: Accepted types that another reader handles.
-    mutating func type<Choice: RawRepresentable<String> & CaseIterable>(others: [String] = []) -> Choice? {
-        let names = Choice.allCases.map(\.rawValue) + others
+    mutating func type<Choice: RawRepresentable<String> & CaseIterable>() -> Choice? {
+        let names = Choice.allCases.map(\.rawValue)
         let accepted = names.map(\.debugDescription).joined(separator: ", ")
         let given = entries.first { $0.key == "type" }?.value
         guard given == nil || given?.typed == "kafka" else {

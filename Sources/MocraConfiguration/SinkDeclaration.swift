@@ -44,10 +44,10 @@ public struct SinkDeclaration: Sendable, Equatable {
     // MARK: From a file
 
     /// Nil, and faults, for an entry that is wrong.
-    init?(_ value: FileValue, _ path: String, _ faults: FaultList, otherTypes: [String] = []) {
+    init?(_ value: FileValue, _ path: String, _ faults: FaultList) {
         guard var table = TableReader(value, path, faults) else { return nil }
         let before = faults.faults.count
-        let kind: Kind? = table.type(others: otherTypes)
+        let kind: Kind? = table.type()
         self.init(kind ?? .jsonl, path: table.text("path") ?? "")
         isEnabled = table.flag("enabled") ?? true
         rotateBytes = table.bytes(

@@ -67,6 +67,7 @@ public final class JSONLinesFile: Sendable {
             guard !path.utf8.contains(0) else {
                 throw .cannotOpen(path: path, reason: "a path cannot contain a NUL byte")
             }
+            if let reason = FilePaths.refusal(of: path) { throw .cannotOpen(path: path, reason: reason) }
             let flags = O_WRONLY | O_CREAT | O_CLOEXEC | O_APPEND
             repeat { descriptor = unsafe open(path, flags, 0o666) } while descriptor < 0 && errno == EINTR
             guard descriptor >= 0 else { throw .cannotOpen(path: path, reason: Self.reason(errno)) }

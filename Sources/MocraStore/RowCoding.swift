@@ -19,18 +19,18 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
 ///
 /// A number is a LEB128 varint: seven bits a byte, the lowest first, the top bit set on all but the last. A
 /// signed one is folded first (0, -1, 1, -2, …). Texts and bytes stand after their length.
-package struct RowWriter: Sendable {
-    package private(set) var bytes: [UInt8] = []
+@usableFromInline package struct RowWriter: Sendable {
+    @usableFromInline package internal(set) var bytes: [UInt8] = []
 
-    package init(capacity: Int = 0) {
+    @inlinable package init(capacity: Int = 0) {
         bytes.reserveCapacity(capacity)
     }
 
-    package mutating func removeAll() { bytes.removeAll(keepingCapacity: true) }
+    @inlinable package mutating func removeAll() { bytes.removeAll(keepingCapacity: true) }
 
-    package mutating func byte(_ value: UInt8) { bytes.append(value) }
+    @inlinable package mutating func byte(_ value: UInt8) { bytes.append(value) }
 
-    package mutating func number(_ value: UInt64) {
+    @inlinable package mutating func number(_ value: UInt64) {
         var rest = value
         while rest >= 0x80 {
             bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
@@ -39,37 +39,37 @@ package struct RowWriter: Sendable {
         bytes.append(UInt8(rest))
     }
 
-    package mutating func number(_ value: Int) {
+    @inlinable package mutating func number(_ value: Int) {
         precondition(value >= 0, "a count below nought")
         number(UInt64(value))
     }
 
-    package mutating func signed(_ value: Int64) {
+    @inlinable package mutating func signed(_ value: Int64) {
         number(UInt64(bitPattern: (value << 1) ^ (value >> 63)))
     }
 
-    package mutating func blob(_ value: [UInt8]) {
+    @inlinable package mutating func blob(_ value: [UInt8]) {
         number(value.count)
         bytes += value
     }
 
     /// Bytes without their length.
-    package mutating func append(_ value: RawSpan) {
+    @inlinable package mutating func append(_ value: RawSpan) {
         unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
     }
 
-    package mutating func text(_ value: some StringProtocol) {
+    @inlinable package mutating func text(_ value: some StringProtocol) {
         number(value.utf8.count)
         bytes += value.utf8
     }
 
     /// Eight bytes, the highest first: as part of a key it sorts by its value.
-    package mutating func sortable(_ value: UInt64) {
+    @inlinable package mutating func sortable(_ value: UInt64) {
         unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 
     /// Four bytes, the highest first.
-    package mutating func sortable(_ value: UInt32) {
+    @inlinable package mutating func sortable(_ value: UInt32) {
         unsafe withUnsafeBytes(of: value.bigEndian) { unsafe bytes.append(contentsOf: $0) }
     }
 }

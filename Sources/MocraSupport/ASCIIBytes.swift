@@ -2,26 +2,26 @@
 // Must not know what the bytes mean.
 
 /// Predicates and folding of single ASCII bytes.
-package enum ASCII {
+@usableFromInline package enum ASCII {
     /// Tab, line feed, form feed, carriage return, space (Infra Standard, "ASCII whitespace").
-    @inline(__always)
+    @inlinable @inline(__always)
     package static func isWhitespace(_ byte: UInt8) -> Bool {
         byte == 0x20 || byte == 0x0A || byte == 0x09 || byte == 0x0D || byte == 0x0C
     }
 
-    @inline(__always)
+    @inlinable @inline(__always)
     package static func isLetter(_ byte: UInt8) -> Bool { (byte | 0x20) &- 0x61 < 26 }
 
-    @inline(__always)
+    @inlinable @inline(__always)
     package static func isDigit(_ byte: UInt8) -> Bool { byte &- 0x30 < 10 }
 
-    @inline(__always)
+    @inlinable @inline(__always)
     package static func lowercased(_ byte: UInt8) -> UInt8 { byte &- 0x41 < 26 ? byte | 0x20 : byte }
 }
 
 extension Span<UInt8> {
     /// True when the bytes from `start` begin with `pattern`, which is lower-case ASCII, letter case ignored.
-    package func hasPrefix(ignoringCase pattern: StaticString, at start: Int = 0) -> Bool {
+    @inlinable package func hasPrefix(ignoringCase pattern: StaticString, at start: Int = 0) -> Bool {
         let length = pattern.utf8CodeUnitCount
         guard start >= 0, count - start >= length else { return false }
         for index in 0..<length {
@@ -32,19 +32,19 @@ extension Span<UInt8> {
     }
 
     /// True when the bytes are `pattern`, which is lower-case ASCII, letter case ignored.
-    package func equals(ignoringCase pattern: StaticString) -> Bool {
+    @inlinable package func equals(ignoringCase pattern: StaticString) -> Bool {
         count == pattern.utf8CodeUnitCount && hasPrefix(ignoringCase: pattern)
     }
 
     /// True when `pattern`, which is lower-case ASCII, stands somewhere in the bytes, letter case ignored.
     /// Complexity: O(length × pattern).
-    package func contains(ignoringCase pattern: StaticString) -> Bool {
+    @inlinable package func contains(ignoringCase pattern: StaticString) -> Bool {
         indices.contains { hasPrefix(ignoringCase: pattern, at: $0) }
     }
 
     /// True when one of the words between ASCII white space is `token`, which is lower-case ASCII, letter
     /// case ignored.
-    package func containsToken(_ token: StaticString) -> Bool {
+    @inlinable package func containsToken(_ token: StaticString) -> Bool {
         var start = 0
         while start < count {
             if ASCII.isWhitespace(self[start]) {
@@ -62,7 +62,7 @@ extension Span<UInt8> {
     }
 
     /// The first position from `start` whose byte is not ASCII white space; `count` when there is none.
-    package func skippingWhitespace(from start: Int) -> Int {
+    @inlinable package func skippingWhitespace(from start: Int) -> Int {
         var position = start
         while position < count, ASCII.isWhitespace(self[position]) { position += 1 }
         return position

@@ -41,6 +41,7 @@ struct DiagnosticsCommand: AsyncParsableCommand {
         ]
 
         func validate() throws {
+            try LocalPath.check(["<file>": file])
             guard file.hasSuffix(".tar.zst") else {
                 throw ValidationError("\(file.debugDescription): accepted: NAME.tar.zst")
             }

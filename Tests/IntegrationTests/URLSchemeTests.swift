@@ -13,6 +13,7 @@ struct URLSchemeTests {
         "backup stream --data-dir . --destination s3://bucket/x",
         "backup snapshot --data-dir . --output s3://bucket/x.tar.zst",
         "restore backup.tar.zst --data-dir s3://bucket/x",
+        "diagnostics export s3://bucket/x.tar.zst",
         "cluster certs --dir s3://bucket/tls --cluster lab one",
         "config show --set sinks.0.type=csv --set sinks.0.path=s3://bucket/{run}.csv",
     ])

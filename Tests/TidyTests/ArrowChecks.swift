@@ -75,12 +75,16 @@ enum ArrowChecks {
             module: "COpenSSL", within: ["Sources"],
             only: [
                 "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
+                "Sources/MocraCluster/TLS",
             ]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),
         ImportRule(
             module: "NIO*", within: ["Sources"],
-            only: ["Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft"]),
+            only: [
+                "Sources/MocraDemoSite", "Sources/MocraNode", "Sources/MocraCluster/Raft",
+                "Sources/MocraCluster/TLS",
+            ]),
         ImportRule(module: "CRdKafka", within: ["Sources"], only: ["Sources/MocraBrokers/Kafka"]),
         ImportRule(module: "CNats", within: ["Sources"], only: ["Sources/MocraBrokers/NATS"]),
         ImportRule(module: "MocraRaft", within: ["Sources"], only: aboveEngine),

@@ -1,3 +1,4 @@
+package import MocraEngine
 package import MocraRaft
 
 /// The version of everything that members send to each other or store for each other: Raft commands,
@@ -11,6 +12,11 @@ package enum CommandVersion {
     package static let initial: UInt8 = 1
     /// The newest version that this build understands.
     package static let supported: UInt8 = 2
+
+    /// The version that a node with these settings reports.
+    package static func allowed(by raft: RaftConfiguration) -> UInt8 {
+        UInt8(min(raft.maxCommandVersion ?? .max, Int(supported)))
+    }
 }
 
 extension ControlCommand {

@@ -81,9 +81,13 @@ public struct ComponentRegistry: Sendable {
     /// Reads an entry of `[[sinks]]`. Returns nil, and records the reasons, if it is invalid.
     func sink(for entry: SinkEntry) -> ConfiguredSink? {
         if let type = sinkTypes.first(where: { $0.name == entry.typeName }) { return type.read(entry) }
-        // This reports the unknown type, together with the keys that no built-in type has.
-        let others = sinkTypes.map(\.name).filter { SinkDeclaration.Kind(rawValue: $0) == nil }
-        _ = SinkDeclaration(entry.value, entry.path, entry.faults, otherTypes: others)
+        guard var table = TableReader(entry.value, entry.path, entry.faults) else { return nil }
+        let accepted = sinkTypes.map(\.name.debugDescription).joined(separator: ", ")
+        if let type = table.value("type") {
+            table.fault("type", type, "found \(type.found), accepted: \(accepted)")
+        } else {
+            table.fault("type", "missing, accepted: \(accepted)")
+        }
         return nil
     }
 

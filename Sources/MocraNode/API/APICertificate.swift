@@ -1,44 +1,40 @@
-// The API's certificate, which is read again while the API goes on. Must not know routes.
-
+import MocraCluster
 import MocraEngine
 import NIOCore
-import NIOSSL
 import Synchronization
 
+/// The API's certificate, which a reload replaces.
+///
 /// Isolation: any thread.
 final class APICertificate: Sendable {
-    private let current: Mutex<NIOSSLContextConfigurationOverride>
-    private let configuration: TLSConfiguration
+    private let current: Mutex<TLSContext>
+    /// Changing these keys needs a restart.
+    private let trust: TLSContext.Trust?
 
-    /// Nil where the API speaks without TLS.
+    /// Returns nil if the API does not use TLS.
     ///
     /// Errors: `configuration`, for a file that cannot be used, or one without the other.
     init?(_ settings: APIConfiguration) throws(NodeError) {
-        guard let (configuration, override) = try Self.read(settings) else { return nil }
-        self.configuration = configuration
-        current = Mutex(override)
+        trust = settings.tlsClientCA.map { .init(path: $0, requiresCertificate: settings.requireClientCert) }
+        guard let context = try Self.read(settings, trust) else { return nil }
+        current = Mutex(context)
     }
 
-    /// What a listener is given.
-    var listening: TLSConfiguration {
-        var configuration = configuration
-        configuration.sslContextCallback = { [self] _, promise in
-            promise.succeed(current.withLock { $0 })
-        }
-        return configuration
+    func makeHandler() -> TLSHandler {
+        TLSHandler(current.withLock { $0 }, isClient: false, closeTimeout: .seconds(5))
     }
 
-    /// Connections from now on see what the files have now.
+    /// Makes new connections use what the files hold now.
     ///
     /// Errors: as `init`; the API then keeps what it has.
     func read(again settings: APIConfiguration) throws(NodeError) {
-        guard let (_, override) = try Self.read(settings) else { return }
-        current.withLock { $0 = override }
+        guard let context = try Self.read(settings, trust) else { return }
+        current.withLock { $0 = context }
     }
 
     private static func read(
-        _ settings: APIConfiguration
-    ) throws(NodeError) -> (TLSConfiguration, NIOSSLContextConfigurationOverride)? {
+        _ settings: APIConfiguration, _ trust: TLSContext.Trust?
+    ) throws(NodeError) -> TLSContext? {
         guard let certificate = settings.tlsCert, let key = settings.tlsKey else {
             if settings.tlsCert == nil, settings.tlsKey == nil, settings.tlsClientCA == nil { return nil }
             throw .configuration("api.tls_cert and api.tls_key must be set together")
@@ -47,28 +43,20 @@ final class APICertificate: Sendable {
             throw .configuration("api.require_client_cert needs api.tls_client_ca to verify clients")
         }
         do {
-            var override = NIOSSLContextConfigurationOverride()
-            let pem = try [certificate, key].map { Array(try TextFile(path: $0).text.utf8) }
-            let chain = try NIOSSLCertificate.fromPEMBytes(pem[0]).map {
-                NIOSSLCertificateSource.certificate($0)
-            }
-            let source = NIOSSLPrivateKeySource.privateKey(try NIOSSLPrivateKey(bytes: pem[1], format: .pem))
-            override.certificateChain = chain
-            override.privateKey = source
-            var configuration = TLSConfiguration.makeServerConfiguration(
-                certificateChain: chain, privateKey: source)
-            configuration.minimumTLSVersion = .tlsv12
-            configuration.applicationProtocols = ["http/1.1"]
-            if let authorities = settings.tlsClientCA {
-                configuration.trustRoots = .file(authorities)
-                configuration.certificateVerification =
-                    settings.requireClientCert ? .noHostnameVerification : .optionalVerification
-            }
-            // Says now what each handshake would fail with, such as a key of another certificate.
-            _ = try NIOSSLContext(configuration: configuration)
-            return (configuration, override)
+            return try TLSContext(
+                chain: TextFile(path: certificate).text, key: TextFile(path: key).text, trust: trust,
+                minimumVersion: .tls12)
+        } catch TLSContext.Failure.authorities(let reason) {
+            throw .configuration("api.tls_client_ca \(Redaction.path(settings.tlsClientCA ?? "")): \(reason)")
         } catch {
-            throw .configuration("api.tls_cert \(certificate), api.tls_key \(Redaction.path(key)): \(error)")
+            let reason =
+                switch error as? TLSContext.Failure {
+                case .certificate(let reason): "the certificate is not valid (\(reason))"
+                case .key(let reason): "the key is not a valid, unencrypted PEM key (\(reason))"
+                case .mismatch: "the key does not match the certificate"
+                case .authorities, nil: "\(error)"
+                }
+            throw .configuration("api.tls_cert \(certificate), api.tls_key \(Redaction.path(key)): \(reason)")
         }
     }
 }

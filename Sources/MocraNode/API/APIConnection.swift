@@ -3,18 +3,23 @@
 
 import HummingbirdCore
 import Logging
+import MocraCluster
 import NIOCore
 import NIOHTTP1
-import NIOSSL
 
 /// Hummingbird's HTTP/1 channel with an `APIConnection` behind its parser.
 struct APIChannel: ServerChildChannel {
     let base: HTTP1Channel
     let server: APIServer
     let connections: APIConnections
+    let certificate: APICertificate?
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
-        base.setup(channel: channel, logger: logger).flatMapThrowing { value in
+        channel.eventLoop.makeCompletedFuture {
+            if let certificate { try channel.pipeline.syncOperations.addHandler(certificate.makeHandler()) }
+        }.flatMap {
+            base.setup(channel: channel, logger: logger)
+        }.flatMapThrowing { value in
             let pipeline = channel.pipeline.syncOperations
             let parser = try pipeline.handler(type: ByteToMessageHandler<HTTPRequestDecoder>.self)
             try pipeline.addHandler(APIConnection(channel, server, connections), position: .after(parser))
@@ -80,9 +85,9 @@ private final class APIConnection: ChannelDuplexHandler {
         self.connections = connections
     }
 
-    /// Closes the socket itself: TLS would wait for a goodbye that a silent peer never sends.
+    /// Closes the socket itself: TLS would wait for a peer that reads nothing.
     func drop() {
-        let tls = try? channel.pipeline.syncOperations.context(handlerType: NIOSSLServerHandler.self)
+        let tls = try? channel.pipeline.syncOperations.context(handlerType: TLSHandler.self)
         if let tls { tls.close(promise: nil) } else { channel.close(promise: nil) }
     }
 

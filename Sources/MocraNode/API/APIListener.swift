@@ -2,7 +2,6 @@
 
 import Glibc
 import HummingbirdCore
-import HummingbirdTLS
 import Logging
 import MocraEngine
 import NIOCore
@@ -35,21 +34,20 @@ final class APIListener: Sendable {
         // Callers get a quarter of the descriptors at most: stores and fetches need the others.
         let connectionsMax = min(4_096, max(8, Int(getdtablesize()) / 4))
         let connections = APIConnections(max: connectionsMax)
-        let plain = HTTPServerBuilder { responder in
+        let builder = HTTPServerBuilder { responder in
             let base = HTTP1Channel(
                 responder: responder, configuration: .init(idleTimeout: .seconds(Self.idleS)))
-            return APIChannel(base: base, server: server, connections: connections)
+            return APIChannel(base: base, server: server, connections: connections, certificate: certificate)
         }
-        let service = try (certificate.map { try .tls(plain, tlsConfiguration: $0.listening) } ?? plain)
-            .buildServer(
-                configuration: ServerConfiguration(
-                    address: .hostname(bind, port: port), backlog: 1_024,
-                    availableConnectionsDelegate: CountedConnections(
-                        meter: server.meter, max: connectionsMax)),
-                eventLoopGroup: Self.threads, logger: quiet,
-                responder: { request, writer, channel in
-                    try await server.respond(request, writer, channel)
-                }, onServerRunning: { channel in found.yield(channel.localAddress?.port ?? port) })
+        let service = try builder.buildServer(
+            configuration: ServerConfiguration(
+                address: .hostname(bind, port: port), backlog: 1_024,
+                availableConnectionsDelegate: CountedConnections(
+                    meter: server.meter, max: connectionsMax)),
+            eventLoopGroup: Self.threads, logger: quiet,
+            responder: { request, writer, channel in
+                try await server.respond(request, writer, channel)
+            }, onServerRunning: { channel in found.yield(channel.localAddress?.port ?? port) })
         let group = ServiceGroup(configuration: .init(services: [service], logger: quiet))
         // Detached: the shutdown of a group around the node is not this one's, which ends last.
         let running = Task.detached {

@@ -45,7 +45,9 @@ final class ClusterMember: Sendable {
         } catch {
             throw NodeError(error)
         }
-        let duties = LeaderDuties(link.client, schedules, office.log)
+        let duties = LeaderDuties(
+            link.client, schedules, office.log,
+            ownVersion: CommandVersion.allowed(by: office.setup.configuration.raft))
         let started = [
             Self.repeating { [lease] in await lease.renewIfDue(acceptsRuns: await acceptsRuns()) },
             Self.repeating { await duties.perform() },

@@ -91,9 +91,22 @@ struct ClusterReport: Sendable {
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters, commandVersion: commandVersion,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
-                + clocks + unsharded.sorted(),
+                + clocks + unsharded.sorted() + versionWarnings,
             nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
             handovers: shards?.handovers)
+    }
+
+    /// Members that the cluster's command version may have locked out, or whose limit came too late.
+    private var versionWarnings: [String] {
+        let uses = "the cluster uses command version \(commandVersion)"
+        return status.members.sorted { $0.name < $1.name }.compactMap { member in
+            guard let reported = nodes[member.id]?.profile.commandVersion else {
+                guard commandVersion > CommandVersion.initial, !member.isHealthy else { return nil }
+                return "node \(member.name) has never reported, and \(uses): upgrade the node or remove it"
+            }
+            guard reported < commandVersion else { return nil }
+            return "node \(member.name) reports command version \(reported), but \(uses) and cannot go back"
+        }
     }
 
     /// Public, so it names no node or address.

@@ -14,11 +14,13 @@ actor LeaderDuties {
     private let client: ControlClient
     private let schedules: ClusterSchedules
     private let log: Logger
+    private let ownVersion: UInt8
     private var leadership: (term: UInt64, since: LoopInstant)?
     /// The last renewal seen of each live node, on this node's monotonic clock.
     private var seen: [MemberID: (renewals: UInt64, at: LoopInstant)] = [:]
 
-    init(_ client: ControlClient, _ schedules: ClusterSchedules, _ log: Logger) {
+    init(_ client: ControlClient, _ schedules: ClusterSchedules, _ log: Logger, ownVersion: UInt8) {
+        self.ownVersion = ownVersion
         self.client = client
         self.schedules = schedules
         self.log = log
@@ -52,8 +54,8 @@ actor LeaderDuties {
         let (used, understood) = client.replica.read {
             ($0.commandVersion, $0.commandVersion(understoodBy: members))
         }
-        // This node's own report is outdated if it was just rolled back.
-        let version = min(understood, CommandVersion.supported)
+        // This node's report is outdated if it has just restarted with an older build or a limit.
+        let version = min(understood, ownVersion)
         guard version > used, try await client.send(.raiseVersion(to: version)) == .done else { return }
         log.info("all nodes understand command version \(version), and the cluster now uses it")
     }

@@ -71,7 +71,7 @@ extension ControlNode.Profile {
         leaseMs = Int64(configuration.raft.leaseMs)
         graceMs = Int64(configuration.raft.graceMs)
         retentionMs = Int64(configuration.store.runsKeptMs)
-        commandVersion = UInt8(min(configuration.raft.maxCommandVersion ?? .max, Int(commandVersion)))
+        commandVersion = CommandVersion.allowed(by: configuration.raft)
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
         for module in setup.modules {
             var entry = ControlNode.Module(version: module.version)

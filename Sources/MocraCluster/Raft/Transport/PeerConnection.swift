@@ -225,16 +225,14 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        guard state == .handshaking, PeerTLS.isTLSError(error) else {
+        guard state == .handshaking, let failure = error as? TLSError else {
             return close(.unavailable("the connection to \(remoteAddress) failed: \(error)"))
         }
-        // BoringSSL appends its source file and line to each reason.
-        let detail = "\(error)".firstMatch(of: /OPENSSL_internal:(\w+)/).map { String($0.1) } ?? "\(error)"
         let reason =
             "the TLS handshake with \(remoteAddress) failed: check that all nodes use TLS and that"
-            + " raft.tls_ca signed their certificates (\(detail))"
+            + " raft.tls_ca signed their certificates (\(failure))"
         // Port scans and TCP health checks hang up without a handshake.
-        if target != nil || !"\(error)".contains("EOF") { transport.report(reason, of: self) }
+        if target != nil || failure != .closedDuringHandshake { transport.report(reason, of: self) }
         close(.refused(reason))
     }
 }

@@ -1,12 +1,10 @@
-import Glibc
+import MocraEngine
 import NIOCore
-import NIOSSL
 
 /// Mutual TLS between nodes. A certificate must chain to `raft.tls_ca` and have the node's name as a DNS
 /// subject alternative name. Addresses are not checked, so a node can move without a new certificate.
 struct PeerTLS: Sendable {
-    private let context: NIOSSLContext
-    private let expiry: time_t
+    private let context: TLSContext
 
     /// Returns nil if TLS is not configured.
     init?(_ options: RaftOptions) throws(ClusterError) {
@@ -15,73 +13,57 @@ struct PeerTLS: Sendable {
             if options.tlsCert == nil, options.tlsKey == nil, options.tlsCA == nil { return nil }
             throw .configuration("raft.tls_cert, raft.tls_key and raft.tls_ca must be set together")
         }
-        let chain = try Self.load("raft.tls_cert", certificate, NIOSSLCertificate.fromPEMFile)
-        let roots = try Self.load("raft.tls_ca", authority, NIOSSLCertificate.fromPEMFile)
-        let privateKey = try Self.load("raft.tls_key", key) { try NIOSSLPrivateKey(file: $0, format: .pem) }
-        guard let leaf = chain.first, Self.certificate(leaf, names: options.nodeName) else {
+        let chain = try Self.read("raft.tls_cert", certificate)
+        _ = try Self.read("raft.tls_ca", authority)
+        let privateKey = try Self.read("raft.tls_key", key)
+        do throws(TLSContext.Failure) {
+            context = try TLSContext(
+                chain: chain, key: privateKey, trust: .init(path: authority, requiresCertificate: true),
+                minimumVersion: .tls13)
+        } catch {
+            let invalid = "is not a valid, unencrypted PEM file"
+            switch error {
+            case .certificate(let reason):
+                throw .configuration("raft.tls_cert \(certificate) \(invalid) (\(reason))")
+            case .authorities(let reason):
+                throw .configuration("raft.tls_ca \(authority) \(invalid) (\(reason))")
+            case .key(let reason): throw .configuration("raft.tls_key \(key) \(invalid) (\(reason))")
+            case .mismatch: throw .configuration("raft.tls_key does not match raft.tls_cert \(certificate)")
+            }
+        }
+        guard context.isNamed(options.nodeName) else {
             throw .configuration(
                 "raft.tls_cert \(certificate) is not for the node \"\(options.nodeName)\": correct"
                     + " crawler.node_id, or issue a certificate with `mocra cluster certs`")
         }
-        expiry = leaf.notValidAfter
-        guard expiry > time(nil) else {
+        guard context.secondsUntilExpiry > 0 else {
             throw .configuration(
                 "raft.tls_cert \(certificate) has expired: issue a new one with `mocra cluster certs`")
-        }
-        var configuration = TLSConfiguration.makeServerConfiguration(
-            certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(privateKey))
-        configuration.minimumTLSVersion = .tlsv13
-        configuration.trustRoots = .certificates(roots)
-        configuration.certificateVerification = .noHostnameVerification
-        configuration.shutdownTimeout = .milliseconds(100)
-        do {
-            context = try NIOSSLContext(configuration: configuration)
-        } catch {
-            throw .configuration("raft.tls_key does not match raft.tls_cert \(certificate) (\(error))")
         }
     }
 
     var expiryWarning: String? {
-        let days = (expiry - time(nil)) / 86_400
+        let days = context.secondsUntilExpiry / 86_400
         guard days < 30 else { return nil }
         return "raft.tls_cert expires in \(max(0, days)) days: issue a new one and restart the node"
     }
 
-    func handler(isClient: Bool) throws -> NIOSSLHandler {
-        isClient
-            ? try NIOSSLClientHandler(context: context, serverHostname: nil)
-            : NIOSSLServerHandler(context: context)
+    func handler(isClient: Bool) -> TLSHandler {
+        TLSHandler(context, isClient: isClient, closeTimeout: .milliseconds(100))
     }
 
     /// Whether the verified certificate of a channel's peer has the given name.
     static func peer(of channel: any Channel, isNamed name: String) -> Bool {
-        guard let peer = try? channel.pipeline.syncOperations.nioSSL_peerCertificate() else { return false }
-        return certificate(peer, names: name)
+        (try? channel.pipeline.syncOperations.handler(type: TLSHandler.self))?.isPeerNamed(name) ?? false
     }
 
-    static func isTLSError(_ error: any Error) -> Bool {
-        if case NIOSSLError.uncleanShutdown = error { return false }
-        return error is NIOSSLError || error is BoringSSLError
-    }
-
-    private static func certificate(_ certificate: NIOSSLCertificate, names name: String) -> Bool {
-        certificate._subjectAlternativeNames().contains {
-            $0.nameType == .dnsName && $0.contents.elementsEqual(name.utf8)
-        }
-    }
-
-    private static func load<Value>(
-        _ key: String, _ path: String, _ read: (String) throws -> Value
-    ) throws(ClusterError) -> Value {
-        // A key pasted in place of its path must not reach the log.
-        let shown = path.contains("\n") ? "" : " " + path
-        guard unsafe access(path, R_OK) == 0 else {
-            throw .configuration("\(key)\(shown) cannot be read: \(unsafe String(cString: strerror(errno)))")
-        }
-        do {
-            return try read(path)
+    private static func read(_ key: String, _ path: String) throws(ClusterError) -> String {
+        do throws(TextFileError) {
+            return try TextFile(path: path).text
         } catch {
-            throw .configuration("\(key)\(shown) is not a valid, unencrypted PEM file (\(error))")
+            // A key pasted in place of its path must not reach the log.
+            throw .configuration(
+                "\(key)\(path.contains("\n") ? "" : " " + path) cannot be read: \(error.reason)")
         }
     }
 }
