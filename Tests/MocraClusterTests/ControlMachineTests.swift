@@ -286,7 +286,7 @@ struct ControlMachineTests {
         for count in entry.indices {
             #expect(throws: ClusterError.self) { try replica.apply(Array(entry.prefix(count)), index: 1) }
         }
-        #expect(throws: ClusterError.self) { try replica.apply([2] + entry.dropFirst(), index: 1) }
+        #expect(throws: ClusterError.self) { try replica.apply([255] + entry.dropFirst(), index: 1) }
         _ = try replica.apply(entry, index: 1)
         let snapshot = replica.snapshot()()
         let other = ControlReplica {}

@@ -66,7 +66,7 @@ import Testing
             "type = 'ledger'\nbook = 'a'\npages = 10",
             "mocra.toml:4: sinks[0].pages: found 10, accepted: 1 to 9"
         ),
-        ("type = 'ledger'\nbook = 'a'\npagse = 1", "sinks[0].pagse: no such key; did you mean pages?"),
+        ("type = 'ledger'\nbook = 'a'\npagez = 1", "sinks[0].pagez: no such key; did you mean pages?"),
         ("type = 'ledger'\nbook = 'secret'", "mocra.toml:3: sinks[0].book: accepted: a public book"),
         ("type = 'legder'", #""kafka", "nats", "ledger""#),
         ("type = 'jsonl'\npath = 's3://bucket/{run}.jsonl'", #"sinks[0].path: unsupported URL scheme "s3""#),

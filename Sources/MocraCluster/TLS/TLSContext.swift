@@ -41,6 +41,7 @@ import Glibc
         guard let handle = unsafe SSL_CTX_new(TLS_method()) else { throw .certificate(TLSError.takeReason()) }
         unsafe self.handle = handle
         unsafe mocra_ssl_context_restrict(handle, minimumVersion == .tls13 ? TLS1_3_VERSION : TLS1_2_VERSION)
+        selectHTTP1()
         try load(chain: chain)
         try load(key: key)
         guard let trust else { return }
@@ -73,6 +74,20 @@ import Glibc
     static func certificate(_ certificate: OpaquePointer?, names name: String) -> Bool {
         guard let certificate = unsafe certificate else { return false }
         return unsafe mocra_x509_has_dns_name(certificate, name, name.utf8.count)
+    }
+
+    /// Confirms HTTP/1.1 to a client that offers it by ALPN. Raft's clients offer nothing.
+    private func selectHTTP1() {
+        unsafe SSL_CTX_set_alpn_select_cb(
+            handle,
+            { _, selected, length, offered, offeredLength, _ in
+                let own: StaticString = "\u{8}http/1.1"
+                var match: UnsafeMutablePointer<UInt8>?
+                let result = unsafe SSL_select_next_proto(
+                    &match, length, own.utf8Start, UInt32(own.utf8CodeUnitCount), offered, offeredLength)
+                unsafe selected?.pointee = UnsafePointer(match)
+                return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK
+            }, nil)
     }
 
     private func load(chain: String) throws(Failure) {

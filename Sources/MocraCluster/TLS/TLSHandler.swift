@@ -17,6 +17,8 @@ package import NIOCore
 
     /// The plaintext of one record (RFC 8446 §5.1).
     private static let recordBytesMax: Int = 16_384
+    /// A record with the fatal alert `protocol_version` (RFC 8446 §6).
+    private static let versionAlert: [UInt8] = [21, 3, 3, 0, 2, 2, 70]
 
     private let connection: OpaquePointer
     /// Owned by `connection`.
@@ -141,6 +143,7 @@ package import NIOCore
             } else {
                 stop(after: result, context)
             }
+            if state != .closed { sendOwnRecords(context) }
         }
         // The handlers behind this one may write or close before each `fireChannelRead` returns.
         while state == .open, !isInputClosed {
@@ -159,7 +162,13 @@ package import NIOCore
             }
             context.fireChannelRead(Self.wrapInboundOut(plaintext))
         }
-        if state != .closed { sendOwnRecords(context) }
+        guard state == .open, unsafe BIO_ctrl_pending(output) > 0 else { return }
+        // In TLS 1.2 this is the alert that refuses a renegotiation. A peer could request those without end
+        // and read none.
+        guard unsafe SSL_version(connection) == TLS1_3_VERSION else {
+            return fail(TLSError(description: "the peer tried to renegotiate"), context)
+        }
+        sendOwnRecords(context)
     }
 
     /// Handles the result of a call that made no progress.
@@ -243,6 +252,10 @@ package import NIOCore
 
     private func fail(_ error: TLSError, _ context: ChannelHandlerContext) {
         end()
+        // OpenSSL sends no alert for input that is not TLS. A peer that gets one can tell what is wrong.
+        if unsafe error != .closedDuringHandshake && BIO_number_written(output) == 0 {
+            context.writeAndFlush(Self.wrapOutboundOut(ByteBuffer(bytes: Self.versionAlert)), promise: nil)
+        }
         sendOwnRecords(context)
         context.fireErrorCaught(error)
         context.close(promise: nil)
