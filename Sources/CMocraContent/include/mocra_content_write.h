@@ -1,0 +1,40 @@
+// Writes a tree, or a selection from it, as plain text, Markdown or clean HTML.
+#ifndef MOCRA_CONTENT_WRITE_H
+#define MOCRA_CONTENT_WRITE_H
+
+#include "mocra_html_tree.h"
+
+typedef enum mocra_content_format {
+    MOCRA_CONTENT_TEXT = 0,
+    MOCRA_CONTENT_MARKDOWN,
+    MOCRA_CONTENT_HTML,
+} mocra_content_format;
+
+// Resolves a decoded reference against the page's base URL. Writes at most `capacity` bytes and returns the
+// URL's full length, or 0 if the reference is invalid.
+typedef size_t (*mocra_content_resolver)(void *context, const uint8_t *reference, size_t length, uint8_t *out,
+                                         size_t capacity);
+
+typedef struct mocra_content_options {
+    mocra_content_format format;
+    // The node to write with its descendants; 0 is the document.
+    uint32_t root;
+    // One byte per node. A node whose byte is 0 is skipped with its descendants. NULL skips nothing.
+    const uint8_t *keep;
+    mocra_content_resolver resolve;
+    void *resolve_context;
+} mocra_content_options;
+
+typedef struct mocra_content_output {
+    // UTF-8. The caller frees it with `free`.
+    uint8_t *data;
+    size_t length;
+    // The output reached its size limit, and the rest is missing.
+    bool is_cut;
+} mocra_content_output;
+
+// Runs in linear time. Returns 0, or -ENOMEM with nothing to free.
+int mocra_content_write(const mocra_html_tree *tree, const mocra_content_options *options,
+                        mocra_content_output *out);
+
+#endif
