@@ -1,0 +1,202 @@
+// Finds the author and date in the visible page. A candidate scores by its markup and by its distance from
+// the headline.
+#include "metadata_date.h"
+#include "metadata_facts.h"
+#include "select_element.h"
+
+// Each candidate's text is read, so their number is limited.
+enum { CANDIDATES_MAX = 200, DATE_TEXT_BYTES_MAX = 120, NAME_WORDS_MAX = 8 };
+
+typedef struct finding {
+    metadata_text value;
+    // Zero or less means that nothing was found.
+    int score;
+    unsigned candidates;
+} finding;
+
+typedef struct search {
+    const mocra_html_tree *tree;
+    bool is_month_first;
+    // What the distance from the headline takes off a candidate's score.
+    int penalty;
+    finding author;
+    finding date;
+    metadata_text text;
+} search;
+
+static bool may_win(search *search, finding *finding, int strength) {
+    return strength - search->penalty > finding->score && ++finding->candidates <= CANDIDATES_MAX;
+}
+
+static void accept(search *search, finding *finding, int strength) {
+    finding->score = strength - search->penalty;
+    mocra_metadata_set(&finding->value, metadata_span(&search->text));
+}
+
+static bool has_any(byte_span text, const char *const *words) {
+    for (; *words != NULL; words++)
+        if (span_contains(text, *words)) return true;
+    return false;
+}
+
+// Judges `search->text`, given the markup or words around it.
+static bool try_date(search *search, byte_span context, int strength) {
+    static const char *const changes[] = {"updat", "modif", "edited", "更新", NULL};
+    static const char *const others[] = {"join", "regist", "since", "注册", NULL};
+    static const char *const origins[] = {"publish", "posted", "creat", "发布", "发表", NULL};
+    byte_span text = metadata_span(&search->text);
+    if (text.length > DATE_TEXT_BYTES_MAX || has_any(text, others) || has_any(context, others)) return false;
+    if (!has_any(text, origins) && !has_any(context, origins))
+        strength -= has_any(text, changes) || has_any(context, changes) ? 25 : 10;
+    if (!mocra_metadata_find_date(text, search->is_month_first, &search->text)) return false;
+    if (strength - search->penalty > search->date.score) accept(search, &search->date, strength);
+    return true;
+}
+
+static bool try_author(search *search, int strength) {
+    if (search->text.is_cut || !mocra_metadata_clean_author(&search->text) ||
+        mocra_metadata_word_count(metadata_span(&search->text)) > NAME_WORDS_MAX)
+        return false;
+    accept(search, &search->author, strength);
+    return true;
+}
+
+// An element about an author may have a job title or biography too, so its parts are tried in order: the
+// name is the first text or link that can be one.
+static void read_author(search *search, uint32_t root, int strength) {
+    const mocra_html_tree *tree = search->tree;
+    uint32_t node = root;
+    for (unsigned visited = 0; node != 0 && visited < 40; visited++) {
+        const mocra_html_node *item = &tree->nodes[node];
+        bool is_name = item->is_text || item->element == MOCRA_HTML_A;
+        if (item->element == MOCRA_HTML_META && span_is(span_of_attribute(tree, node, "itemprop"), "name")) {
+            mocra_metadata_set_attribute(&search->text, tree, node, "content");
+            if (try_author(search, strength)) return;
+        } else if (is_name) {
+            mocra_metadata_set_node(&search->text, tree, node);
+            if (search->text.length > 1 && try_author(search, strength)) return;
+        }
+        bool skips = is_name || mocra_select_is_opaque(tree, node);
+        node = skips ? mocra_html_tree_skip(tree, node, root) : mocra_html_tree_next(tree, node, root);
+    }
+}
+
+static int author_strength(byte_span name, byte_span value) {
+    static const char *const classes[] = {"author", "byline", "username", "user-name", "writer", NULL};
+    static const char *const paths[] = {"/author/", "/authors/", "/user/", "/users/",
+                                        "/member",  "/profile",  "/u/",    NULL};
+    if (span_is(name, "itemprop") || span_is(name, "rel")) return span_contains(value, "author") ? 110 : 0;
+    if (span_is(name, "href")) return !has_any(value, paths) ? 0 : span_contains(value, "/author") ? 105 : 85;
+    if (!span_is(name, "class") && !span_is(name, "id") && !span_is(name, "data-testid")) return 0;
+    if (!has_any(value, classes)) return 0;
+    return span_contains(value, "name") ? 105 : 95;
+}
+
+static void read_element(search *search, uint32_t node) {
+    static const char *const date_classes[] = {"date", "publish", "timestamp", "posted", NULL};
+    const mocra_html_tree *tree = search->tree;
+    mocra_html_range range = tree->nodes[node].attributes;
+    byte_span markup = span_of(tree, range);
+    int strength = 0;
+    bool is_date = span_is(span_of(tree, tree->nodes[node].content), "time");
+    for (mocra_html_attribute attribute;
+         mocra_html_attribute_next(tree->data, &range.start, range.end, &attribute);) {
+        byte_span name = span_of(tree, attribute.name), value = span_of(tree, attribute.value);
+        int found = 110 - search->penalty > search->author.score ? author_strength(name, value) : 0;
+        if (found > strength) strength = found;
+        is_date |= span_is(name, "datetime") ||
+                   ((span_is(name, "class") || span_is(name, "itemprop")) && has_any(value, date_classes));
+    }
+    if (strength > 0 && may_win(search, &search->author, strength)) read_author(search, node, strength);
+    if (!is_date || !may_win(search, &search->date, 115)) return;
+    static const char *const holders[] = {"datetime", "content", "title"};
+    for (size_t index = 0; index < 3; index++)
+        if (mocra_metadata_set_attribute(&search->text, tree, node, holders[index]) &&
+            try_date(search, markup, 115))
+            return;
+    mocra_metadata_set_node(&search->text, tree, node);
+    try_date(search, markup, 110);
+}
+
+static bool has_year(byte_span text) {
+    for (size_t at = 0; at < text.length; at++)
+        if (span_starts(span_from(text, at), "20") || span_starts(span_from(text, at), "19")) return true;
+    return false;
+}
+
+// `label` is the previous text, which may say what this one is.
+static void read_text(search *search, uint32_t node, byte_span text, byte_span label) {
+    static const char *const leads[] = {"by", "written by", "posted by", "author", "作者", NULL};
+    const mocra_html_tree *tree = search->tree;
+    if (label.length > 30) label.length = 0;
+    label = mocra_metadata_trim(label, " :");
+    for (const char *const *lead = leads; *lead != NULL; lead++) {
+        size_t size = strlen(*lead);
+        bool is_led = span_starts(text, *lead) && text.length > size + 1 &&
+                      (text.data[size] == ':' || text.data[size] == ' ' || text.data[size] >= 0x80) &&
+                      (text.data[size + 1] < 'a' || text.data[size + 1] > 'z');
+        if (!(is_led || span_is(label, *lead)) || !may_win(search, &search->author, 100)) continue;
+        mocra_metadata_set_node(&search->text, tree, node);
+        try_author(search, 100);
+    }
+    if (!has_year(text) || !may_win(search, &search->date, 100)) return;
+    mocra_metadata_set_node(&search->text, tree, node);
+    try_date(search, label, text.length > 60 ? 70 : 100);
+}
+
+static byte_span trimmed_text(const mocra_html_tree *tree, uint32_t node) {
+    byte_span text = span_of(tree, tree->nodes[node].content);
+    while (text.length > 0 && text.data[0] <= ' ') text = span_from(text, 1);
+    while (text.length > 0 && text.data[text.length - 1] <= ' ') text.length--;
+    return text;
+}
+
+static uint32_t next_visible(const mocra_html_tree *tree, uint32_t node) {
+    const mocra_html_node *item = &tree->nodes[node];
+    bool skips = !item->is_text && (item->element == MOCRA_HTML_NAV || mocra_select_is_opaque(tree, node));
+    return skips ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
+}
+
+// The number of texts before the heading, or before the main content if there is no heading.
+static size_t anchor_position(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading) {
+    size_t position = 0, content = SIZE_MAX;
+    for (uint32_t node = next_visible(tree, 0); node != 0; node = next_visible(tree, node)) {
+        if (node == heading) return position;
+        if (!tree->nodes[node].is_text || trimmed_text(tree, node).length == 0) continue;
+        if (keep[node] && content == SIZE_MAX) content = position;
+        if (heading == 0 && content != SIZE_MAX) break;
+        position++;
+    }
+    return content == SIZE_MAX ? 0 : content;
+}
+
+void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading,
+                                metadata_facts *facts) {
+    enum { SETTLED = 1000 };
+    search search = {.tree = tree, .is_month_first = mocra_metadata_is_month_first(facts)};
+    search.author.score = facts->ranks[FACT_AUTHOR] > RANK_WEAK ? SETTLED : 30;
+    search.date.score = facts->ranks[FACT_PUBLISHED] > RANK_NONE ? SETTLED : 30;
+    if (search.author.score == SETTLED && search.date.score == SETTLED) return;
+    size_t anchor = anchor_position(tree, keep, heading), position = 0;
+    byte_span label = {tree->data, 0};
+    for (uint32_t node = next_visible(tree, 0); node != 0; node = next_visible(tree, node)) {
+        size_t distance =
+            position >= anchor ? position - anchor : (anchor - position) * (heading != 0 ? 4 : 1);
+        // Far after the headline, only a clearly marked author or date counts.
+        search.penalty = distance <= 40 ? (int)distance : position > anchor ? 60 : 100;
+        int best = 115 - search.penalty;
+        bool is_open = best > search.author.score || best > search.date.score;
+        if (!is_open && position > anchor) break;
+        if (!tree->nodes[node].is_text) {
+            if (is_open) read_element(&search, node);
+            continue;
+        }
+        byte_span text = trimmed_text(tree, node);
+        if (text.length == 0) continue;
+        if (is_open && text.length <= DATE_TEXT_BYTES_MAX) read_text(&search, node, text, label);
+        label = text;
+        position++;
+    }
+    mocra_metadata_offer(facts, FACT_AUTHOR, RANK_TAG, &search.author.value);
+    mocra_metadata_offer(facts, FACT_PUBLISHED, RANK_TAG, &search.date.value);
+}

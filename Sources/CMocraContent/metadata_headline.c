@@ -1,0 +1,119 @@
+// Chooses a page's headline, without the site's name that titles often add.
+#include "metadata_facts.h"
+#include "select_element.h"
+
+enum { HEADINGS_MAX = 48, HEADLINE_BYTES_MAX = 500 };
+
+// The length of the separator, such as " | ", at the start of `text`, or 0.
+static size_t separator_length(byte_span text) {
+    static const char *const separators[] = {" | ",  " - ", " – ", " — ", " · ", " • ",
+                                             " :: ", " » ", " / ", "｜",  "| "};
+    for (size_t index = 0; index < sizeof separators / sizeof *separators; index++)
+        if (span_starts(text, separators[index])) return strlen(separators[index]);
+    return 0;
+}
+
+// Chinese titles are divided by a bare hyphen or underscore.
+static size_t separator_at(byte_span title, size_t at) {
+    bool follows_ideograph = at >= 3 && title.data[at - 3] >= 0xe3 && title.data[at - 3] < 0xf0;
+    if (follows_ideograph && strchr("-_|", title.data[at]) != NULL) return 1;
+    return separator_length(span_from(title, at));
+}
+
+// Whether the letters and digits of `text` spell part of the host name, as "The Example" does of
+// theexample.org.
+static bool spells_host(byte_span text, byte_span host) {
+    char letters[64];
+    size_t count = 0;
+    for (size_t at = 0; at < text.length; at++) {
+        uint8_t byte = span_lower(text.data[at]);
+        if ((byte < 'a' || byte > 'z') && (byte < '0' || byte > '9') && byte != '.') continue;
+        if (count == sizeof letters - 1) return false;
+        letters[count++] = (char)byte;
+    }
+    letters[count] = '\0';
+    return count >= 3 && count * 2 > text.length && span_contains(host, letters);
+}
+
+static bool names_site(byte_span text, const metadata_facts *facts, byte_span host) {
+    return metadata_same_words(text, metadata_span(&facts->values[FACT_SITE_NAME])) ||
+           spells_host(text, host);
+}
+
+static byte_span without_site(byte_span title, const metadata_facts *facts, byte_span host) {
+    size_t start = 0;
+    for (size_t at = 1; at < title.length; at++) {
+        size_t size = separator_at(title, at);
+        if (size == 0) continue;
+        byte_span before = {title.data + start, at - start}, after = span_from(title, at + size);
+        if (start == 0 && after.length > 0 && names_site(before, facts, host)) {
+            start = at + size;
+        } else if (names_site(after, facts, host) || before.length >= after.length ||
+                   (before.length >= 12 &&
+                    (size == 1 || span_contains((byte_span){title.data + at, size}, "|") ||
+                     before.length >= 24))) {
+            return mocra_metadata_trim(before, " ");
+        }
+        at += size - 1;
+    }
+    return span_from(title, start);
+}
+
+// Documentation generators end headings with a link sign.
+static byte_span without_permalink(byte_span heading) {
+    if (heading.length > 2 && span_is(span_from(heading, heading.length - 2), "¶")) heading.length -= 2;
+    if (heading.length > 2 && span_is(span_from(heading, heading.length - 2), " #")) heading.length -= 2;
+    return mocra_metadata_trim(heading, " ");
+}
+
+// How well a heading agrees with the declared titles, from 0 to 200.
+static unsigned agreement(byte_span heading, const byte_span titles[3]) {
+    unsigned best = 0;
+    for (size_t index = 0; index < 3; index++) {
+        unsigned both =
+            mocra_metadata_overlap(heading, titles[index]) + mocra_metadata_overlap(titles[index], heading);
+        if (both > best) best = both;
+    }
+    return best;
+}
+
+uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
+                                        metadata_facts *facts) {
+    const byte_span titles[3] = {
+        without_site(metadata_span(&facts->values[FACT_SHARED_TITLE]), facts, host),
+        without_site(metadata_span(&facts->values[FACT_HEADLINE]), facts, host),
+        without_site(metadata_span(&facts->values[FACT_TITLE]), facts, host),
+    };
+    byte_span declared = titles[0];
+    for (size_t index = 1; index < 3; index++)
+        if (titles[index].length > 0 && (declared.length == 0 || names_site(declared, facts, host)))
+            declared = titles[index];
+    metadata_text text;
+    uint32_t best = 0;
+    unsigned best_score = 0, first_level = 0, lower_levels = 0;
+    for (uint32_t node = 1; node < tree->count; node++) {
+        const mocra_html_node *item = &tree->nodes[node];
+        if (item->is_text || item->element < MOCRA_HTML_H1 || item->element > MOCRA_HTML_H3) continue;
+        bool is_first_level = item->element == MOCRA_HTML_H1;
+        if ((is_first_level ? ++first_level : ++lower_levels) > HEADINGS_MAX) continue;
+        mocra_metadata_set_node(&text, tree, node);
+        byte_span heading = without_permalink(metadata_span(&text));
+        if (heading.length > HEADLINE_BYTES_MAX || mocra_metadata_word_count(heading) == 0) continue;
+        unsigned score = agreement(heading, titles);
+        if (score < 200 && declared.length > 0 && names_site(heading, facts, host)) continue;
+        if (is_first_level)
+            score += keep[node] ? 100 : 70;
+        else if (score < 180)
+            score = keep[node] && declared.length == 0;
+        if (score > best_score) {
+            best = node;
+            best_score = score;
+        }
+    }
+    if (best != 0 && (best_score >= 140 || declared.length == 0 || names_site(declared, facts, host))) {
+        mocra_metadata_set_node(&text, tree, best);
+        declared = without_permalink(metadata_span(&text));
+    }
+    mocra_metadata_set(&facts->values[FACT_HEADLINE], declared);
+    return best_score >= 100 ? best : 0;
+}

@@ -1,0 +1,51 @@
+// ASCII case-insensitive comparisons on a page's bytes, shared by selection and metadata.
+#ifndef MOCRA_SELECT_BYTES_H
+#define MOCRA_SELECT_BYTES_H
+
+#include <string.h>
+
+#include "mocra_html_tree.h"
+
+typedef struct byte_span {
+    const uint8_t *data;
+    size_t length;
+} byte_span;
+
+static inline byte_span span_of(const mocra_html_tree *tree, mocra_html_range range) {
+    return (byte_span){tree->data + range.start, range.end - range.start};
+}
+
+// `start` is at most the length.
+static inline byte_span span_from(byte_span span, size_t start) {
+    return (byte_span){span.data + start, span.length - start};
+}
+
+// The undecoded value, which is empty if the attribute is missing.
+static inline byte_span span_of_attribute(const mocra_html_tree *tree, uint32_t node, const char *name) {
+    mocra_html_range value = {0, 0};
+    mocra_html_tree_attribute(tree, node, name, strlen(name), &value);
+    return span_of(tree, value);
+}
+
+static inline uint8_t span_lower(uint8_t byte) {
+    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
+}
+
+// Here and below, `word` is in lower case.
+static inline bool span_starts(byte_span span, const char *word) {
+    for (size_t at = 0; word[at] != '\0'; at++)
+        if (at == span.length || span_lower(span.data[at]) != (uint8_t)word[at]) return false;
+    return true;
+}
+
+static inline bool span_is(byte_span span, const char *word) {
+    return span.length == strlen(word) && span_starts(span, word);
+}
+
+static inline bool span_contains(byte_span span, const char *word) {
+    for (size_t at = 0; at < span.length; at++)
+        if (span_starts(span_from(span, at), word)) return true;
+    return false;
+}
+
+#endif

@@ -1,0 +1,234 @@
+// See select_outline.h.
+#include "select_outline.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "select_element.h"
+#include "select_text.h"
+
+typedef struct builder {
+    select_outline *outline;
+    select_classifier classifier;
+    select_vocabulary vocabulary;
+    uint32_t block_capacity;
+    // The innermost open box, and the innermost one that is not inline.
+    uint32_t box;
+    uint32_t container;
+    // The block that text is added to, or NULL.
+    select_block *block;
+    // The innermost box that has stayed open since the block began.
+    uint32_t common;
+    // A link that has had no text yet, or 0.
+    uint32_t new_link;
+    // The outermost open `pre` or `math`, which is never split into blocks, or 0.
+    uint32_t verbatim;
+    uint32_t emphasis_depth;
+    uint32_t images;
+} builder;
+
+static bool is_emphasis(uint8_t element) {
+    return element == MOCRA_HTML_B || element == MOCRA_HTML_STRONG || element == MOCRA_HTML_EM ||
+           element == MOCRA_HTML_I;
+}
+
+static void read_head(builder *builder) {
+    select_outline *outline = builder->outline;
+    const mocra_html_tree *tree = outline->tree;
+    select_text title = {0}, description = {0};
+    for (uint32_t node = 1; node < tree->count; node++) {
+        const mocra_html_node *item = &tree->nodes[node];
+        if (item->is_text || item->space != MOCRA_HTML_SPACE_HTML) continue;
+        if (item->element == MOCRA_HTML_TITLE && item->first_child != 0 && title.words == 0) {
+            byte_span text = span_of(tree, tree->nodes[item->first_child].content);
+            mocra_select_count_text(&builder->vocabulary, SOURCE_TITLE, text.data, text.length, &title);
+        }
+        if (item->element != MOCRA_HTML_META) continue;
+        byte_span name = span_of_attribute(tree, node, "property");
+        if (name.length == 0) name = span_of_attribute(tree, node, "name");
+        if (span_is(name, "description") || span_is(name, "og:description")) {
+            byte_span text = span_of_attribute(tree, node, "content");
+            mocra_select_count_text(&builder->vocabulary, SOURCE_DESCRIPTION, text.data, text.length,
+                                    &description);
+        } else if (span_is(name, "og:type")) {
+            byte_span type = span_of_attribute(tree, node, "content");
+            outline->kind = span_is(type, "article")   ? PAGE_ARTICLE
+                            : span_is(type, "product") ? PAGE_PRODUCT
+                                                       : PAGE_WEBSITE;
+        }
+    }
+    outline->title_words = title.words;
+}
+
+static bool begin_block(builder *builder) {
+    select_outline *outline = builder->outline;
+    if (outline->block_count == builder->block_capacity) {
+        builder->block_capacity = builder->block_capacity == 0 ? 512 : builder->block_capacity * 2;
+        select_block *grown = realloc(outline->blocks, builder->block_capacity * sizeof *grown);
+        if (grown == NULL) return false;
+        outline->blocks = grown;
+    }
+    builder->block = &outline->blocks[outline->block_count++];
+    *builder->block = (select_block){.container = builder->container, .images_before = builder->images};
+    builder->images = 0;
+    builder->common = builder->box;
+    return true;
+}
+
+static bool add_text(builder *builder, uint32_t node) {
+    select_outline *outline = builder->outline;
+    byte_span text = span_of(outline->tree, outline->tree->nodes[node].content);
+    if (mocra_select_is_blank(text.data, text.length)) return true;
+    if (builder->block == NULL && !begin_block(builder)) return false;
+    select_block *block = builder->block;
+    const select_box *box = &outline->boxes[builder->box];
+    uint32_t before = block->text.size;
+    mocra_select_count_text(&builder->vocabulary, SOURCE_BODY, text.data, text.length, &block->text);
+    if (box->is_in_link) block->link_size += block->text.size - before;
+    if (builder->emphasis_depth > 0) block->emphasis_size += block->text.size - before;
+    if (box->is_inline) block->inline_hints |= box->hints;
+    if (box->is_in_link && builder->new_link != 0) {
+        block->links++;
+        block->fragment_links += outline->boxes[builder->new_link].links_to_fragment;
+        block->host_links += outline->boxes[builder->new_link].links_to_host;
+        builder->new_link = 0;
+    }
+    block->box = builder->common;
+    outline->block_of[node] = outline->block_count - 1;
+    return true;
+}
+
+static void open_box(builder *builder, uint32_t node) {
+    select_outline *outline = builder->outline;
+    uint32_t index = outline->box_count++;
+    select_box *box = &outline->boxes[index];
+    *box = (select_box){.node = node, .parent = builder->box, .first_block = MOCRA_SELECT_NONE};
+    mocra_select_classify(&builder->classifier, outline->tree, box);
+    uint8_t element = box->element;
+    if (builder->verbatim != 0)
+        box->is_inline = true;
+    else if (element == MOCRA_HTML_PRE || element == MOCRA_HTML_MATH)
+        builder->verbatim = index;
+    box->totals.links = (box->hints & MOCRA_HINT(LINK)) != 0;
+    box->totals.images = element == MOCRA_HTML_IMG;
+    box->totals.headings = select_is_heading(element);
+    box->totals.controls = element == MOCRA_HTML_INPUT || element == MOCRA_HTML_BUTTON ||
+                           element == MOCRA_HTML_SELECT || element == MOCRA_HTML_TEXTAREA;
+    box->is_in_link = box->totals.links != 0 || outline->boxes[box->parent].is_in_link;
+    if (box->totals.links != 0) builder->new_link = index;
+    builder->images += box->totals.images;
+    builder->emphasis_depth += is_emphasis(element);
+    if (element == MOCRA_HTML_BR && builder->block != NULL) builder->block->breaks++;
+    // Until the tree is complete, `outer` holds the container to return to.
+    box->outer = builder->container;
+    builder->box = index;
+    if (!box->is_inline) {
+        builder->block = NULL;
+        builder->container = index;
+    }
+}
+
+static void close_box(builder *builder) {
+    const select_box *box = &builder->outline->boxes[builder->box];
+    if (!box->is_inline) builder->block = NULL;
+    if (builder->common == builder->box) builder->common = box->parent;
+    if (builder->verbatim == builder->box) builder->verbatim = 0;
+    builder->emphasis_depth -= is_emphasis(box->element);
+    builder->container = box->outer;
+    builder->box = box->parent;
+}
+
+static bool walk(builder *builder) {
+    const mocra_html_tree *tree = builder->outline->tree;
+    const mocra_html_node *nodes = tree->nodes;
+    for (uint32_t node = nodes[0].first_child; node != 0; node = nodes[node].next) {
+        for (; !nodes[node].is_text; node = nodes[node].first_child) {
+            open_box(builder, node);
+            if (nodes[node].first_child == 0 || mocra_select_is_opaque(tree, node)) break;
+        }
+        if (!nodes[node].is_text)
+            close_box(builder);
+        else if (!add_text(builder, node))
+            return false;
+        while (nodes[node].next == 0 && nodes[node].parent != 0) {
+            node = nodes[node].parent;
+            close_box(builder);
+        }
+    }
+    return true;
+}
+
+static void add_totals(select_totals *sum, const select_totals *part) {
+    sum->size += part->size;
+    sum->link_size += part->link_size;
+    sum->prose_size += part->prose_size;
+    sum->blocks += part->blocks;
+    sum->links += part->links;
+    sum->images += part->images;
+    sum->controls += part->controls;
+    sum->headings += part->headings;
+    sum->prices += part->prices;
+    sum->dates += part->dates;
+}
+
+static void sum_up(select_outline *outline) {
+    select_box *boxes = outline->boxes;
+    for (uint32_t index = outline->block_count; index-- > 0;) {
+        select_block *block = &outline->blocks[index];
+        select_text *text = &block->text;
+        if (text->size == 0) text->size = 1;
+        bool is_short = text->size < 60 && text->digits > 0;
+        select_totals totals = {
+            .size = text->size,
+            .link_size = block->link_size,
+            .prose_size = select_is_prose(block) ? text->size : 0,
+            .blocks = 1,
+            .prices = is_short && text->currencies > 0,
+            .dates = is_short && (text->topics[TOPIC_DATE] > 0 || (text->digits >= 8 && text->symbols >= 2)),
+        };
+        add_totals(&boxes[block->box].totals, &totals);
+        boxes[block->box].first_block = index;
+    }
+    for (uint32_t index = outline->box_count; index-- > 1;) {
+        select_box *parent = &boxes[boxes[index].parent];
+        add_totals(&parent->totals, &boxes[index].totals);
+        if (boxes[index].first_block < parent->first_block) parent->first_block = boxes[index].first_block;
+    }
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        select_box *box = &boxes[index];
+        const select_box *parent = &boxes[box->parent];
+        box->outer = parent->totals.blocks > box->totals.blocks ? box->parent : parent->outer;
+    }
+}
+
+int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tree) {
+    size_t elements = 1;
+    for (uint32_t node = 1; node < tree->count; node++) elements += !tree->nodes[node].is_text;
+    *outline = (select_outline){.tree = tree, .box_count = 1};
+    outline->boxes = malloc(elements * sizeof *outline->boxes);
+    outline->block_of = malloc(tree->count * sizeof *outline->block_of);
+    builder *builder = calloc(1, sizeof *builder);
+    bool is_built = outline->boxes != NULL && outline->block_of != NULL && builder != NULL;
+    if (is_built) {
+        memset(outline->block_of, 0xff, tree->count * sizeof *outline->block_of);
+        outline->boxes[0] = (select_box){0};
+        builder->outline = outline;
+        mocra_select_load_hints(&builder->classifier.hints);
+        mocra_select_load_topics(&builder->vocabulary.topics);
+        read_head(builder);
+        is_built = walk(builder);
+    }
+    free(builder);
+    if (!is_built) {
+        mocra_select_outline_free(outline);
+        return -ENOMEM;
+    }
+    sum_up(outline);
+    return 0;
+}
+
+void mocra_select_outline_free(select_outline *outline) {
+    free(outline->boxes);
+    free(outline->blocks);
+    free(outline->block_of);
+}

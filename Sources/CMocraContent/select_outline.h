@@ -1,0 +1,121 @@
+// A page reduced to what selection needs: its rendered elements (boxes) and its runs of inline text (blocks).
+#ifndef MOCRA_SELECT_OUTLINE_H
+#define MOCRA_SELECT_OUTLINE_H
+
+#include "mocra_html_tree.h"
+#include "select_words.h"
+
+#define MOCRA_SELECT_NONE UINT32_MAX
+
+// Sums over the blocks and elements in a box.
+typedef struct select_totals {
+    // Letters and digits. A Chinese or Japanese character counts as three.
+    uint32_t size;
+    uint32_t link_size;
+    // The size of the blocks that read as sentences.
+    uint32_t prose_size;
+    uint32_t blocks;
+    uint32_t links;
+    uint32_t images;
+    uint32_t controls;
+    uint32_t headings;
+    uint32_t prices;
+    uint32_t dates;
+} select_totals;
+
+// Boxes are numbered in document order. Box 0 is the document.
+typedef struct select_box {
+    uint64_t hints;
+    uint32_t node;
+    uint32_t parent;
+    // The nearest ancestor that has more blocks, which skips mere wrappers.
+    uint32_t outer;
+    // The box's blocks are `totals.blocks` consecutive ones from here.
+    uint32_t first_block;
+    // A hash of the tag and the first class name.
+    uint32_t signature;
+    select_totals totals;
+    uint8_t element;
+    bool is_inline;
+    bool is_in_link;
+    // Set on the link itself.
+    bool links_to_fragment;
+    bool links_to_host;
+} select_box;
+
+typedef struct select_text {
+    uint32_t size;
+    uint32_t words;
+    uint32_t capitalized_words;
+    uint32_t digits;
+    uint32_t commas;
+    uint32_t stops;
+    uint32_t symbols;
+    uint32_t currencies;
+    // Words that the page's title or description has too.
+    uint32_t title_words;
+    uint32_t description_words;
+    uint32_t hash;
+    // The last character that is not white space. Full-width punctuation is mapped to ASCII.
+    uint8_t last;
+    bool ends_in_ellipsis;
+    uint8_t topics[TOPIC_COUNT];
+} select_text;
+
+typedef struct select_block {
+    select_text text;
+    // The innermost box that has all of the text, and the innermost such box that is not inline.
+    uint32_t box;
+    uint32_t container;
+    uint32_t link_size;
+    uint32_t links;
+    uint32_t fragment_links;
+    uint32_t host_links;
+    uint32_t emphasis_size;
+    uint32_t breaks;
+    // Images since the previous block.
+    uint32_t images_before;
+    // The hints of the inline elements in it.
+    uint64_t inline_hints;
+} select_block;
+
+typedef enum select_page_kind {
+    PAGE_UNSTATED,
+    PAGE_WEBSITE,
+    PAGE_PRODUCT,
+    PAGE_ARTICLE,
+} select_page_kind;
+
+typedef struct select_outline {
+    const mocra_html_tree *tree;
+    select_box *boxes;
+    select_block *blocks;
+    // By node: the block of a text, or MOCRA_SELECT_NONE if the text is blank or not rendered.
+    uint32_t *block_of;
+    uint32_t box_count;
+    uint32_t block_count;
+    uint32_t title_words;
+    // From `og:type`.
+    select_page_kind kind;
+} select_outline;
+
+// Returns 0, or -ENOMEM with nothing to free.
+int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tree);
+
+void mocra_select_outline_free(select_outline *outline);
+
+static inline bool select_box_has(const select_box *box, uint32_t block) {
+    return block - box->first_block < box->totals.blocks;
+}
+
+static inline bool select_is_heading(uint8_t element) {
+    return element >= MOCRA_HTML_H1 && element <= MOCRA_HTML_H6;
+}
+
+static inline bool select_is_prose(const select_block *block) {
+    const select_text *text = &block->text;
+    return text->size >= 40 && block->link_size < text->size / 2 &&
+           (text->stops + text->commas > 0 || text->size >= 120);
+}
+
+#endif

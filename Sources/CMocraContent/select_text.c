@@ -1,0 +1,158 @@
+// See select_text.h.
+#include "select_text.h"
+
+#include <string.h>
+
+enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026 };
+
+static bool is_letter(uint8_t byte) {
+    return (uint8_t)((byte | 0x20) - 'a') < 26;
+}
+
+static bool is_digit(uint8_t byte) {
+    return (uint8_t)(byte - '0') < 10;
+}
+
+// Invalid UTF-8 gives an arbitrary character, which only affects the counts.
+static size_t decode(const uint8_t *data, size_t length, uint32_t *code) {
+    size_t size = data[0] < 0xc0 ? 1 : data[0] < 0xe0 ? 2 : data[0] < 0xf0 ? 3 : 4;
+    if (size > length) size = 1;
+    *code = size == 1 ? data[0] : data[0] & (0x7fu >> size);
+    for (size_t at = 1; at < size; at++) *code = *code << 6 | (data[at] & 0x3f);
+    return size;
+}
+
+// Reads one character or character reference, and returns its length.
+static size_t read_character(const uint8_t *data, size_t length, uint32_t *code) {
+    if (data[0] != '&') return decode(data, length, code);
+    const uint8_t *end = memchr(data, ';', length < REFERENCE_BYTES_MAX ? length : REFERENCE_BYTES_MAX);
+    *code = '&';
+    if (end == NULL) return 1;
+    uint8_t decoded[REFERENCE_BYTES_MAX * MOCRA_HTML_TEXT_GROWTH_MAX];
+    size_t size = (size_t)(end - data) + 1;
+    size_t written = mocra_html_text_decode(data, size, MOCRA_HTML_FORM_DATA, decoded);
+    if (written == size) return 1;
+    decode(decoded, written, code);
+    return size;
+}
+
+static bool is_space(uint32_t code) {
+    return code <= ' ' || code == 0xa0 || (code >= 0x2000 && code <= 0x200f) || code == 0x3000 ||
+           code == 0xfeff;
+}
+
+// Thai, Lao, kana and Han, which are written without spaces.
+static bool is_unspaced(uint32_t code) {
+    return (code >= 0xe00 && code < 0xf00) || (code >= 0x3040 && code < 0xa000) ||
+           (code >= 0xf900 && code < 0xfb00) || code >= 0x20000;
+}
+
+static uint32_t punctuation_as_ascii(uint32_t code) {
+    if (code > 0xff00 && code < 0xff5f) return code - 0xfee0;
+    if (code == 0x3002 || code == 0x964 || code == 0x6d4 || code == 0x61f || code == 0x1362) return '.';
+    if (code == 0x3001 || code == 0x60c) return ',';
+    if (code == 0x201d || code == 0x2019 || code == 0x300d) return '"';
+    if ((code >= 0xa2 && code <= 0xa5) || (code >= 0x20a0 && code < 0x20c0) || code == 0xffe5) return '$';
+    return code;
+}
+
+static bool is_spaced_letter(uint32_t code) {
+    return (code >= 0xc0 && code < 0x2000 && !is_unspaced(code) && punctuation_as_ascii(code) == code) ||
+           (code >= 0xac00 && code < 0xd7b0);
+}
+
+static void count_word(select_vocabulary *vocabulary, select_source source, uint64_t key, select_text *text) {
+    uint64_t hash = key * UINT64_C(0x9e3779b97f4a7c15);
+    uint8_t *sources = &vocabulary->sources[hash >> (64 - SELECT_WORD_SET_BITS)];
+    if (source != SOURCE_BODY) *sources |= (uint8_t)source;
+    text->words++;
+    text->title_words += (*sources & SOURCE_TITLE) != 0;
+    text->description_words += (*sources & SOURCE_DESCRIPTION) != 0;
+    text->hash = text->hash * 31 + (uint32_t)(hash >> 32);
+    uint32_t slot = select_word_slot(&vocabulary->topics, key);
+    uint8_t *count = &text->topics[vocabulary->topics.values[slot]];
+    *count += (vocabulary->topics.keys[slot] != 0) & (*count < UINT8_MAX);
+    text->last = 'a';
+    text->ends_in_ellipsis = false;
+}
+
+static void count_punctuation(uint32_t code, select_text *text) {
+    code = punctuation_as_ascii(code);
+    text->ends_in_ellipsis =
+        code == ELLIPSIS || (code == '.' && text->last == '.') || (code == ']' && text->ends_in_ellipsis);
+    if (code == '.' || code == '!' || code == '?')
+        text->stops += text->last != '.';
+    else if (code == ',' || code == ';')
+        text->commas++;
+    else if (code == '$')
+        text->currencies++;
+    else
+        text->symbols++;
+    text->last = code < 0x80 ? (uint8_t)code : '*';
+}
+
+// Reads a word of a script with spaces, and returns where it ends.
+static size_t read_word(const uint8_t *data, size_t at, size_t length, uint64_t *key, select_text *text) {
+    uint32_t size = 0, digits = 0, code;
+    uint64_t packed = 0;
+    for (; at < length; size++) {
+        if (is_letter(data[at]) || is_digit(data[at])) {
+            digits += data[at] <= '9';
+            code = data[at++] | 0x20;
+        } else {
+            if (data[at] < 0x80 && data[at] != '&') break;
+            size_t bytes = read_character(data + at, length - at, &code);
+            if (!is_spaced_letter(code)) break;
+            at += bytes;
+            // A Hangul syllable stands for about two letters.
+            text->size += code >= 0xac00;
+        }
+        if (size < 8) packed |= (uint64_t)(uint8_t)(code | (code > 0x7f) << 7) << 8 * size;
+    }
+    text->size += size;
+    text->digits += digits;
+    *key = packed;
+    return at;
+}
+
+void mocra_select_count_text(select_vocabulary *vocabulary, select_source source, const uint8_t *data,
+                             size_t length, select_text *text) {
+    // The UTF-8 of the last two unspaced characters.
+    uint64_t pair = 0;
+    for (size_t at = 0; at < length;) {
+        if (data[at] <= ' ') {
+            at++;
+            continue;
+        }
+        uint32_t code = data[at];
+        bool is_ascii_word = is_letter(data[at]) || is_digit(data[at]);
+        size_t size = is_ascii_word ? 1 : read_character(data + at, length - at, &code);
+        if (is_ascii_word || is_spaced_letter(code)) {
+            uint64_t key;
+            text->capitalized_words += (code >= 'A' && code <= 'Z') || (code >= 0x410 && code < 0x430);
+            at = read_word(data, at, length, &key, text);
+            count_word(vocabulary, source, key, text);
+            pair = 0;
+            continue;
+        }
+        if (is_unspaced(code)) {
+            uint64_t bytes = 0x8080e0 | (code >> 12 & 0xf) | (code >> 6 & 0x3f) << 8 | (code & 0x3f) << 16;
+            pair = pair >> 24 | bytes << 24;
+            text->size += code < 0xf00 ? 1 : 3;
+            count_word(vocabulary, source, pair, text);
+        } else if (!is_space(code)) {
+            count_punctuation(code, text);
+            pair = 0;
+        }
+        at += size;
+    }
+}
+
+bool mocra_select_is_blank(const uint8_t *data, size_t length) {
+    for (size_t at = 0; at < length;) {
+        uint32_t code = data[at];
+        at += code <= ' ' ? 1 : read_character(data + at, length - at, &code);
+        if (!is_space(code)) return false;
+    }
+    return true;
+}

@@ -1,0 +1,24 @@
+// Counts the words and punctuation of text in any script.
+#ifndef MOCRA_SELECT_TEXT_H
+#define MOCRA_SELECT_TEXT_H
+
+#include "select_outline.h"
+
+enum { SELECT_WORD_SET_BITS = 13 };
+
+typedef enum select_source { SOURCE_BODY = 0, SOURCE_TITLE = 1, SOURCE_DESCRIPTION = 2 } select_source;
+
+typedef struct select_vocabulary {
+    select_dictionary topics;
+    // By a word's hash, the sources that have it.
+    uint8_t sources[1 << SELECT_WORD_SET_BITS];
+} select_vocabulary;
+
+// Adds undecoded HTML text to `text`. The words of a title or description are remembered in `vocabulary`.
+void mocra_select_count_text(select_vocabulary *vocabulary, select_source source, const uint8_t *data,
+                             size_t length, select_text *text);
+
+// Whether undecoded HTML text is all white space, including no-break spaces.
+bool mocra_select_is_blank(const uint8_t *data, size_t length);
+
+#endif

@@ -1,0 +1,133 @@
+// See select_words.h. Retrain the model after changing a list.
+#include "select_words.h"
+
+#include <stdbool.h>
+
+static const char *const hint_words[] = {
+    [HINT_MENU] = "nav navbar navi navigation menu submenu dropdown toolbar topbar subnav sidenav skip",
+    [HINT_BREADCRUMB] = "breadcrumb crumb crumbs bread",
+    [HINT_BOTTOM] = "footer foot colophon",
+    [HINT_TOP] = "header masthead head logo announcement",
+    [HINT_SIDEBAR] = "sidebar aside side rail secondary",
+    [HINT_WIDGET] = "widget module",
+    [HINT_COMMENT] = "comment comments disqus respond cmt",
+    [HINT_REPLY] = "reply replies answer answers question",
+    [HINT_POST] = "post message msg postbody cooked",
+    [HINT_THREAD] = "topic thread forum discussion bbs",
+    [HINT_RELATED] = ("related recommend similar more popular trending upsell recent latest suggested also "
+                      "recirc hot relate recs"),
+    [HINT_SHARE] = "share sharing social follow facebook twitter",
+    [HINT_ADVERT] = "ad ads adv advert advertisement promo sponsor banner affiliate",
+    [HINT_SUBSCRIBE] = "subscribe subscription newsletter signup cta optin contact donate paywall",
+    [HINT_POPUP] = "modal popup dialog overlay drawer tooltip popover flyout offcanvas lightbox toast",
+    [HINT_CONSENT] = "cookie cookies consent gdpr privacy",
+    [HINT_BYLINE] = "meta metadata byline date time timestamp published stats posted updated",
+    [HINT_AUTHOR] = "author authors user username profile bio avatar member poster",
+    [HINT_SIGNATURE] = "signature sig sign",
+    [HINT_TAGS] = "tag tags category categories badge label labels",
+    [HINT_CONTENT] = "content cont",
+    [HINT_PRIMARY] = "main primary",
+    [HINT_STORY] = "article entry story blog news",
+    [HINT_PROSE] = "body text txt prose markdown rich rte wysiwyg paragraph richtext",
+    [HINT_DESCRIPTION] = "description desc detail details overview spec specs specification feature features",
+    [HINT_TITLE] = "title heading headline subject subtitle",
+    [HINT_CAPTION] = "caption credit figure photo gallery video image",
+    [HINT_PRODUCT] = "product products pdp",
+    [HINT_PRICE] = "price prices pricing money",
+    [HINT_REVIEW] = "review reviews rating ratings testimonial stars",
+    [HINT_CARD] = "card cards item tile teaser excerpt summary preview",
+    [HINT_LIST] = "list listing results result collection feed archive",
+    [HINT_FILTER] = "filter filters facet facets sort search refinement",
+    [HINT_PAGER] = "pagination pager paging prev next previous",
+    [HINT_CAROUSEL] = "carousel slider slide swiper slick marquee",
+    [HINT_ACCORDION] = "accordion faq faqs collapse collapsible tab tabs",
+    [HINT_ACTION] = "btn button buttons action actions controls tools vote like reactions edit feedback",
+    [HINT_CONTENTS] = "toc contents toctree",
+    [HINT_INVISIBLE] = "hidden hide sr visually invisible noprint mobile",
+    [HINT_TECHNICAL] = "code highlight doc docs document admonition math katex mathjax syntax api footnote",
+    [HINT_HERO] = "hero intro lead standfirst dek",
+    [HINT_ACCOUNT] = "cart login account checkout register minicart wishlist shipping",
+    [HINT_LEGAL] = "copyright disclaimer disclosure legal notice alert",
+};
+
+// Chinese and Japanese words are pairs of characters.
+static const char *const topic_words[] = {
+    [TOPIC_GRAMMAR] = ("the of and to in is that it was are as be has have this with which but not der die "
+                       "und das les des est que los una het"),
+    [TOPIC_FIRST_PERSON] = "i my me thanks",
+    [TOPIC_ADDRESS] = "we our us",
+    [TOPIC_LEGAL] = ("cookie cookies privacy copyright rights reserved terms consent affiliate commission "
+                     "trademark disclaimer datenschutz impressum 版权 声明 转载 隐私 侵权 規約"),
+    [TOPIC_SUBSCRIBE] = ("subscribe newsletter inbox email unsubscribe donate advertisement sponsored 订阅 "
+                         "关注 广告 扫码 広告"),
+    [TOPIC_SHARE] = ("share facebook twitter linkedin pinterest instagram whatsapp tweet follow teilen "
+                     "partager compartir 分享 微信 微博 收藏"),
+    [TOPIC_RELATED] = ("related recommended popular trending similar latest recent also more next previous "
+                       "explore 相关 推荐 热门 最新 一篇 更多 関連"),
+    [TOPIC_COMMENT] = "comment comments reply replies responses quote kommentare comentarios 评论 回复 返信",
+    [TOPIC_ACCOUNT] = ("login log sign register account password joined posts member messages 登录 注册 积分 "
+                       "帖子"),
+    [TOPIC_SHOP] = "cart shipping checkout stock sale price buy shop delivery returns",
+    [TOPIC_REVIEW] = "review reviews rating ratings stars verified helpful",
+    [TOPIC_DATE] = ("jan feb mar apr jun jul aug sep oct nov dec january february march april june july "
+                    "august september october november december ago am pm 小时"),
+    [TOPIC_CREDIT] = ("by author posted published updated edited written photo credit getty source tags 作者 "
+                      "来源 编辑 发表 发布"),
+    [TOPIC_ACTION] =
+        ("click view read learn skip close menu search show download contact back 点击 查看 下载 "
+         "举报"),
+    [TOPIC_DETAILS] = ("description specifications features details faq faqs frequently conclusion "
+                       "references example overview ingredients"),
+    [TOPIC_ERROR] = "javascript browser loading error sorry please enable",
+};
+
+static void load(select_dictionary *dictionary, const char *const *lists, size_t count) {
+    for (size_t list = 0; list < count; list++) {
+        for (const char *at = lists[list]; *at != '\0'; at += *at == ' ') {
+            uint64_t key = 0;
+            for (unsigned length = 0; *at != ' ' && *at != '\0'; at++, length++)
+                if (length < 8) key |= (uint64_t)(uint8_t)*at << 8 * length;
+            uint32_t slot = select_word_slot(dictionary, key);
+            dictionary->keys[slot] = key;
+            dictionary->values[slot] = (uint8_t)list;
+        }
+    }
+}
+
+void mocra_select_load_hints(select_dictionary *dictionary) {
+    load(dictionary, hint_words, sizeof hint_words / sizeof *hint_words);
+}
+
+void mocra_select_load_topics(select_dictionary *dictionary) {
+    load(dictionary, topic_words, sizeof topic_words / sizeof *topic_words);
+}
+
+// Names such as "postcontent" join words without a separator, so a long word is also matched by its ends.
+static uint64_t word_hints(const select_dictionary *hints, uint64_t head, uint64_t tail, size_t length) {
+    uint64_t found = select_word_bit(hints, head);
+    if (found != 0 || length < 7) return found;
+    for (unsigned size = 4; size < 8 && size + 3 <= length; size++) {
+        found |= select_word_bit(hints, head & ((UINT64_C(1) << 8 * size) - 1));
+        found |= select_word_bit(hints, tail >> (64 - 8 * size));
+    }
+    return found;
+}
+
+uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
+    uint64_t found = 0;
+    for (size_t at = 0; at < length;) {
+        uint64_t head = 0, tail = 0;
+        size_t start = at;
+        for (bool was_lower = false; at < length; at++) {
+            uint64_t letter = name[at] | 0x20;
+            bool is_lower = letter == name[at];
+            if (letter < 'a' || letter > 'z' || (was_lower && !is_lower)) break;
+            if (at - start < 8) head |= letter << 8 * (at - start);
+            tail = tail >> 8 | letter << 56;
+            was_lower = is_lower;
+        }
+        if (at == start) at++;
+        if (at - start > 1) found |= word_hints(hints, head, tail, at - start);
+    }
+    return found;
+}
