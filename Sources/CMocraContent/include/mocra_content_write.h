@@ -4,6 +4,10 @@
 
 #include "mocra_html_tree.h"
 
+// The output is at most BYTES_BASE plus GROWTH_MAX times the size of the root's source.
+#define MOCRA_CONTENT_OUTPUT_BYTES_BASE 1048576
+#define MOCRA_CONTENT_OUTPUT_GROWTH_MAX 8
+
 typedef enum mocra_content_format {
     MOCRA_CONTENT_TEXT = 0,
     MOCRA_CONTENT_MARKDOWN,
@@ -21,12 +25,13 @@ typedef struct mocra_content_options {
     uint32_t root;
     // One byte per node. A node whose byte is 0 is skipped with its descendants. NULL skips nothing.
     const uint8_t *keep;
+    // NULL leaves references as the page has them.
     mocra_content_resolver resolve;
     void *resolve_context;
 } mocra_content_options;
 
 typedef struct mocra_content_output {
-    // UTF-8. The caller frees it with `free`.
+    // Valid UTF-8, without a final line feed or NUL. The caller frees it with `free`.
     uint8_t *data;
     size_t length;
     // The output reached its size limit, and the rest is missing.

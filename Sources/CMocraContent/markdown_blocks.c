@@ -1,0 +1,306 @@
+// GitHub-flavoured Markdown: turns the roles of a page's nodes into blocks and inline content.
+#include <stdlib.h>
+
+#include "markdown_inline.h"
+#include "markdown_lines.h"
+#include "markdown_table.h"
+#include "write_page.h"
+
+typedef struct markdown_writer {
+    write_page *page;
+    markdown_lines lines;
+    markdown_inline line;
+    write_buffer rendered;
+    // The heading or cell being written; 0 if none. Both have one line, so blocks inside them are flattened.
+    uint32_t heading;
+    uint32_t cell;
+    // The link around the current node; 0 if none. A link around blocks is written on one of them.
+    uint32_t link;
+    bool is_link_applied;
+    bool link_awaits_heading;
+} markdown_writer;
+
+static bool enter(void *context, uint32_t node);
+static void leave(void *context, uint32_t node);
+
+static bool is_one_line(const markdown_writer *writer) {
+    return writer->heading != 0 || writer->cell != 0;
+}
+
+static markdown_container *innermost(markdown_writer *writer) {
+    return writer->lines.depth > 0 ? &writer->lines.containers[writer->lines.depth - 1] : NULL;
+}
+
+static void apply_link(markdown_writer *writer, bool applies) {
+    if (applies == writer->is_link_applied) return;
+    writer->is_link_applied = applies;
+    (applies ? mocra_markdown_push_style : mocra_markdown_pop_style)(&writer->line, STYLE_LINK);
+}
+
+static void finish_block(markdown_writer *writer) {
+    if (writer->line.text.length == 0) return;
+    write_buffer *out = &writer->page->out;
+    mocra_markdown_start_block(&writer->lines, writer->heading == 0);
+    if (writer->heading != 0) {
+        put_repeated(out, '#', writer->page->nodes[writer->heading].element - MOCRA_HTML_H1 + 1u);
+        put_byte(out, ' ');
+    }
+    writer->rendered.length = 0;
+    mocra_markdown_finish_inline(&writer->line, writer->heading != 0 ? PLACE_HEADING : PLACE_PARAGRAPH,
+                                 &writer->rendered);
+    mocra_markdown_put_lines(&writer->lines, span_of(&writer->rendered));
+    // The link is written again for each block, so only one block gets it.
+    apply_link(writer, false);
+}
+
+static void separate(markdown_writer *writer) {
+    if (is_one_line(writer))
+        writer->line.has_break = true;
+    else
+        finish_block(writer);
+}
+
+static void add_text(markdown_writer *writer, write_span text) {
+    mocra_markdown_add_text(&writer->line, text);
+}
+
+static void open_link(markdown_writer *writer, uint32_t node) {
+    write_page *page = writer->page;
+    if (!(page->facts[node].contents & HAS_CONTENT)) return;
+    write_span url = mocra_write_link_url(page, node);
+    if (url.length == 0) return;
+    // Links cannot nest, so an inner one ends the outer one.
+    apply_link(writer, false);
+    mocra_markdown_set_link(&writer->line, url);
+    writer->link = node;
+    writer->link_awaits_heading = page->facts[node].contents & HAS_HEADING && !is_one_line(writer);
+    apply_link(writer, !writer->link_awaits_heading);
+}
+
+static void add_image(markdown_writer *writer, uint32_t node) {
+    write_span url = mocra_write_image_url(writer->page, node);
+    if (url.length > 0) mocra_markdown_add_image(&writer->line, attribute_of(writer->page, node, "alt"), url);
+}
+
+static void add_math(markdown_writer *writer, uint32_t node) {
+    bool is_display;
+    write_span tex = mocra_write_tex(writer->page, node, &is_display);
+    if (tex.length == 0) return;
+    is_display &= !is_one_line(writer);
+    if (is_display) finish_block(writer);
+    mocra_markdown_add_math(&writer->line, tex, is_display);
+    if (is_display) finish_block(writer);
+}
+
+static void add_checkbox(markdown_writer *writer, uint32_t node) {
+    markdown_container *item = innermost(writer);
+    if (item != NULL && item->marker != '>' && item->is_fresh && writer->line.text.length == 0 &&
+        !is_one_line(writer))
+        item->task = has_attribute(writer->page, node, "checked") ? 'x' : ' ';
+}
+
+static void add_code_lines(markdown_writer *writer, write_span code) {
+    mocra_markdown_push_style(&writer->line, STYLE_CODE);
+    while (code.length > 0) {
+        const uint8_t *end = memchr(code.data, '\n', code.length);
+        size_t length = end != NULL ? (size_t)(end - code.data) + 1 : code.length;
+        add_text(writer, (write_span){code.data, length});
+        writer->line.has_break = true;
+        code = span_from(code, length);
+    }
+    mocra_markdown_pop_style(&writer->line, STYLE_CODE);
+}
+
+static void put_code_block(markdown_writer *writer, uint32_t node) {
+    write_page *page = writer->page;
+    separate(writer);
+    if (!(page->facts[node].contents & HAS_TEXT)) return;
+    write_span code = mocra_write_code(page, node);
+    if (is_one_line(writer)) {
+        add_code_lines(writer, code);
+        return;
+    }
+    size_t backticks = mocra_markdown_backticks(code);
+    size_t fence = backticks < 3 ? 3 : backticks + 1;
+    mocra_markdown_start_block(&writer->lines, false);
+    put_repeated(&page->out, '`', fence);
+    put_span(&page->out, mocra_write_code_language(page, node));
+    writer->rendered.length = 0;
+    put_byte(&writer->rendered, '\n');
+    put_span(&writer->rendered, code);
+    put_byte(&writer->rendered, '\n');
+    put_repeated(&writer->rendered, '`', fence);
+    mocra_markdown_put_lines(&writer->lines, span_of(&writer->rendered));
+}
+
+static void put_cell(void *context, uint32_t cell) {
+    markdown_writer *writer = context;
+    writer->cell = cell;
+    walk(writer->page, cell, writer, enter, leave);
+    writer->cell = 0;
+    bool has_content = writer->line.text.length > 0;
+    mocra_markdown_finish_inline(&writer->line, PLACE_CELL, &writer->page->out);
+    if (has_content) apply_link(writer, false);
+}
+
+// Captions come first, as paragraphs.
+static void put_table(markdown_writer *writer, uint32_t table) {
+    write_page *page = writer->page;
+    for (uint32_t child = page->nodes[table].first_child; child != 0; child = page->nodes[child].next)
+        if (!(mocra_html_traits[page->nodes[child].element] & MOCRA_HTML_TABLE_PART))
+            walk(page, child, writer, enter, leave);
+    finish_block(writer);
+    mocra_markdown_table(page, &writer->lines, table, writer, put_cell);
+}
+
+static void open_container(markdown_writer *writer, uint32_t node) {
+    const write_page *page = writer->page;
+    if (writer->lines.depth == MARKDOWN_DEPTH_MAX) return;
+    bool is_quote = page->facts[node].role == ROLE_QUOTE;
+    writer->lines.containers[writer->lines.depth++] = (markdown_container){
+        .node = node,
+        .marker = is_quote                                     ? '>'
+                  : page->nodes[node].element == MOCRA_HTML_OL ? '.'
+                                                               : '-',
+        .is_active = is_quote,
+        .is_fresh = is_quote,
+        .next_number = mocra_write_number(page, node, "start", 1),
+    };
+}
+
+static void open_item(markdown_writer *writer, uint32_t node) {
+    markdown_container *list = innermost(writer);
+    if (list == NULL || list->marker == '>') return;
+    list->is_active = list->is_fresh = true;
+    list->task = 0;
+    if (!is_ordered(list)) return;
+    list->number = mocra_write_number(writer->page, node, "value", list->next_number);
+    list->next_number = list->number + (list->number < MARKDOWN_NUMBER_MAX);
+}
+
+static bool enter_block(markdown_writer *writer, uint32_t node) {
+    write_role role = writer->page->facts[node].role;
+    separate(writer);
+    if (role == ROLE_TERM) mocra_markdown_push_style(&writer->line, STYLE_STRONG);
+    if (is_one_line(writer)) return true;
+    switch (role) {
+    case ROLE_HEADING:
+        writer->heading = node;
+        if (writer->link_awaits_heading && writer->page->facts[node].contents & HAS_CONTENT) {
+            writer->link_awaits_heading = false;
+            apply_link(writer, true);
+        }
+        break;
+    case ROLE_LIST:
+    case ROLE_QUOTE:
+        open_container(writer, node);
+        break;
+    case ROLE_ITEM:
+        open_item(writer, node);
+        break;
+    case ROLE_RULE:
+        writer->lines.has_rule = true;
+        break;
+    case ROLE_TABLE:
+        put_table(writer, node);
+        return false;
+    default:
+        break;
+    }
+    return true;
+}
+
+// The style that an element gives its text; STYLES if none.
+static markdown_style style_of(write_facts facts) {
+    switch (facts.role) {
+    case ROLE_STRONG:
+    case ROLE_TERM:
+        return STYLE_STRONG;
+    case ROLE_EMPHASIS:
+        return STYLE_EMPHASIS;
+    case ROLE_STRIKE:
+        return STYLE_STRIKE;
+    case ROLE_CODE:
+        return STYLE_CODE;
+    // A footnote's link is clear without the tags.
+    case ROLE_SUPERSCRIPT:
+        return facts.contents & HAS_LINK ? STYLES : STYLE_SUPERSCRIPT;
+    case ROLE_SUBSCRIPT:
+        return facts.contents & HAS_LINK ? STYLES : STYLE_SUBSCRIPT;
+    default:
+        return STYLES;
+    }
+}
+
+static bool enter(void *context, uint32_t node) {
+    markdown_writer *writer = context;
+    write_facts facts = writer->page->facts[node];
+    switch (facts.role) {
+    case ROLE_SKIP:
+        return false;
+    case ROLE_TEXT:
+        add_text(writer, text_of(writer->page, node));
+        return false;
+    case ROLE_IMAGE:
+        add_image(writer, node);
+        return false;
+    case ROLE_MATH:
+        add_math(writer, node);
+        return false;
+    case ROLE_CHECKBOX:
+        add_checkbox(writer, node);
+        return false;
+    case ROLE_PRE:
+        put_code_block(writer, node);
+        return false;
+    case ROLE_BREAK:
+        // Two breaks in a row end the paragraph.
+        if (writer->line.has_break) separate(writer);
+        writer->line.has_break = true;
+        return false;
+    case ROLE_LINK:
+        open_link(writer, node);
+        return true;
+    case ROLE_SPACED:
+        writer->line.gap = true;
+        return true;
+    }
+    if (facts.role >= ROLE_BLOCK) return enter_block(writer, node);
+    if (style_of(facts) != STYLES) mocra_markdown_push_style(&writer->line, style_of(facts));
+    return true;
+}
+
+static void leave(void *context, uint32_t node) {
+    markdown_writer *writer = context;
+    write_facts facts = writer->page->facts[node];
+    if (style_of(facts) != STYLES) mocra_markdown_pop_style(&writer->line, style_of(facts));
+    if (facts.role == ROLE_SPACED) writer->line.gap = true;
+    if (facts.role == ROLE_LINK && node == writer->link) {
+        apply_link(writer, false);
+        writer->link_awaits_heading = false;
+    }
+    if (facts.role < ROLE_BLOCK) return;
+    if (facts.role == ROLE_HEADING && node == writer->heading) {
+        finish_block(writer);
+        writer->heading = 0;
+    }
+    separate(writer);
+    if (innermost(writer) != NULL && innermost(writer)->node == node) writer->lines.depth--;
+}
+
+void mocra_write_markdown(write_page *page) {
+    write_buffer empty = {.failed = &page->failed};
+    markdown_writer writer = {
+        .page = page,
+        .lines = {.out = &page->out, .out_bytes_max = page->out_bytes_max},
+        .line = {.text = empty, .marks = empty, .destinations = empty, .link = empty},
+        .rendered = empty,
+    };
+    walk(page, page->options->root, &writer, enter, leave);
+    finish_block(&writer);
+    free(writer.line.text.data);
+    free(writer.line.marks.data);
+    free(writer.line.destinations.data);
+    free(writer.line.link.data);
+    free(writer.rendered.data);
+}

@@ -1,0 +1,180 @@
+// What the three formats share. A first pass gives each node a role; a format then walks the roles.
+#ifndef MOCRA_WRITE_PAGE_H
+#define MOCRA_WRITE_PAGE_H
+
+#include "mocra_content_write.h"
+#include "write_buffer.h"
+
+typedef enum write_role {
+    // Not written. Its descendants may have no role.
+    ROLE_SKIP = 0,
+    ROLE_TEXT,
+    ROLE_INLINE,
+    ROLE_STRONG,
+    ROLE_EMPHASIS,
+    ROLE_STRIKE,
+    ROLE_SUPERSCRIPT,
+    ROLE_SUBSCRIPT,
+    ROLE_CODE,
+    ROLE_LINK,
+    ROLE_IMAGE,
+    ROLE_CHECKBOX,
+    ROLE_BREAK,
+    // An inline element that stands apart from its neighbours, such as a button.
+    ROLE_SPACED,
+    // An element or text that is one formula. Its descendants have no role.
+    ROLE_MATH,
+    // The roles from here on are blocks.
+    ROLE_BLOCK,
+    ROLE_HEADING,
+    ROLE_LIST,
+    ROLE_ITEM,
+    ROLE_TERM,
+    ROLE_QUOTE,
+    ROLE_PRE,
+    ROLE_RULE,
+    // A table of data. Layout tables are blocks, and so are rows and cells outside a table of data.
+    ROLE_TABLE,
+    ROLE_ROW,
+    ROLE_CELL,
+} write_role;
+
+// What a node or its written descendants contain.
+enum {
+    HAS_TEXT = 1 << 0,
+    // Text other than digits.
+    HAS_WORDS = 1 << 1,
+    HAS_IMAGE = 1 << 2,
+    HAS_LINK = 1 << 3,
+    HAS_BLOCK = 1 << 4,
+    HAS_HEADING = 1 << 5,
+    HAS_PRE = 1 << 6,
+    HAS_QUOTE = 1 << 7,
+    HAS_TABLE = 1 << 8,
+    HAS_HEADER_CELL = 1 << 9,
+    HAS_MATH = 1 << 10,
+    // A table cell that is one line of a source file.
+    HAS_CODE_CELL = 1 << 11,
+    // Text that is not bold.
+    HAS_PLAIN_TEXT = 1 << 12,
+    // Of the node alone: more than one child has text.
+    HAS_SEVERAL_TEXTS = 1 << 13,
+    HAS_CONTENT = HAS_TEXT | HAS_IMAGE,
+};
+
+// What an element's attributes say about it.
+enum {
+    HINT_HIDDEN = 1 << 0,
+    HINT_LINE = 1 << 1,
+    HINT_GUTTER = 1 << 2,
+    HINT_COPY = 1 << 3,
+    HINT_MATH = 1 << 4,
+    // The rendered form of a formula whose source is next to it.
+    HINT_RENDERED_MATH = 1 << 5,
+    HINT_PRESENTATION = 1 << 6,
+    HINT_CODE_CELL = 1 << 7,
+};
+
+typedef struct write_facts {
+    uint8_t role;
+    uint8_t hints;
+    uint16_t contents;
+} write_facts;
+
+typedef struct write_page {
+    const mocra_html_tree *tree;
+    const mocra_html_node *nodes;
+    const mocra_content_options *options;
+    // By node. Only the nodes that the first pass reaches are initialized.
+    write_facts *facts;
+    write_buffer out;
+    size_t out_bytes_max;
+    // The total length of the resolved URLs, which has the same limit.
+    size_t url_bytes;
+    // Each holds the latest result of one function below.
+    write_buffer decoded;
+    write_buffer url;
+    write_buffer code;
+    write_buffer tex;
+    bool is_cut;
+    bool failed;
+} write_page;
+
+// Fills `facts`, and returns the number of source bytes that the root spans.
+size_t mocra_write_assign_roles(write_page *page);
+uint8_t mocra_write_hints(const write_page *page, uint32_t node);
+
+// The characters of a range. Valid until the next call of a function that takes the page.
+write_span mocra_write_decode(write_page *page, mocra_html_range range, mocra_html_form form);
+// The value of an attribute that is a number from 0 to 999,999,999, or else `fallback`.
+uint32_t mocra_write_number(const write_page *page, uint32_t node, const char *name, uint32_t fallback);
+
+// The absolute URL of a link or image. Empty if it has none that is safe to write.
+write_span mocra_write_link_url(write_page *page, uint32_t node);
+write_span mocra_write_image_url(write_page *page, uint32_t node);
+
+// The text of a code block, without its last line feed.
+write_span mocra_write_code(write_page *page, uint32_t node);
+// The language of a code block, in ASCII letters, digits and "+#._-". Empty if the page names none.
+write_span mocra_write_code_language(const write_page *page, uint32_t node);
+
+// Whether a text is one formula between TeX delimiters.
+bool mocra_write_is_tex(write_span text);
+// A formula as one line of TeX, without delimiters.
+write_span mocra_write_tex(write_page *page, uint32_t node, bool *is_display);
+
+void mocra_write_text(write_page *page);
+void mocra_write_html(write_page *page);
+void mocra_write_markdown(write_page *page);
+
+static inline write_span source_of(const write_page *page, mocra_html_range range) {
+    return range.end > range.start ? (write_span){page->tree->data + range.start, range.end - range.start}
+                                   : (write_span){0};
+}
+
+static inline write_span text_of(write_page *page, uint32_t node) {
+    return mocra_write_decode(page, page->nodes[node].content, page->nodes[node].form);
+}
+
+static inline bool has_attribute(const write_page *page, uint32_t node, const char *name) {
+    mocra_html_range value;
+    return mocra_html_tree_attribute(page->tree, node, name, strlen(name), &value);
+}
+
+// An attribute's value as written. Empty if it is missing.
+static inline write_span raw_attribute(const write_page *page, uint32_t node, const char *name) {
+    mocra_html_range value = {0};
+    mocra_html_tree_attribute(page->tree, node, name, strlen(name), &value);
+    return source_of(page, value);
+}
+
+static inline write_span attribute_of(write_page *page, uint32_t node, const char *name) {
+    mocra_html_range value = {0};
+    mocra_html_tree_attribute(page->tree, node, name, strlen(name), &value);
+    return mocra_write_decode(page, value, MOCRA_HTML_FORM_ATTRIBUTE);
+}
+
+static inline bool is_stopped(write_page *page) {
+    if (page->out.length > page->out_bytes_max) page->is_cut = true;
+    return page->is_cut || page->failed;
+}
+
+// Visits `root` and its descendants in document order, without recursion. If `enter` returns true, the node's
+// children are visited and then `leave` is called. Ends early when the page is stopped.
+static inline void walk(write_page *page, uint32_t root, void *context, bool (*enter)(void *, uint32_t),
+                        void (*leave)(void *, uint32_t)) {
+    const mocra_html_node *nodes = page->nodes;
+    for (uint32_t node = root; !is_stopped(page); node = nodes[node].next) {
+        while (enter(context, node)) {
+            if (nodes[node].first_child == 0) {
+                leave(context, node);
+                break;
+            }
+            node = nodes[node].first_child;
+        }
+        while (node != root && nodes[node].next == 0) leave(context, node = nodes[node].parent);
+        if (node == root) return;
+    }
+}
+
+#endif

@@ -1,0 +1,313 @@
+// The first pass: decides what each node is to a reader, and notes what it contains.
+#include "write_page.h"
+
+// The siblings searched for the source of a rendered formula.
+enum { MATH_SIBLINGS_MAX = 4 };
+
+typedef struct role_pass {
+    write_page *page;
+    uint32_t source_start;
+    uint32_t source_end;
+    uint32_t pre_depth;
+} role_pass;
+
+static write_role role_of_other(write_span name) {
+    if (span_is(name, "del")) return ROLE_STRIKE;
+    if (span_is(name, "kbd") || span_is(name, "samp")) return ROLE_CODE;
+    if (span_is(name, "legend")) return ROLE_BLOCK;
+    if (span_is(name, "video") || span_is(name, "audio") || span_is(name, "canvas") ||
+        span_is(name, "datalist") || span_is(name, "clipboard-copy"))
+        return ROLE_SKIP;
+    return span_is(name, "amp-img") ? ROLE_IMAGE : ROLE_INLINE;
+}
+
+#define ROLE(NAME, role) [MOCRA_HTML_##NAME] = ROLE_##role + 1
+// The role plus one, for the elements whose name decides it.
+static const uint8_t fixed_roles[MOCRA_HTML_ELEMENTS_END] = {
+    ROLE(A, LINK),        ROLE(B, STRONG),      ROLE(BLOCKQUOTE, QUOTE), ROLE(BODY, BLOCK),
+    ROLE(BR, BREAK),      ROLE(BUTTON, SPACED), ROLE(CAPTION, BLOCK),    ROLE(CODE, CODE),
+    ROLE(COLGROUP, SKIP), ROLE(DD, BLOCK),      ROLE(DIR, LIST),         ROLE(DT, TERM),
+    ROLE(EM, EMPHASIS),   ROLE(FORM, BLOCK),    ROLE(H1, HEADING),       ROLE(H2, HEADING),
+    ROLE(H3, HEADING),    ROLE(H4, HEADING),    ROLE(H5, HEADING),       ROLE(H6, HEADING),
+    ROLE(HEAD, SKIP),     ROLE(HR, RULE),       ROLE(I, EMPHASIS),       ROLE(IFRAME, SKIP),
+    ROLE(LI, ITEM),       ROLE(LISTING, PRE),   ROLE(MATH, MATH),        ROLE(MENU, LIST),
+    ROLE(NOEMBED, SKIP),  ROLE(NOFRAMES, SKIP), ROLE(OL, LIST),          ROLE(P, BLOCK),
+    ROLE(PLAINTEXT, PRE), ROLE(PRE, PRE),       ROLE(RP, SKIP),          ROLE(RT, SKIP),
+    ROLE(S, STRIKE),      ROLE(SELECT, SKIP),   ROLE(STRIKE, STRIKE),    ROLE(STRONG, STRONG),
+    ROLE(STYLE, SKIP),    ROLE(SUB, SUBSCRIPT), ROLE(SUP, SUPERSCRIPT),  ROLE(SVG, SKIP),
+    ROLE(TABLE, TABLE),   ROLE(TBODY, BLOCK),   ROLE(TD, BLOCK),         ROLE(TEMPLATE, SKIP),
+    ROLE(TEXTAREA, SKIP), ROLE(TFOOT, BLOCK),   ROLE(TH, BLOCK),         ROLE(THEAD, BLOCK),
+    ROLE(TITLE, SKIP),    ROLE(TR, BLOCK),      ROLE(TT, CODE),          ROLE(UL, LIST),
+    ROLE(VAR, EMPHASIS),  ROLE(XMP, PRE),
+};
+#undef ROLE
+
+static write_role role_of_element(const write_page *page, uint32_t node) {
+    uint8_t element = page->nodes[node].element;
+    if (fixed_roles[element] != 0) return fixed_roles[element] - 1;
+    switch (element) {
+    case MOCRA_HTML_OTHER:
+        return role_of_other(source_of(page, page->nodes[node].content));
+    case MOCRA_HTML_SCRIPT:
+        return span_starts(raw_attribute(page, node, "type"), "math/tex") ? ROLE_MATH : ROLE_SKIP;
+    case MOCRA_HTML_INPUT:
+        return span_is(raw_attribute(page, node, "type"), "checkbox") ? ROLE_CHECKBOX : ROLE_SPACED;
+    case MOCRA_HTML_DIALOG:
+        return has_attribute(page, node, "open") ? ROLE_BLOCK : ROLE_SKIP;
+    case MOCRA_HTML_IMG:
+        return ROLE_IMAGE;
+    default:
+        return mocra_html_traits[element] & MOCRA_HTML_BLOCK ? ROLE_BLOCK : ROLE_INLINE;
+    }
+}
+
+static bool is_kept(const write_page *page, uint32_t node) {
+    return page->options->keep == NULL || page->options->keep[node] != 0;
+}
+
+// KaTeX puts the source before the rendered formula, and MathJax 2 puts it in a script after it.
+static bool has_math_source(const write_page *page, uint32_t node) {
+    uint32_t previous = page->nodes[node].previous;
+    if (previous != 0 && page->facts[previous].contents & HAS_MATH &&
+        span_has(raw_attribute(page, node, "class"), "katex"))
+        return true;
+    for (int count = 0; count < MATH_SIBLINGS_MAX && (node = page->nodes[node].next) != 0; count++)
+        if (page->nodes[node].element == MOCRA_HTML_SCRIPT)
+            return is_kept(page, node) && role_of_element(page, node) == ROLE_MATH;
+    return false;
+}
+
+static bool is_copy_button(const write_page *page, uint32_t node) {
+    uint32_t child = page->nodes[node].first_child;
+    write_span label = child != 0 ? span_trim(source_of(page, page->nodes[child].content)) : (write_span){0};
+    write_span classes = raw_attribute(page, node, "class");
+    return span_is(label, "copy") || span_is(label, "copy code") || span_has(classes, "clipboard") ||
+           (span_has(classes, "copy") && !span_has(classes, "copyright")) ||
+           span_starts(raw_attribute(page, node, "aria-label"), "copy ");
+}
+
+static bool is_left_out(const role_pass *pass, uint32_t node, uint8_t hints) {
+    const write_page *page = pass->page;
+    switch (page->nodes[node].element) {
+    case MOCRA_HTML_HTML:
+    case MOCRA_HTML_BODY:
+        // Pages hide these only until a script has run.
+        return false;
+    case MOCRA_HTML_BUTTON:
+        if (pass->pre_depth > 0 || is_copy_button(page, node)) return true;
+        break;
+    case MOCRA_HTML_IMG:
+        // A tracking pixel or spacer, unless it stands in for an image that loads later.
+        if (mocra_write_number(page, node, "width", 2) < 2 &&
+            mocra_write_number(page, node, "height", 2) < 2 && !has_attribute(page, node, "data-src"))
+            return true;
+        break;
+    case MOCRA_HTML_CODE:
+        return hints & HINT_HIDDEN;
+    }
+    return hints & HINT_HIDDEN || (hints & HINT_COPY && pass->pre_depth > 0) ||
+           (hints & HINT_RENDERED_MATH && has_math_source(page, node));
+}
+
+static write_facts facts_of_text(role_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
+    write_span text = mocra_write_trim_start(source_of(page, page->nodes[node].content));
+    if (text.length > 0 && text.data[0] == '&') text = mocra_write_trim_start(text_of(page, node));
+    if (text.length == 0) return (write_facts){.role = ROLE_TEXT};
+    if (node != page->options->root && pass->pre_depth == 0 &&
+        page->facts[page->nodes[node].parent].hints & HINT_MATH && mocra_write_is_tex(text))
+        return (write_facts){.role = ROLE_MATH};
+    size_t at = 0;
+    while (at < text.length && (text.data[at] <= ' ' || is_digit(text.data[at]))) at++;
+    return (write_facts){.role = ROLE_TEXT,
+                         .contents = HAS_TEXT | HAS_PLAIN_TEXT | (at < text.length ? HAS_WORDS : 0)};
+}
+
+static write_facts facts_of(role_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
+    if (!is_kept(page, node)) return (write_facts){.role = ROLE_SKIP};
+    if (node == 0) return (write_facts){.role = ROLE_BLOCK};
+    if (page->nodes[node].is_text) return facts_of_text(pass, node);
+    write_role role = role_of_element(page, node);
+    if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
+    uint8_t hints = mocra_write_hints(page, node);
+    // A root is written even if it is hidden, because the caller asked for it.
+    if (node != page->options->root && is_left_out(pass, node, hints))
+        return (write_facts){.role = ROLE_SKIP};
+    if (role == ROLE_IMAGE && hints & HINT_MATH && raw_attribute(page, node, "alt").length > 0)
+        role = ROLE_MATH;
+    return (write_facts){.role = role, .hints = hints};
+}
+
+// A link to a place on a page whose whole text is a sign such as the pilcrow.
+static bool is_permalink(write_page *page, uint32_t link) {
+    static const char *const signs[] = {"#", "\u00b6", "\u00a7", "\u200b", "\u2693", "\uf0c1", "\U0001f517"};
+    uint32_t node = link;
+    for (int depth = 0; depth < 3 && !page->nodes[node].is_text; depth++) {
+        if (page->nodes[node].first_child == 0 ||
+            page->nodes[node].first_child != page->nodes[node].last_child)
+            return false;
+        node = page->nodes[node].first_child;
+    }
+    if (!page->nodes[node].is_text || source_of(page, page->nodes[node].content).length > 64) return false;
+    write_span text = span_trim(text_of(page, node));
+    if (text.length > 4) return false;
+    for (size_t index = 0; index < sizeof(signs) / sizeof(*signs); index++)
+        if (span_is(text, signs[index])) return span_has(raw_attribute(page, link, "href"), "#");
+    return false;
+}
+
+// The copy of a lazily loaded image that is meant for browsers without scripts.
+static bool is_image_fallback(const write_page *page, uint32_t node) {
+    uint32_t previous = page->nodes[node].previous;
+    if (previous != 0 && page->facts[previous].contents == 0) previous = page->nodes[previous].previous;
+    return previous != 0 && page->facts[previous].role == ROLE_IMAGE &&
+           !(page->facts[node].contents & HAS_TEXT);
+}
+
+// Calls `visit` for each written row of a table. XHTML may have rows without a row group.
+static void each_row(write_page *page, uint32_t table, void *context,
+                     void (*visit)(write_page *, uint32_t, void *)) {
+    const mocra_html_node *nodes = page->nodes;
+    for (uint32_t child = nodes[table].first_child; child != 0; child = nodes[child].next) {
+        if (page->facts[child].role != ROLE_BLOCK) continue;
+        if (nodes[child].element == MOCRA_HTML_TR) {
+            visit(page, child, context);
+        } else if (mocra_html_traits[nodes[child].element] & MOCRA_HTML_TABLE_PART) {
+            for (uint32_t row = nodes[child].first_child; row != 0; row = nodes[row].next)
+                if (nodes[row].element == MOCRA_HTML_TR && page->facts[row].role == ROLE_BLOCK)
+                    visit(page, row, context);
+        }
+    }
+}
+
+static bool is_cell(const write_page *page, uint32_t node) {
+    uint8_t element = page->nodes[node].element;
+    return (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH) && page->facts[node].role != ROLE_SKIP;
+}
+
+// Counts only the rows and cells that have content.
+typedef struct table_size {
+    uint32_t rows;
+    uint32_t columns;
+} table_size;
+
+static void measure_row(write_page *page, uint32_t row, void *context) {
+    table_size *size = context;
+    uint32_t cells = 0;
+    for (uint32_t cell = page->nodes[row].first_child; cell != 0; cell = page->nodes[cell].next)
+        cells += is_cell(page, cell) && page->facts[cell].contents & HAS_CONTENT;
+    size->rows += cells > 0;
+    if (cells > size->columns) size->columns = cells;
+}
+
+static void mark_row(write_page *page, uint32_t row, void *context) {
+    (void)context;
+    page->facts[row].role = ROLE_ROW;
+    for (uint32_t cell = page->nodes[row].first_child; cell != 0; cell = page->nodes[cell].next)
+        if (is_cell(page, cell)) page->facts[cell].role = ROLE_CELL;
+}
+
+static write_role role_of_table(write_page *page, uint32_t table) {
+    write_facts facts = page->facts[table];
+    if (facts.contents & HAS_CODE_CELL && !(facts.contents & (HAS_PRE | HAS_TABLE))) return ROLE_PRE;
+    if (facts.hints & HINT_PRESENTATION || facts.contents & HAS_TABLE) return ROLE_BLOCK;
+    table_size size = {0};
+    each_row(page, table, &size, measure_row);
+    if (size.rows < 2 && (size.columns < 2 || facts.contents & HAS_BLOCK)) return ROLE_BLOCK;
+    if (!(facts.contents & HAS_HEADER_CELL) &&
+        (size.columns < 2 || facts.contents & (HAS_HEADING | HAS_PRE | HAS_QUOTE)))
+        return ROLE_BLOCK;
+    each_row(page, table, NULL, mark_row);
+    return ROLE_TABLE;
+}
+
+// The decisions that depend on an element's content.
+static write_role final_role(write_page *page, uint32_t node) {
+    write_facts facts = page->facts[node];
+    uint8_t element = page->nodes[node].element;
+    if (facts.role == ROLE_TABLE) return role_of_table(page, node);
+    if (node == page->options->root) return facts.role;
+    // Some highlighters also put the gutter's class on the code, or on what surrounds it.
+    bool may_be_code = facts.role == ROLE_PRE || facts.role == ROLE_CODE ||
+                       (facts.contents & HAS_PRE && element != MOCRA_HTML_TD);
+    if (facts.hints & HINT_GUTTER && !may_be_code && !(facts.contents & (HAS_WORDS | HAS_IMAGE)))
+        return ROLE_SKIP;
+    if (facts.role == ROLE_LINK && is_permalink(page, node)) return ROLE_SKIP;
+    if (element == MOCRA_HTML_NOSCRIPT && is_image_fallback(page, node)) return ROLE_SKIP;
+    return facts.role;
+}
+
+static uint16_t own_contents(const write_page *page, uint32_t node) {
+    write_facts facts = page->facts[node];
+    uint8_t element = page->nodes[node].element;
+    bool has_content = facts.contents & HAS_CONTENT;
+    switch (facts.role) {
+    case ROLE_IMAGE:
+        return HAS_IMAGE;
+    case ROLE_MATH:
+        return HAS_TEXT | HAS_PLAIN_TEXT | HAS_WORDS | HAS_MATH;
+    case ROLE_LINK:
+        return HAS_LINK;
+    case ROLE_HEADING:
+        return has_content ? HAS_BLOCK | HAS_HEADING : 0;
+    case ROLE_PRE:
+        return has_content ? HAS_BLOCK | HAS_PRE : 0;
+    case ROLE_QUOTE:
+        return has_content ? HAS_BLOCK | HAS_QUOTE : 0;
+    }
+    if (facts.role < ROLE_BLOCK || !has_content) return 0;
+    if (element == MOCRA_HTML_TABLE) return HAS_BLOCK | HAS_TABLE;
+    if (element == MOCRA_HTML_TH) return HAS_HEADER_CELL;
+    if (element == MOCRA_HTML_TD) return facts.hints & HINT_CODE_CELL ? HAS_CODE_CELL : 0;
+    return mocra_html_traits[element] & MOCRA_HTML_TABLE_PART || element == MOCRA_HTML_CAPTION ? 0
+                                                                                               : HAS_BLOCK;
+}
+
+static void add_to_parent(write_page *page, uint32_t node) {
+    write_facts *facts = &page->facts[node];
+    facts->contents = facts->role == ROLE_SKIP ? 0 : facts->contents | own_contents(page, node);
+    if (facts->role == ROLE_STRONG) facts->contents &= ~HAS_PLAIN_TEXT;
+    if (node == page->options->root) return;
+    write_facts *parent = &page->facts[page->nodes[node].parent];
+    if (parent->contents & facts->contents & HAS_TEXT) parent->contents |= HAS_SEVERAL_TEXTS;
+    parent->contents |= facts->contents & ~HAS_SEVERAL_TEXTS;
+}
+
+static void note_source(role_pass *pass, uint32_t node) {
+    const mocra_html_node *item = &pass->page->nodes[node];
+    if (item->content.end == item->content.start) return;
+    uint32_t end = item->attributes.end > item->content.end ? item->attributes.end : item->content.end;
+    if (item->content.start < pass->source_start) pass->source_start = item->content.start;
+    if (end > pass->source_end) pass->source_end = end;
+}
+
+static bool enter(void *context, uint32_t node) {
+    role_pass *pass = context;
+    write_page *page = pass->page;
+    write_facts facts = page->facts[node] = facts_of(pass, node);
+    note_source(pass, node);
+    if (facts.role == ROLE_MATH)
+        for (uint32_t part = node; (part = mocra_html_tree_next(page->tree, part, node)) != 0;)
+            note_source(pass, part);
+    if (facts.role == ROLE_SKIP || facts.role == ROLE_TEXT || facts.role == ROLE_MATH) {
+        add_to_parent(page, node);
+        return false;
+    }
+    pass->pre_depth += facts.role == ROLE_PRE;
+    return true;
+}
+
+static void leave(void *context, uint32_t node) {
+    role_pass *pass = context;
+    write_page *page = pass->page;
+    pass->pre_depth -= page->facts[node].role == ROLE_PRE;
+    page->facts[node].role = final_role(page, node);
+    add_to_parent(page, node);
+}
+
+size_t mocra_write_assign_roles(write_page *page) {
+    role_pass pass = {.page = page, .source_start = UINT32_MAX};
+    walk(page, page->options->root, &pass, enter, leave);
+    return pass.source_end > pass.source_start ? pass.source_end - pass.source_start : 0;
+}
