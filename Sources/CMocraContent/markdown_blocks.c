@@ -14,7 +14,7 @@ typedef struct markdown_writer {
     // The heading or cell being written; 0 if none. Both have one line, so blocks inside them are flattened.
     uint32_t heading;
     uint32_t cell;
-    // The link around the current node; 0 if none. A link around blocks is written on one of them.
+    // The link around the current node; 0 if none. If it holds a heading, only that is linked.
     uint32_t link;
     bool is_link_applied;
     bool link_awaits_heading;
@@ -37,6 +37,11 @@ static void apply_link(markdown_writer *writer, bool applies) {
     (applies ? mocra_markdown_push_style : mocra_markdown_pop_style)(&writer->line, STYLE_LINK);
 }
 
+// A link around blocks is repeated in each of them, so it ends after the first that has text.
+static void end_spent_link(markdown_writer *writer) {
+    if (writer->line.link_has_text) apply_link(writer, false);
+}
+
 static void finish_block(markdown_writer *writer) {
     if (writer->line.text.length == 0) return;
     write_buffer *out = &writer->page->out;
@@ -49,8 +54,7 @@ static void finish_block(markdown_writer *writer) {
     mocra_markdown_finish_inline(&writer->line, writer->heading != 0 ? PLACE_HEADING : PLACE_PARAGRAPH,
                                  &writer->rendered);
     mocra_markdown_put_lines(&writer->lines, span_of(&writer->rendered));
-    // The link is written again for each block, so only one block gets it.
-    apply_link(writer, false);
+    end_spent_link(writer);
 }
 
 static void separate(markdown_writer *writer) {
@@ -58,10 +62,6 @@ static void separate(markdown_writer *writer) {
         writer->line.has_break = true;
     else
         finish_block(writer);
-}
-
-static void add_text(markdown_writer *writer, write_span text) {
-    mocra_markdown_add_text(&writer->line, text);
 }
 
 static void open_link(markdown_writer *writer, uint32_t node) {
@@ -82,14 +82,34 @@ static void add_image(markdown_writer *writer, uint32_t node) {
     if (url.length > 0) mocra_markdown_add_image(&writer->line, attribute_of(writer->page, node, "alt"), url);
 }
 
-static void add_math(markdown_writer *writer, uint32_t node) {
-    bool is_display;
-    write_span tex = mocra_write_tex(writer->page, node, &is_display);
+static void add_tex(markdown_writer *writer, write_span tex, bool is_display) {
     if (tex.length == 0) return;
     is_display &= !is_one_line(writer);
     if (is_display) finish_block(writer);
     mocra_markdown_add_math(&writer->line, tex, is_display);
     if (is_display) finish_block(writer);
+}
+
+static void add_math(markdown_writer *writer, uint32_t node) {
+    bool is_display;
+    write_span tex = mocra_write_tex(writer->page, node, &is_display);
+    add_tex(writer, tex, is_display);
+}
+
+// Formulas in the text must not be escaped.
+static void add_text(markdown_writer *writer, uint32_t node) {
+    write_span text = text_of(writer->page, node);
+    write_formula formula = {0};
+    size_t written = 0;
+    while (writer->line.depths[STYLE_CODE] == 0 && mocra_write_find_formula(writer->page, text, &formula)) {
+        mocra_markdown_add_text(&writer->line, (write_span){text.data + written, formula.start - written});
+        bool is_display = false;
+        write_span source = {text.data + formula.start, formula.end - formula.start};
+        write_span tex = mocra_write_clean_tex(writer->page, source, &is_display);
+        add_tex(writer, tex, is_display);
+        written = formula.end;
+    }
+    mocra_markdown_add_text(&writer->line, span_from(text, written));
 }
 
 static void add_checkbox(markdown_writer *writer, uint32_t node) {
@@ -104,7 +124,7 @@ static void add_code_lines(markdown_writer *writer, write_span code) {
     while (code.length > 0) {
         const uint8_t *end = memchr(code.data, '\n', code.length);
         size_t length = end != NULL ? (size_t)(end - code.data) + 1 : code.length;
-        add_text(writer, (write_span){code.data, length});
+        mocra_markdown_add_text(&writer->line, (write_span){code.data, length});
         writer->line.has_break = true;
         code = span_from(code, length);
     }
@@ -138,9 +158,9 @@ static void put_cell(void *context, uint32_t cell) {
     writer->cell = cell;
     walk(writer->page, cell, writer, enter, leave);
     writer->cell = 0;
-    bool has_content = writer->line.text.length > 0;
+
     mocra_markdown_finish_inline(&writer->line, PLACE_CELL, &writer->page->out);
-    if (has_content) apply_link(writer, false);
+    end_spent_link(writer);
 }
 
 // Captions come first, as paragraphs.
@@ -239,7 +259,7 @@ static bool enter(void *context, uint32_t node) {
     case ROLE_SKIP:
         return false;
     case ROLE_TEXT:
-        add_text(writer, text_of(writer->page, node));
+        add_text(writer, node);
         return false;
     case ROLE_IMAGE:
         add_image(writer, node);
@@ -254,8 +274,8 @@ static bool enter(void *context, uint32_t node) {
         put_code_block(writer, node);
         return false;
     case ROLE_BREAK:
-        // Two breaks in a row end the paragraph.
-        if (writer->line.has_break) separate(writer);
+        // Two breaks in a row end the paragraph, unless that would end a link.
+        if (writer->line.has_break && !writer->is_link_applied) separate(writer);
         writer->line.has_break = true;
         return false;
     case ROLE_LINK:

@@ -5,6 +5,7 @@
 
 typedef struct emphasis_pass {
     write_span text;
+    markdown_place place;
     markdown_mark *marks;
     size_t count;
 } emphasis_pass;
@@ -23,6 +24,8 @@ static markdown_class class_before(const emphasis_pass *pass, size_t index) {
     size_t at = pass->marks[index].at;
     while (index-- > 0 && pass->marks[index].at == at)
         if (!is_delimiter(&pass->marks[index])) return CLASS_PUNCTUATION;
+    // A break in a cell is a tag.
+    if (pass->place == PLACE_CELL && at > 0 && pass->text.data[at - 1] == '\n') return CLASS_PUNCTUATION;
     return mocra_markdown_class_before(pass->text, at);
 }
 
@@ -88,8 +91,8 @@ static void check_run(emphasis_pass *pass, size_t first, size_t end, bool is_amb
             is_ambiguous[marks[index].style] |= asterisks == 3 && !marks[index].is_dropped;
 }
 
-void mocra_markdown_fit_emphasis(write_span text, markdown_mark *marks, size_t count) {
-    emphasis_pass pass = {text, marks, count};
+void mocra_markdown_fit_emphasis(write_span text, markdown_place place, markdown_mark *marks, size_t count) {
+    emphasis_pass pass = {text, place, marks, count};
     // Inner delimiters move first, so that the outer ones can follow them.
     for (size_t index = 0; index < count; index++)
         if (is_delimiter(&marks[index]) && !marks[index].opens &&

@@ -54,6 +54,7 @@ void mocra_markdown_set_link(markdown_inline *line, write_span url) {
     line->link.length = 0;
     put_destination(&line->link, url);
     line->is_link_new = true;
+    line->link_has_text = false;
 }
 
 static void close_styles(markdown_inline *line, size_t kept) {
@@ -116,6 +117,7 @@ void mocra_markdown_add_text(markdown_inline *line, write_span text) {
         mocra_write_collapse(&line->text, (write_span){text.data, text.length - words.length}, &line->gap);
     if (words.length == 0) return;
     start_content(line, false);
+    line->link_has_text |= line->depths[STYLE_LINK] > 0;
     mocra_write_collapse(&line->text, words, &line->gap);
 }
 
@@ -144,6 +146,8 @@ void mocra_markdown_add_image(markdown_inline *line, write_span alt, write_span 
 
 void mocra_markdown_add_math(markdown_inline *line, write_span tex, bool is_display) {
     write_buffer *text = &line->text;
+    // The delimiters of two formulas must not touch.
+    line->gap |= last_byte(text) == '$';
     start_content(line, true);
     put_repeated(text, '$', 1 + is_display);
     // A renderer without math reads the formula as Markdown. Spaces, which TeX ignores, prevent tags and
@@ -161,16 +165,27 @@ void mocra_markdown_add_math(markdown_inline *line, write_span tex, bool is_disp
     put_repeated(text, '$', 1 + is_display);
 }
 
+// Also joins the code spans that touch afterwards, whose backticks would form one run.
+static void remove_dropped(markdown_inline *line) {
+    markdown_mark *marks = marks_of(line);
+    size_t kept = 0;
+    for (size_t index = 0; index < mark_count(line); index++) {
+        markdown_mark mark = marks[index];
+        if (mark.is_dropped) continue;
+        if (mark.style == STYLE_CODE && mark.opens && kept > 0 && marks[kept - 1].style == STYLE_CODE &&
+            marks[kept - 1].at == mark.at)
+            kept--;
+        else
+            marks[kept++] = mark;
+    }
+    line->marks.length = kept * sizeof(*marks);
+}
+
 void mocra_markdown_finish_inline(markdown_inline *line, markdown_place place, write_buffer *out) {
     close_styles(line, 0);
     if (line->text.length > 0 && !*out->failed) {
-        markdown_mark *marks = marks_of(line);
-        size_t count = mark_count(line);
-        mocra_markdown_fit_emphasis(span_of(&line->text), marks, count);
-        size_t kept = 0;
-        for (size_t index = 0; index < count; index++)
-            if (!marks[index].is_dropped) marks[kept++] = marks[index];
-        line->marks.length = kept * sizeof(*marks);
+        mocra_markdown_fit_emphasis(span_of(&line->text), place, marks_of(line), mark_count(line));
+        remove_dropped(line);
         mocra_markdown_render(line, place, out);
     }
     line->text.length = line->marks.length = line->destinations.length = 0;

@@ -50,6 +50,7 @@ typedef struct markdown_inline {
     // The next text is in another link, or another code element, than the last.
     bool is_link_new;
     bool is_code_new;
+    bool link_has_text;
     // What separates the next text from the last.
     bool gap;
     bool has_break;
@@ -66,7 +67,7 @@ void mocra_markdown_add_math(markdown_inline *line, write_span tex, bool is_disp
 void mocra_markdown_finish_inline(markdown_inline *line, markdown_place place, write_buffer *out);
 
 // The steps of mocra_markdown_finish_inline. The first moves or drops the delimiters that would not parse.
-void mocra_markdown_fit_emphasis(write_span text, markdown_mark *marks, size_t count);
+void mocra_markdown_fit_emphasis(write_span text, markdown_place place, markdown_mark *marks, size_t count);
 void mocra_markdown_render(const markdown_inline *line, markdown_place place, write_buffer *out);
 
 // CommonMark's classes of characters. Its versions disagree on whether a symbol is punctuation.

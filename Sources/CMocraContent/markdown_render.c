@@ -11,6 +11,8 @@ typedef struct renderer {
     bool follows_mark;
     const markdown_mark *next_mark;
     bool is_in_link;
+    // The paragraph starts with the current link.
+    bool is_in_first_link;
     // A delimiter is harmless without a partner. These are counted when the first one is met.
     bool is_surveyed;
     size_t asterisks;
@@ -192,6 +194,28 @@ static void put_code(const renderer *state, write_span code) {
     put_repeated(state->out, '`', backticks);
 }
 
+// A paragraph that starts with "[label]:" defines a link and is not shown, even if the bracket is in code. A
+// code span has no escapes, so such code is written as text between tags.
+static bool would_define_link(const renderer *state, write_span code) {
+    return state->is_in_first_link && span_has(code, "]:");
+}
+
+static void put_tagged_code(renderer *state) {
+    put_string(state->out, "<code>");
+    put_text(state);
+    put_string(state->out, "</code>");
+}
+
+// Whether a mark opens a link whose whole text is its own URL, which "<URL>" says once.
+static bool is_autolink(const markdown_inline *line, const markdown_mark *mark) {
+    if (mark->style != STYLE_LINK || !mark->opens || mark[1].style != STYLE_LINK) return false;
+    write_span text = {line->text.data + mark->at, mark[1].at - mark->at};
+    return text.length == mark->destination_end - mark->destination_start &&
+           memcmp(text.data, line->destinations.data + mark->destination_start, text.length) == 0 &&
+           (span_starts(text, "http://") || span_starts(text, "https://")) && !span_has(text, "\\") &&
+           !span_has(text, ";");
+}
+
 static void put_mark(renderer *state, const markdown_inline *line, const markdown_mark *mark) {
     static const char *const markup[STYLES][2] = {
         [STYLE_EMPHASIS] = {"*", "*"},
@@ -206,6 +230,7 @@ static void put_mark(renderer *state, const markdown_inline *line, const markdow
     put_string(state->out, markup[mark->style][mark->opens]);
     if (mark->style != STYLE_LINK) return;
     state->is_in_link = mark->opens;
+    state->is_in_first_link = mark->opens && mark->at == 0 && state->place == PLACE_PARAGRAPH;
     if (mark->opens) return;
     put_bytes(state->out, line->destinations.data + mark->destination_start,
               mark->destination_end - mark->destination_start);
@@ -227,13 +252,23 @@ void mocra_markdown_render(const markdown_inline *line, markdown_place place, wr
         const markdown_mark *mark = state.next_mark = index < count ? &marks[index] : NULL;
         state.end = mark != NULL ? mark->at : state.text.length;
         write_span stretch = {state.text.data + state.start, state.end - state.start};
-        if (mark != NULL && !mark->opens && mark->style == STYLE_CODE)
+        bool is_code = mark != NULL && !mark->opens && mark->style == STYLE_CODE;
+        if (is_code && would_define_link(&state, stretch))
+            put_tagged_code(&state);
+        else if (is_code)
             put_code(&state, stretch);
         else if (mark != NULL && !mark->opens && mark->style == STYLE_VERBATIM)
             put_verbatim(&state, stretch);
         else
             put_text(&state);
-        if (mark != NULL) put_mark(&state, line, mark);
+        if (mark != NULL && is_autolink(line, mark)) {
+            state.end = marks[++index].at;
+            put_byte(out, '<');
+            put_bytes(out, state.text.data + mark->at, state.end - mark->at);
+            put_byte(out, '>');
+        } else if (mark != NULL) {
+            put_mark(&state, line, mark);
+        }
         state.start = state.end;
         state.follows_mark = true;
     }

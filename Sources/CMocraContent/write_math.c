@@ -1,13 +1,17 @@
 // Finds the TeX source of a formula, and translates MathML that has none.
 #include "write_page.h"
 
+// Scripts are near one end of a page, so only this many nodes at each end are searched for them.
+enum { PAIRS = 4, SCRIPT_NODES_MAX = 2048, SCRIPT_BYTES_MAX = 256 };
+
+static const struct {
+    const char *open, *close;
+    bool is_display;
+} pairs[PAIRS] = {{"\\(", "\\)", false}, {"\\[", "\\]", true}, {"$$", "$$", true}, {"$", "$", false}};
+
 // Removes the delimiters from trimmed text. Returns false if it has none.
 static bool unwrap(write_span *text, bool *is_display) {
-    static const struct {
-        const char *open, *close;
-        bool is_display;
-    } pairs[] = {{"\\(", "\\)", false}, {"\\[", "\\]", true}, {"$$", "$$", true}, {"$", "$", false}};
-    for (size_t index = 0; index < sizeof(pairs) / sizeof(*pairs); index++) {
+    for (size_t index = 0; index < PAIRS; index++) {
         size_t size = strlen(pairs[index].open);
         if (text->length <= 2 * size || !span_starts(*text, pairs[index].open) ||
             !span_is(span_from(*text, text->length - size), pairs[index].close))
@@ -26,6 +30,54 @@ bool mocra_write_is_tex(write_span text) {
     bool is_display;
     text = span_trim(text);
     return span_starts(text, "\\begin{") || unwrap(&text, &is_display);
+}
+
+static bool names_typesetter(const write_page *page, mocra_html_range range) {
+    write_span text = source_of(page, range);
+    if (text.length > SCRIPT_BYTES_MAX) text.length = SCRIPT_BYTES_MAX;
+    return span_has(text, "mathjax") || span_has(text, "katex");
+}
+
+static bool has_typesetter(write_page *page) {
+    uint32_t count = page->tree->count;
+    for (uint32_t node = 1; !page->knows_typesetter && !page->has_typesetter && node < count; node++) {
+        if (node == SCRIPT_NODES_MAX && count > 2 * SCRIPT_NODES_MAX) node = count - SCRIPT_NODES_MAX;
+        const mocra_html_node *item = &page->nodes[node];
+        if (item->element == MOCRA_HTML_SCRIPT)
+            page->has_typesetter = names_typesetter(page, item->attributes) ||
+                                   names_typesetter(page, page->nodes[item->first_child].content);
+    }
+    page->knows_typesetter = true;
+    return page->has_typesetter;
+}
+
+// Pandoc's rule, which tells "$x$" from two prices.
+static bool is_between_dollars(write_span text, size_t open, size_t close) {
+    return text.data[open + 1] > ' ' && text.data[close - 1] > ' ' &&
+           (close + 1 == text.length || !is_digit(text.data[close + 1]));
+}
+
+bool mocra_write_find_formula(write_page *page, write_span text, write_formula *formula) {
+    if (formula->end == text.length || (page->knows_typesetter && !page->has_typesetter)) return false;
+    if (formula->end == 0 && memchr(text.data, '$', text.length) == NULL &&
+        memchr(text.data, '\\', text.length) == NULL)
+        return false;
+    for (size_t at = formula->end; at < text.length; at++) {
+        size_t kind = 0;
+        while (kind < PAIRS && !span_starts(span_from(text, at), pairs[kind].open)) kind++;
+        if (kind == PAIRS || formula->is_exhausted[kind]) continue;
+        if (!has_typesetter(page)) return false;
+        size_t size = strlen(pairs[kind].open);
+        size_t close = at + size;
+        while (close < text.length && !span_starts(span_from(text, close), pairs[kind].close)) close++;
+        formula->is_exhausted[kind] = close == text.length;
+        if (close == text.length || close == at + size || (size == 1 && !is_between_dollars(text, at, close)))
+            continue;
+        formula->start = at;
+        formula->end = close + size;
+        return true;
+    }
+    return false;
 }
 
 // Comments are dropped, because on one line they would swallow the rest of the formula.
@@ -138,9 +190,22 @@ static write_span without_style(write_span tex) {
     return at == tex.length - 1 ? (write_span){tex.data + size, at - size} : tex;
 }
 
+// A last backslash was a control space, and would escape the closing delimiter.
+static write_span finished_tex(write_page *page) {
+    while (last_byte(&page->tex) == '\\' || last_byte(&page->tex) == ' ') page->tex.length--;
+    return span_of(&page->tex);
+}
+
+write_span mocra_write_clean_tex(write_page *page, write_span source, bool *is_display) {
+    page->tex.length = 0;
+    source = span_trim(mocra_write_trim_start(source));
+    unwrap(&source, is_display);
+    put_tex(&page->tex, without_style(source));
+    return finished_tex(page);
+}
+
 write_span mocra_write_tex(write_page *page, uint32_t node, bool *is_display) {
     write_span source;
-    page->tex.length = 0;
     if (page->nodes[node].is_text) {
         *is_display = true;
         source = text_of(page, node);
@@ -150,15 +215,14 @@ write_span mocra_write_tex(write_page *page, uint32_t node, bool *is_display) {
     } else if (page->nodes[node].element == MOCRA_HTML_MATH) {
         *is_display = span_is(raw_attribute(page, node, "display"), "block");
         source = mathml_source(page, node);
-        if (source.length == 0) walk(page, node, page, enter_mathml, leave_mathml);
+        if (source.length == 0) {
+            page->tex.length = 0;
+            walk(page, node, page, enter_mathml, leave_mathml);
+            return finished_tex(page);
+        }
     } else {
         *is_display = span_has(raw_attribute(page, node, "class"), "display");
         source = attribute_of(page, node, "alt");
     }
-    source = span_trim(mocra_write_trim_start(source));
-    unwrap(&source, is_display);
-    put_tex(&page->tex, without_style(source));
-    // A last backslash was a control space, and would escape the closing delimiter.
-    while (last_byte(&page->tex) == '\\' || last_byte(&page->tex) == ' ') page->tex.length--;
-    return span_of(&page->tex);
+    return mocra_write_clean_tex(page, source, is_display);
 }

@@ -96,6 +96,9 @@ typedef struct write_page {
     write_buffer url;
     write_buffer code;
     write_buffer tex;
+    // Whether the page loads MathJax or KaTeX, once that has been looked up.
+    bool knows_typesetter;
+    bool has_typesetter;
     bool is_cut;
     bool failed;
 } write_page;
@@ -120,6 +123,19 @@ write_span mocra_write_code_language(const write_page *page, uint32_t node);
 
 // Whether a text is one formula between TeX delimiters.
 bool mocra_write_is_tex(write_span text);
+// A formula in a page's text, which a script would typeset.
+typedef struct write_formula {
+    // Its place in the text, with the delimiters.
+    size_t start;
+    size_t end;
+    // By kind of delimiter: the rest of the text has no closing one.
+    bool is_exhausted[4];
+} write_formula;
+
+// Finds the next formula after the last one. `formula` starts as zeros.
+bool mocra_write_find_formula(write_page *page, write_span text, write_formula *formula);
+// One line of TeX from source text, without its delimiters, which set `*is_display`.
+write_span mocra_write_clean_tex(write_page *page, write_span source, bool *is_display);
 // A formula as one line of TeX, without delimiters.
 write_span mocra_write_tex(write_page *page, uint32_t node, bool *is_display);
 

@@ -123,9 +123,26 @@ static write_facts facts_of_text(role_pass *pass, uint32_t node) {
                          .contents = HAS_TEXT | HAS_PLAIN_TEXT | (at < text.length ? HAS_WORDS : 0)};
 }
 
+// A node outside the selection still separates the words around it, and a cell still fills its column.
+static write_facts facts_of_unselected(role_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
+    const mocra_html_node *item = &page->nodes[node];
+    if (item->is_text)
+        return (write_facts){.role = span_trim(source_of(page, item->content)).length == 0 ? ROLE_TEXT
+                                                                                           : ROLE_SKIP};
+    bool is_row =
+        mocra_html_traits[item->element] & MOCRA_HTML_TABLE_PART && item->element != MOCRA_HTML_TABLE;
+    if (node == 0 || is_row || role_of_element(page, node) < ROLE_BLOCK ||
+        mocra_write_hints(page, node) & HINT_HIDDEN)
+        return (write_facts){.role = ROLE_SKIP};
+    for (uint32_t child = item->first_child; child != 0; child = page->nodes[child].next)
+        page->facts[child] = (write_facts){.role = ROLE_SKIP};
+    return (write_facts){.role = ROLE_BLOCK};
+}
+
 static write_facts facts_of(role_pass *pass, uint32_t node) {
     write_page *page = pass->page;
-    if (!is_kept(page, node)) return (write_facts){.role = ROLE_SKIP};
+    if (!is_kept(page, node)) return facts_of_unselected(pass, node);
     if (node == 0) return (write_facts){.role = ROLE_BLOCK};
     if (page->nodes[node].is_text) return facts_of_text(pass, node);
     write_role role = role_of_element(page, node);
@@ -290,7 +307,8 @@ static bool enter(void *context, uint32_t node) {
     if (facts.role == ROLE_MATH)
         for (uint32_t part = node; (part = mocra_html_tree_next(page->tree, part, node)) != 0;)
             note_source(pass, part);
-    if (facts.role == ROLE_SKIP || facts.role == ROLE_TEXT || facts.role == ROLE_MATH) {
+    if (facts.role == ROLE_SKIP || facts.role == ROLE_TEXT || facts.role == ROLE_MATH ||
+        !is_kept(page, node)) {
         add_to_parent(page, node);
         return false;
     }

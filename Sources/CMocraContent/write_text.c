@@ -85,6 +85,11 @@ static bool enter(void *context, uint32_t node) {
     case ROLE_BREAK:
         separate(writer, writer->line_feeds > 0 ? 2 : 1);
         return false;
+    case ROLE_LINK:
+        // Style sheets set adjacent links apart.
+        writer->gap |= node != page->options->root && page->nodes[node].previous != 0 &&
+                       page->facts[page->nodes[node].previous].role == ROLE_LINK;
+        return true;
     case ROLE_SPACED:
         writer->gap = true;
         return true;
