@@ -72,8 +72,9 @@ void mocra_markdown_start_block(markdown_lines *lines, bool is_paragraph) {
         first->marker == lines->last_markers[level])
         first->marker = is_ordered(first) ? ')' : '*';
     for (size_t index = level; index < count; index++) put_marker(lines, active[index]);
-    if (first != NULL && is_paragraph && active[count - 1]->task != 0)
-        put_string(lines->out, active[count - 1]->task == 'x' ? "[x] " : "[ ] ");
+    // GitHub sees a task only after the first marker of a line.
+    if (level + 1 == count && is_paragraph && first->task != 0)
+        put_string(lines->out, first->task == 'x' ? "[x] " : "[ ] ");
     for (size_t index = 0; index <= MARKDOWN_DEPTH_MAX; index++)
         lines->last_markers[index] = index < count ? active[index]->marker : 0;
     lines->was_paragraph = is_paragraph;

@@ -106,6 +106,8 @@ typedef struct write_page {
 // Fills `facts`, and returns the number of source bytes that the root spans.
 size_t mocra_write_assign_roles(write_page *page);
 uint8_t mocra_write_hints(const write_page *page, uint32_t node);
+// The role of a table whose descendants have theirs. Marks the rows and cells of a table of data.
+write_role mocra_write_table_role(write_page *page, uint32_t table);
 
 // The characters of a range. Valid until the next call of a function that takes the page.
 write_span mocra_write_decode(write_page *page, mocra_html_range range, mocra_html_form form);

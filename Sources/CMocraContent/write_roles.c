@@ -182,74 +182,28 @@ static bool is_image_fallback(const write_page *page, uint32_t node) {
            !(page->facts[node].contents & HAS_TEXT);
 }
 
-// Calls `visit` for each written row of a table. XHTML may have rows without a row group.
-static void each_row(write_page *page, uint32_t table, void *context,
-                     void (*visit)(write_page *, uint32_t, void *)) {
-    const mocra_html_node *nodes = page->nodes;
-    for (uint32_t child = nodes[table].first_child; child != 0; child = nodes[child].next) {
-        if (page->facts[child].role != ROLE_BLOCK) continue;
-        if (nodes[child].element == MOCRA_HTML_TR) {
-            visit(page, child, context);
-        } else if (mocra_html_traits[nodes[child].element] & MOCRA_HTML_TABLE_PART) {
-            for (uint32_t row = nodes[child].first_child; row != 0; row = nodes[row].next)
-                if (nodes[row].element == MOCRA_HTML_TR && page->facts[row].role == ROLE_BLOCK)
-                    visit(page, row, context);
-        }
-    }
-}
-
-static bool is_cell(const write_page *page, uint32_t node) {
-    uint8_t element = page->nodes[node].element;
-    return (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH) && page->facts[node].role != ROLE_SKIP;
-}
-
-// Counts only the rows and cells that have content.
-typedef struct table_size {
-    uint32_t rows;
-    uint32_t columns;
-} table_size;
-
-static void measure_row(write_page *page, uint32_t row, void *context) {
-    table_size *size = context;
-    uint32_t cells = 0;
-    for (uint32_t cell = page->nodes[row].first_child; cell != 0; cell = page->nodes[cell].next)
-        cells += is_cell(page, cell) && page->facts[cell].contents & HAS_CONTENT;
-    size->rows += cells > 0;
-    if (cells > size->columns) size->columns = cells;
-}
-
-static void mark_row(write_page *page, uint32_t row, void *context) {
-    (void)context;
-    page->facts[row].role = ROLE_ROW;
-    for (uint32_t cell = page->nodes[row].first_child; cell != 0; cell = page->nodes[cell].next)
-        if (is_cell(page, cell)) page->facts[cell].role = ROLE_CELL;
-}
-
-static write_role role_of_table(write_page *page, uint32_t table) {
-    write_facts facts = page->facts[table];
-    if (facts.contents & HAS_CODE_CELL && !(facts.contents & (HAS_PRE | HAS_TABLE))) return ROLE_PRE;
-    if (facts.hints & HINT_PRESENTATION || facts.contents & HAS_TABLE) return ROLE_BLOCK;
-    table_size size = {0};
-    each_row(page, table, &size, measure_row);
-    if (size.rows < 2 && (size.columns < 2 || facts.contents & HAS_BLOCK)) return ROLE_BLOCK;
-    if (!(facts.contents & HAS_HEADER_CELL) &&
-        (size.columns < 2 || facts.contents & (HAS_HEADING | HAS_PRE | HAS_QUOTE)))
-        return ROLE_BLOCK;
-    each_row(page, table, NULL, mark_row);
-    return ROLE_TABLE;
+static bool is_line_number(const role_pass *pass, uint32_t node) {
+    const write_page *page = pass->page;
+    write_facts facts = page->facts[node];
+    if (facts.contents & (HAS_WORDS | HAS_IMAGE)) return false;
+    // In a code block, a number directly before a block is one even without a class that says so.
+    if (pass->pre_depth > 0 && facts.role == ROLE_INLINE && facts.contents & HAS_TEXT &&
+        page->nodes[page->nodes[node].next].element == MOCRA_HTML_DIV)
+        return true;
+    // Some highlighters also put the gutter's class on the code, or on what surrounds it.
+    bool may_be_code = facts.role == ROLE_PRE || facts.role == ROLE_CODE ||
+                       (facts.contents & HAS_PRE && page->nodes[node].element != MOCRA_HTML_TD);
+    return facts.hints & HINT_GUTTER && !may_be_code;
 }
 
 // The decisions that depend on an element's content.
-static write_role final_role(write_page *page, uint32_t node) {
+static write_role final_role(const role_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
     write_facts facts = page->facts[node];
     uint8_t element = page->nodes[node].element;
-    if (facts.role == ROLE_TABLE) return role_of_table(page, node);
+    if (facts.role == ROLE_TABLE) return mocra_write_table_role(page, node);
     if (node == page->options->root) return facts.role;
-    // Some highlighters also put the gutter's class on the code, or on what surrounds it.
-    bool may_be_code = facts.role == ROLE_PRE || facts.role == ROLE_CODE ||
-                       (facts.contents & HAS_PRE && element != MOCRA_HTML_TD);
-    if (facts.hints & HINT_GUTTER && !may_be_code && !(facts.contents & (HAS_WORDS | HAS_IMAGE)))
-        return ROLE_SKIP;
+    if (is_line_number(pass, node)) return ROLE_SKIP;
     if (facts.role == ROLE_LINK && is_permalink(page, node)) return ROLE_SKIP;
     if (element == MOCRA_HTML_NOSCRIPT && is_image_fallback(page, node)) return ROLE_SKIP;
     return facts.role;
@@ -320,7 +274,7 @@ static void leave(void *context, uint32_t node) {
     role_pass *pass = context;
     write_page *page = pass->page;
     pass->pre_depth -= page->facts[node].role == ROLE_PRE;
-    page->facts[node].role = final_role(page, node);
+    page->facts[node].role = final_role(pass, node);
     add_to_parent(page, node);
 }
 

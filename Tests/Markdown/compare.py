@@ -167,6 +167,8 @@ def structure(root: Element, base: str, is_source: bool) -> Structure:
 
 
 def parse(html: str) -> Element:
+    # html5lib keeps the line feed after <pre> in table cells, where the HTML Standard drops it too.
+    html = re.sub(r"(<pre\b[^>]*>)\r?\n", r"\1<!---->", html, flags=re.IGNORECASE)
     root: Element = html5lib.parse(html, namespaceHTMLElements=False)
     prune(root)
     return root
