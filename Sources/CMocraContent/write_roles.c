@@ -61,8 +61,10 @@ static write_role role_of_element(const write_page *page, uint32_t node) {
     }
 }
 
+// A script is left to its role, because it may hold a formula of the text around it.
 static bool is_kept(const write_page *page, uint32_t node) {
-    return page->options->keep == NULL || page->options->keep[node] != 0;
+    return page->options->keep == NULL || page->options->keep[node] != 0 ||
+           page->nodes[node].element == MOCRA_HTML_SCRIPT;
 }
 
 // KaTeX puts the source before the rendered formula, and MathJax 2 puts it in a script after it.
@@ -72,8 +74,7 @@ static bool has_math_source(const write_page *page, uint32_t node) {
         span_has(raw_attribute(page, node, "class"), "katex"))
         return true;
     for (int count = 0; count < MATH_SIBLINGS_MAX && (node = page->nodes[node].next) != 0; count++)
-        if (page->nodes[node].element == MOCRA_HTML_SCRIPT)
-            return is_kept(page, node) && role_of_element(page, node) == ROLE_MATH;
+        if (page->nodes[node].element == MOCRA_HTML_SCRIPT) return role_of_element(page, node) == ROLE_MATH;
     return false;
 }
 

@@ -18,8 +18,8 @@ import html5lib
 
 HEADINGS = {"h1", "h2", "h3", "h4", "h5", "h6"}
 BLOCKS = HEADINGS | set(
-    """address article aside blockquote body center dd details div dl dt fieldset figcaption figure footer form
-    header hr li main nav ol p pre section summary table ul""".split()
+    """address article aside blockquote body center dd details div dl dt fieldset figcaption figure footer
+    form header hr li main nav ol p pre section summary table ul""".split()
 )
 SEPARATORS = BLOCKS | {"br", "button", "caption", "input", "td", "th", "tr"}
 NOT_TEXT = {"head", "iframe", "script", "select", "style", "template", "textarea", "title"}

@@ -7,9 +7,13 @@ from xml.etree.ElementTree import Element
 
 from compare import first_difference
 
-TEXTS = r"""a word snake_case _ __ _x x_ * ** *** ` `` ``` ~ ~~ ~~~ [ ] ( ) [x] [^1] ]( ]: ! ![ < > <b> </p> <!--
+TEXTS = (
+    r"""a word snake_case _ __ _x x_ * ** *** ` `` ``` ~ ~~ ~~~ [ ] ( ) [x] [^1] ]( ]: ! ![ < > <b> </p> <!--
 <a@b.c> <1@b.c> <http://a.b> & &amp; &#35; &copy \ \\ \* | || # ## - -- --- + = === 1. 2) 10 : :-: . , " ' $ ^
-中文 ： 。 「 」 “ ” é € © 😀""".split() + [" "] * 25 + ["\n", "\xa0", "\t", "    ", "[ ] "]
+中文 ： 。 「 」 “ ” é € © 😀""".split()
+    + [" "] * 25
+    + ["\n", "\xa0", "\t", "    ", "[ ] "]
+)
 LINE_FEEDS = ("\n",) * 30
 STYLES = {"b": "strong", "strong": "strong", "i": "em", "em": "em", "del": "del", "dt": "strong"}
 STYLES |= {"sup": "sup", "sub": "sub", "code": "code"}
@@ -29,7 +33,9 @@ class Generator:
     def inline(self, depth: int = 0, in_link: bool = False) -> str:
         parts = []
         for _ in range(self.random.randint(1, 3)):
-            tag = self.random.choice(["", "", "", "", "", "b", "b", "i", "i", "del", "code", "a", "sup", "br", "img"])
+            tag = self.random.choice(
+                ["", "", "", "", "", "b", "b", "i", "i", "del", "code", "a", "sup", "br", "img"]
+            )
             if tag == "br":
                 parts.append("<br>")
             elif tag == "img":
@@ -44,14 +50,18 @@ class Generator:
     def table(self) -> str:
         def cell(tag: str) -> str:
             span = self.random.choice(["", "", "", " colspan=2", " rowspan=2"])
-            return f"<{tag}{span}>{self.inline() if self.random.random() < 0.8 else '<p>x<p>' + self.inline()}"
+            return (
+                f"<{tag}{span}>{self.inline() if self.random.random() < 0.8 else '<p>x<p>' + self.inline()}"
+            )
 
         tags = [self.random.choice(["th", "td"]), "td", "td"]
         rows = ["<tr>" + "".join(cell(tag) for _ in range(self.random.randint(1, 3))) for tag in tags]
         return f"<table>{''.join(rows)}</table>"
 
     def block(self, depth: int) -> str:
-        tag = self.random.choice(["p", "p", "div", "h2", "pre", "hr", "table"] + ["ul", "ol", "blockquote"] * (depth < 3))
+        tag = self.random.choice(
+            ["p", "p", "div", "h2", "pre", "hr", "table"] + ["ul", "ol", "blockquote"] * (depth < 3)
+        )
         if tag in ("ul", "ol"):
             items = [f"<li>{self.blocks(depth + 1)}</li>" for _ in range(self.random.randint(1, 3))]
             return f"<{tag} start={self.random.choice([1, 1, 0, 9, 99])}>{''.join(items)}</{tag}>"
@@ -59,7 +69,9 @@ class Generator:
             return f"<blockquote>{self.blocks(depth + 1)}</blockquote>"
         if tag == "pre":
             return f"<pre>{self.text(LINE_FEEDS)}<span>{self.text(LINE_FEEDS)}</span></pre>"
-        return "<hr>" if tag == "hr" else self.table() if tag == "table" else f"<{tag}>{self.inline()}</{tag}>"
+        return (
+            "<hr>" if tag == "hr" else self.table() if tag == "table" else f"<{tag}>{self.inline()}</{tag}>"
+        )
 
     def blocks(self, depth: int = 0) -> str:
         return "".join(self.block(depth) for _ in range(self.random.randint(1, 2)))
@@ -69,7 +81,9 @@ def page(seed: int) -> str:
     return "<!doctype html><meta charset=utf-8><body>" + Generator(seed).blocks()
 
 
-def characters(element: Element, path: tuple, styles: frozenset[str]) -> Iterator[tuple[str, tuple, frozenset[str]]]:
+def characters(
+    element: Element, path: tuple, styles: frozenset[str]
+) -> Iterator[tuple[str, tuple, frozenset[str]]]:
     """Each visible character, with the lists, items and quotes around it, and its styles."""
     if element.tag in ("ul", "ol", "li", "blockquote"):
         path += (element,)

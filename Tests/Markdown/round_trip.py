@@ -40,7 +40,9 @@ def crawl(mocra: str, root: Path, pages: list[Path]) -> list[tuple[Path, str, st
         tempfile.TemporaryDirectory() as directory,
     ):
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        urls = [f"http://127.0.0.1:{server.server_port}/{quote(str(page.relative_to(root)))}" for page in pages]
+        urls = [
+            f"http://127.0.0.1:{server.server_port}/{quote(str(page.relative_to(root)))}" for page in pages
+        ]
         Path(directory, "urls.txt").write_text("\n".join(urls) + "\n")
         flags = "--from urls.txt --depth 0 --delay 0 --robots ignore --allow-private --no-state --quiet"
         flags += " --content markdown --whole-page -o pages.jsonl"
@@ -51,7 +53,9 @@ def crawl(mocra: str, root: Path, pages: list[Path]) -> list[tuple[Path, str, st
     return [(page, url, markdown.get(url)) for page, url in zip(pages, urls, strict=True)]
 
 
-def check_page(page: Path, url: str, markdown: str | None, is_random: bool, totals: Counter[str]) -> list[str]:
+def check_page(
+    page: Path, url: str, markdown: str | None, is_random: bool, totals: Counter[str]
+) -> list[str]:
     if markdown is None:
         return ["the crawl gave no Markdown"]
     source = compare.parse(page.read_bytes().decode(errors="replace"))

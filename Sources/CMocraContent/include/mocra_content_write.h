@@ -24,7 +24,8 @@ typedef struct mocra_content_options {
     // The node to write with its descendants; 0 is the document. It is written even if it is hidden.
     uint32_t root;
     // One byte per node. A node whose byte is 0 is skipped with its descendants. NULL skips nothing.
-    // A skipped block still separates its neighbours, and a skipped cell stays as an empty one.
+    // A skipped block still separates its neighbours, and a skipped cell stays as an empty one. A
+    // script that holds a formula is written if its parent is.
     const uint8_t *keep;
     // NULL leaves references as the page has them.
     mocra_content_resolver resolve;
