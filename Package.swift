@@ -110,6 +110,10 @@ let package = Package(
         .target(name: "CMocraHTML", cSettings: cSettings),
         // The same for JSON.
         .target(name: "CMocraJSON", cSettings: cSettings),
+        // A page's main content and metadata, written as text, Markdown or HTML.
+        .target(name: "CMocraContent", dependencies: ["CMocraHTML", "CMocraJSON"], cSettings: cSettings),
+        // Linux calls that Swift's Glibc module lacks: unnamed files, extended attributes, process limits.
+        .target(name: "CMocraOS", cSettings: cSettings),
 
         // libxml2's XPath behind a header that does not include libxml2's: those pull in the system's ICU,
         // which clashes with Foundation's.
@@ -124,12 +128,17 @@ let package = Package(
             name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB"], swiftSettings: swiftSettings),
         .target(
             name: "MocraExtraction",
-            dependencies: ["MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraXML", "CPCRE2"],
+            dependencies: [
+                "MocraSupport", "CMocraHTML", "CMocraJSON", "CMocraContent", "CMocraOS", "CMocraXML",
+                "CPCRE2",
+            ],
             swiftSettings: swiftSettings),
         .target(
             name: "MocraModel", dependencies: ["MocraStore", "MocraExtraction"],
             swiftSettings: swiftSettings),
-        .target(name: "MocraSinks", dependencies: ["MocraModel", "CLibPQ"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraSinks", dependencies: ["MocraModel", "CMocraOS", "CLibPQ"],
+            swiftSettings: swiftSettings),
         .target(
             name: "MocraConfiguration",
             dependencies: ["MocraSinks", "CTOML", .product(name: "Yams", package: "Yams")],

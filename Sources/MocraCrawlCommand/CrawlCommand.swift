@@ -18,6 +18,9 @@ package struct CrawlCommand: AsyncParsableCommand {
             an output file has each item exactly once. Standard output and pipes may repeat the last items.
 
             Example: mocra crawl https://docs.example.org/ -o pages.jsonl --depth 3 --delay 250
+            Example: mocra crawl https://docs.example.org/ --content markdown -o pages.jsonl
+            Example: mocra crawl https://example.org/ --save files --save-type pdf,image
+            Example: mocra crawl https://example.org/ --check-links
             Example: mocra crawl --module books.toml -o books.csv
             Example: mocra crawl --resume .mocra/docs.example.org
             Example: mocra crawl --from urls.txt -o - | jq -r .title
@@ -32,6 +35,8 @@ package struct CrawlCommand: AsyncParsableCommand {
     @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
     @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
     @OptionGroup(title: "Output") var items: ItemOptions
+    @OptionGroup(title: "Content") var contentOptions: ContentOptions
+    @OptionGroup(title: "Files and link checking") var fileOptions: FileOptions
     @OptionGroup(title: "State and resuming") var storage: StorageOptions
     @OptionGroup(title: "Politeness") var politeness: PolitenessOptions
     @OptionGroup(title: "Requests and network") var network: NetworkOptions
@@ -72,7 +77,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             let configuration = try engineConfiguration(plan, state)
             let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
             engine = try Engine(configuration: configuration)
-            try Self.register(plan, seedFiles, in: engine)
+            try Self.register(plan, seedFiles, state: state?.path, in: engine)
             try engine.useDownloaders(of: CrawlPlan.checkedLayers(plan.config ?? plan.module))
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
@@ -111,6 +116,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.include, plan.exclude) = (Self.joined(scope.include), Self.joined(scope.exclude))
         plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
         plan.cache = try cacheOptions.plan()
+        (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         plan.module = seeds.module
         plan.config = settings.config
@@ -160,6 +166,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         if storage.fresh { state.isReplaced = true }
         guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }
         if storage.resume != nil {
+            try plan.checkResuming(earlier)
             plan = plan.merged(over: earlier)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
                 Terminal.printError(
@@ -235,7 +242,8 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(error.exitCode, error.description + Self.wayOn(error, state))
         }
         await progress.end()
-        report(summary)
+        let links = try await plan.linkReport(summary, state: state?.path)
+        report(summary, links: links)
         if let state {
             let isFinished = summary.outcome == .completed
             var plan = plan
@@ -246,7 +254,10 @@ package struct CrawlCommand: AsyncParsableCommand {
             if isFinished { unsafe unlink(state.path + Scheduler.suspendedName) }
             if !reporting.quiet { Self.showWaysOn(summary, plan, state.path) }
         }
-        let code = summary.exitCode
+        if let links, !reporting.json {
+            (plan.outputs.contains("-") ? Terminal.printError : { print($0) })(links.text())
+        }
+        let code = links?.exitCode(after: summary) ?? summary.exitCode
         if code != Ending.done { throw Ending(code) }
     }
 
@@ -297,13 +308,13 @@ package struct CrawlCommand: AsyncParsableCommand {
         plan.outputs.contains("-") && isatty(STDOUT_FILENO) == 1
     }
 
-    func report(_ summary: RunSummary) {
+    func report(_ summary: RunSummary, links: LinkReport? = nil) {
         var shown = summary
         for index in shown.progress.notices.indices where shown.progress.notices[index].kind == "blocked" {
             shown.progress.notices[index].message += "; --allow-private permits it"
         }
         if reporting.json {
-            print(shown.json())
+            print(links?.added(to: shown.json()) ?? shown.json())
             // With 2>&1, the lines below would otherwise land inside a summary that exceeds the buffer.
             fflush(nil)
         }
@@ -349,6 +360,12 @@ package struct CrawlCommand: AsyncParsableCommand {
                 throw Ending(
                     Ending.wrongUse, "\(flag): found \(value.debugDescription), accepted: \(error.accepted)")
             }
+        }
+        // A link check should not wait minutes for a dead host.
+        if plan.checksLinks,
+            configuration.crawler.requestMaxRetries == EngineConfiguration().crawler.requestMaxRetries
+        {
+            configuration.crawler.requestMaxRetries = 1
         }
         for text in plan.set ?? [] { try set(text, in: &configuration) }
         if let state {

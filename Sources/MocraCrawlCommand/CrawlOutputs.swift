@@ -22,7 +22,7 @@ package struct CrawlOutputs {
         if fields != nil, !outputs.contains(where: { $0.sink.type == "csv" }) {
             throw Ending(Ending.wrongUse, "--fields selects CSV columns: add -o FILE.csv")
         }
-        let known = SiteModule.itemFields + selected
+        let known = SiteModule.itemFields + selected + (try plan.featureFields())
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
             throw Ending(
                 Ending.wrongUse,

@@ -62,8 +62,10 @@ package struct CrawlPlan: Codable, Equatable {
     var module: String?
     /// The file with the settings; nil: that of `module`, if any.
     var config: String?
+    package var content: ContentPlan?
+    var files: FilePlan?
 
-    var outputs: [String] { [output ?? "-"] + (moreOutputs ?? []) }
+    var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
     /// This plan, where it says nothing what `earlier` said;
     /// starts, hosts and fields of both, each field once.
@@ -98,6 +100,8 @@ package struct CrawlPlan: Codable, Equatable {
         plan.select =
             (earlier.select ?? []).filter { !names.contains(SiteField.name(in: $0)) } + (select ?? [])
         plan.cache = cache ?? earlier.cache
+        plan.content = content?.merged(over: earlier.content) ?? earlier.content
+        plan.files = files?.merged(over: earlier.files) ?? earlier.files
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // What is given now counts, in whichever way it was given before.
@@ -322,6 +326,7 @@ package final class CrawlState {
             throw Ending(
                 Ending.disk, "\(store) cannot be removed: \(unsafe String(cString: strerror(errno)))")
         }
+        try remove(path + CrawlPlan.indexName)
         try remove(planPath)
         try remove(dropped)
     }

@@ -4,7 +4,8 @@ internal import MocraFastPath
 
 extension CrawlCommand {
     /// Gives the engine what the plan names.
-    static func register(_ plan: CrawlPlan, _ seedFiles: [SeedFile], in engine: Engine) throws {
+    static func register(_ plan: CrawlPlan, _ seedFiles: [SeedFile], state: String?, in engine: Engine) throws
+    {
         for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
         if let modules = try plan.declaredModules() {
             for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
@@ -21,8 +22,9 @@ extension CrawlCommand {
             starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
             sitemaps: plan.sitemap, fields: try siteFields(plan.select ?? []),
             cookies: try plan.cookies?.cookies(cookieURLs) ?? [], followsCookies: plan.cookies != nil)
+        let canonicalization = engine.configuration.frontier.canonicalization
+        site.features = try plan.openFeatures(state: state, canonicalization: canonicalization)
         if !seedFiles.isEmpty {
-            let canonicalization = engine.configuration.frontier.canonicalization
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }
         try engine.register(site)

@@ -4,7 +4,7 @@ package struct Ending: Error {
     package static let failed: Int32 = 1
     package static let wrongUse: Int32 = 2
     static let deadLetters: Int32 = 3
-    static let limited: Int32 = 4
+    package static let limited: Int32 = 4
     package static let disk: Int32 = 5
     package static let interrupted: Int32 = 11
     package static let forced: Int32 = 13

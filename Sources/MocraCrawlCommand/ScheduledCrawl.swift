@@ -103,6 +103,9 @@ actor ScheduledCrawl {
                 Ending.wrongUse,
                 "--every stores each run as a new crawl: omit --no-state and --fresh")
         }
+        guard !command.fileOptions.checkLinks else {
+            throw Ending(Ending.wrongUse, "--check-links reports through its exit code: omit --every")
+        }
         guard command.seeds.from != "-" else {
             throw Ending(
                 Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")

@@ -25,6 +25,9 @@ public struct OwnedAnswer: Sendable {
     public var timing = DownloadTiming()
     public var remoteAddress: InternetAddress?
     public var origin = AnswerOrigin.network
+    /// Set if the body went to a file. `body` then holds its start, or nothing.
+    package var savedFile: SavedFile?
+    package var isBodySkipped = false
 
     public init(status: Int, headers: [HeaderField] = [], body: [UInt8] = []) {
         self.status = status
@@ -48,7 +51,7 @@ public struct DownloadTiming: Sendable, Equatable {
 
     public init() {}
 
-    init(_ timing: FetchTiming) {
+    package init(_ timing: FetchTiming) {
         dnsUs = timing.dnsUs
         connectUs = timing.connectUs
         tlsUs = timing.tlsUs
@@ -106,7 +109,7 @@ public struct Download: ~Copyable, Sendable {
         status = answer.status
         timing = answer.timing
         wireBytes = answer.wireBytes
-        bodyBytes = answer.body.count
+        bodyBytes = answer.savedFile?.size ?? answer.body.count
         isTruncated = answer.isTruncated
         remoteAddress = answer.remoteAddress
         origin = answer.origin
@@ -125,7 +128,14 @@ public struct Download: ~Copyable, Sendable {
     var isBodySkipped: Bool {
         switch content {
         case .lease(let response): return response.isBodySkipped
-        case .owned: return false
+        case .owned(let answer): return answer.isBodySkipped
+        }
+    }
+
+    package var savedFile: SavedFile? {
+        switch content {
+        case .lease: return nil
+        case .owned(let answer): return answer.savedFile
         }
     }
 

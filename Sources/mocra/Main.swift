@@ -16,7 +16,7 @@ struct Mocra: AsyncParsableCommand {
               0   Success
               1   Failure
               2   Invalid usage or configuration
-              3   Finished with dead letters or items rejected by a sink
+              3   Finished with dead letters, items rejected by a sink, or broken links
               4   Stopped by a limit, or awaiting approval
               5   Storage error
               11  Interrupted; shut down gracefully
@@ -25,7 +25,8 @@ struct Mocra: AsyncParsableCommand {
         version: "mocra \(Engine.version)",
         groupedSubcommands: [
             CommandGroup(
-                name: "Crawling", subcommands: [CrawlCommand.self, FetchCommand.self, ReplayCommand.self]),
+                name: "Crawling",
+                subcommands: [CrawlCommand.self, ScrapeCommand.self, FetchCommand.self, ReplayCommand.self]),
             CommandGroup(
                 name: "Development",
                 subcommands: [

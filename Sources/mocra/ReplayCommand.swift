@@ -44,19 +44,22 @@ struct ReplayCommand: AsyncParsableCommand {
     var sitemap = false
     @Flag(help: "Print only warnings and errors.")
     var quiet = false
+    @OptionGroup(title: "Content") var contentOptions: ContentOptions
 
     func run() async throws {
         guard !warc.isEmpty else {
             throw Ending(Ending.wrongUse, "no archive to read: name one with --warc FILE")
         }
-        let plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
+        var plan = CrawlPlan(moduleFile: module, outputs: output, select: select, fields: fields)
+        plan.content = contentOptions.plan
         let outputs = try CrawlOutputs(plan)
         guard !outputs.hasArchive else {
             throw Ending(Ending.wrongUse, "replay cannot write WARC: give a .jsonl or .csv file with -o")
         }
         let summary: ArchiveReplay.Summary
+        let features = try plan.openFeatures(state: nil)
         do {
-            let replay = try replay(plan)
+            let replay = try replay(plan, features)
             // Before an output is emptied for it.
             for path in warc { try ArchiveReplay.check(path) }
             summary = try await replay.run(
@@ -65,7 +68,10 @@ struct ReplayCommand: AsyncParsableCommand {
             throw Ending(Ending.wrongUse, error.description)
         } catch let error as SinkError {
             throw Ending(error.exitCode, error.description)
+        } catch let error as OutputFailure {
+            throw Ending(Ending.disk, error.description)
         }
+        await features?.close()
         for warning in summary.warnings { Terminal.printError("warning: \(warning)") }
         for notice in summary.notices { Terminal.printError("mocra: \(notice)") }
         let hasLosses = summary.damaged + summary.missing + summary.failed > 0
@@ -74,7 +80,8 @@ struct ReplayCommand: AsyncParsableCommand {
                 "mocra: incomplete replay (damaged sections: \(summary.damaged), unreadable responses:"
                     + " \(summary.missing), module errors: \(summary.failed))")
         }
-        if !quiet { Terminal.printError("\(summary.pages) pages, \(summary.items) items") }
+        let dropped = summary.dropped > 0 ? ", \(summary.dropped) duplicates dropped" : ""
+        if !quiet { Terminal.printError("\(summary.pages) pages, \(summary.items) items\(dropped)") }
         if summary.items == 0, module != nil, node == nil, !quiet {
             Terminal.printError(
                 "pages from another crawl go to the module's first step: choose another with --node")
@@ -82,10 +89,11 @@ struct ReplayCommand: AsyncParsableCommand {
         if summary.items == 0 || hasLosses { throw Ending(Ending.failed) }
     }
 
-    private func replay(_ plan: CrawlPlan) throws -> ArchiveReplay {
+    private func replay(_ plan: CrawlPlan, _ features: SiteFeatures?) throws -> ArchiveReplay {
         guard let modules = try plan.declaredModules(), let first = modules.first else {
-            return try ArchiveReplay(
-                SiteModule(starts: [], sitemaps: sitemap, fields: try CrawlCommand.siteFields(select)))
+            var site = SiteModule(starts: [], sitemaps: sitemap, fields: try CrawlCommand.siteFields(select))
+            site.features = features
+            return try ArchiveReplay(site)
         }
         guard modules.count == 1, select.isEmpty, !sitemap else {
             throw Ending(

@@ -46,7 +46,13 @@ enum ArrowChecks {
             module: "CPSL", within: ["Sources", "Tests"], only: ["Sources/MocraFastPath/URL"]),
         ImportRule(
             module: "CMocraHTML", within: ["Sources", "Tests"],
-            only: ["Sources/MocraExtraction", "Tests/CMocraHTMLTests"]),
+            only: ["Sources/MocraExtraction", "Tests/CMocraHTMLTests", "Tests/CMocraContentTests"]),
+        ImportRule(
+            module: "CMocraContent", within: ["Sources", "Tests"],
+            only: ["Sources/MocraExtraction/Content", "Tests/CMocraContentTests"]),
+        ImportRule(
+            module: "CMocraOS", within: ["Sources", "Tests"],
+            only: ["Sources/MocraExtraction/Content", "Sources/MocraSinks/Files"]),
         ImportRule(
             module: "CMocraJSON", within: ["Sources", "Tests"],
             only: ["Sources/MocraExtraction", "Tests/CMocraJSONTests"]),

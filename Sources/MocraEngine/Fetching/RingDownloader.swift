@@ -77,3 +77,11 @@ extension RingLane: AddressCheckingLane {
         try await loop.checkAddressPolicy(for: request)
     }
 }
+
+extension RingLane: SavingLane {
+    func fetch(
+        _ request: FetchRequest, cache: CacheUse?, saver: BodySaver, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
+        try await saver.fetch(request, on: loop, requested: requested)
+    }
+}

@@ -30,6 +30,8 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var obeysRobots: Bool
     /// Whether a page led to it, so that the operator's patterns count.
     var isLink = false
+    /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
+    var isUnscoped = false
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, scope: CrawlScope,

@@ -229,9 +229,15 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// Why a URL is not to be taken in, whether or not it is known.
     func refusal(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
-        if !candidate.scope.allows(candidate.url.host) { return .scope }
-        if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
-        if candidate.isLink, !limits.filter.isEmpty, !limits.filter.allows(candidate.url) { return .filter }
+        if !candidate.isUnscoped {
+            if !candidate.scope.allows(candidate.url.host) { return .scope }
+            if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
+        }
+        if candidate.isLink, !limits.filter.isEmpty,
+            !limits.filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
+        {
+            return .filter
+        }
         if candidate.url.href.utf8.count > limits.maxURLLength { return .trap }
         if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
         return closedFor

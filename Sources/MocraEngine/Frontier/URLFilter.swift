@@ -26,14 +26,14 @@ struct URLFilter: Sendable, Equatable {
 
     var isEmpty: Bool { include.isEmpty && exclude.isEmpty }
 
-    func allows(_ url: WebURL) -> Bool {
+    func allows(_ url: WebURL, onlyExcludes: Bool = false) -> Bool {
         let text = Array(url.href.utf8)
         // What takes too long to match does not.
         let faults = ExtractionFaults()
         func matches(_ patterns: [TextPattern]) -> Bool {
             patterns.contains { !TextMatches($0, in: [text], faults: faults).isEmpty }
         }
-        return (include.isEmpty || matches(include)) && !matches(exclude)
+        return (onlyExcludes || include.isEmpty || matches(include)) && !matches(exclude)
     }
 
     static func == (left: URLFilter, right: URLFilter) -> Bool {

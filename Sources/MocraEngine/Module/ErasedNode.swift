@@ -12,6 +12,7 @@ struct ErasedNode: Sendable {
     let takesNoInput: Bool
     let bodyBytesMax: Int?
     let lapsMax: Int
+    var rules: StepRules?
     /// Nil for a node that each input starts.
     let join: JoinForm?
     /// Whether an input is of the node's type.

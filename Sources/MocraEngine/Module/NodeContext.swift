@@ -37,6 +37,8 @@ public struct ParseContext: Sendable {
     let moduleCache: ModuleCache
     /// Counts missing fields; nil for a page that was counted, and outside of a run.
     var fieldWatch: FieldWatch?
+    /// False only in a step whose `StepRules` reach beyond the scope.
+    var isInScope = true
 
     /// State shared with other runs, and in a cluster with other nodes.
     public var cache: SharedCache { moduleCache.shared }

@@ -32,6 +32,8 @@ public struct NodeOutput: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
+    /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
+    var needsReview = true
 
     /// Nothing.
     public init() {}

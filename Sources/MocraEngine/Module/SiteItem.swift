@@ -33,12 +33,14 @@ struct SiteItem: JSONRepresentable {
     private let fetchMs: Int
     private let fetchedAt: WallClockInstant
     private let fields: [SiteFieldValue]
+    private var features: SiteFeatures.Fields?
 
     /// `failure`: what is wrong with the body, where the answer itself was no failure.
     init(
         _ response: borrowing Response, title: String?, links: Int = 0, location: String? = nil,
-        failure: FetchFailure? = nil, fields: [SiteFieldValue] = []
+        failure: FetchFailure? = nil, fields: [SiteFieldValue] = [], features: SiteFeatures.Fields? = nil
     ) {
+        self.features = features
         self.fields = fields
         url = response.url.href
         redirectChain = response.redirectChain.map(\.href)
@@ -46,7 +48,8 @@ struct SiteItem: JSONRepresentable {
         parent = response.parent?.href
         answer = Answer(
             status: response.status, contentType: response.header("content-type"), bytes: response.bodyBytes,
-            wireBytes: response.wireBytes, isTruncated: response.isTruncated, title: title, links: links,
+            wireBytes: response.wireBytes, isTruncated: response.isTruncated && features?.file == nil,
+            title: title, links: links,
             location: location)
         self.failure = failure ?? response.failure
         fetchMs = response.fetchMs
@@ -80,6 +83,7 @@ struct SiteItem: JSONRepresentable {
         writer.field("fetch_ms", fetchMs)
         writer.field("fetched_at", fetchedAt.description)
         for field in fields { field.write(to: &writer) }
+        features?.write(to: &writer)
         writer.endObject()
     }
 

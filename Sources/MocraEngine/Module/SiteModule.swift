@@ -16,6 +16,7 @@ public struct SiteModule: Module {
     public let headers: [HeaderField]
     public let cookies: [Cookie]
     private let followsCookies: Bool
+    package var features: SiteFeatures?
 
     /// - Parameters:
     ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
@@ -55,16 +56,22 @@ public struct SiteModule: Module {
     public var options: ModuleOptions {
         // What is configured counts where nothing is asked for.
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
-        options.media = fields.isEmpty ? .unread : .text
+        options.media = fields.isEmpty && features?.content == nil ? .unread : .text
         options.listsPages = true
         return options
     }
     public var workflow: Workflow {
-        Workflow {
-            SitePage(starts: starts, usesSitemaps: usesSitemaps, fields: fields)
-            SiteRobots()
-            SiteSitemap()
-        }
+        let page = SitePage(starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features)
+        return features?.workflow(around: page)
+            ?? Workflow {
+                page
+                SiteRobots()
+                SiteSitemap()
+            }
+    }
+
+    public func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
+        await features?.close()
     }
 }
 
@@ -88,6 +95,7 @@ struct SitePage: Node {
     let starts: [WebURL]
     let usesSitemaps: Bool
     let fields: [SiteField]
+    var features: SiteFeatures?
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         starts.map { Request($0) } + (usesSitemaps ? SiteRobots.requests(for: starts) : [])
@@ -95,6 +103,10 @@ struct SitePage: Node {
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
+        if let links = features?.links {
+            try await links.recordResult(of: response, isInScope: context.isInScope)
+            guard context.isInScope else { return Self.checkedOnly(response) }
+        }
         if usesSitemaps, SiteSitemap.mayBeSitemap(response) {
             // Sitemaps have a larger size limit than pages.
             if response.isTruncated { return .requests([SiteSitemap.refetch(response.url)]) }
@@ -109,17 +121,37 @@ struct SitePage: Node {
         }
         let scan = response.scan
         let page = scan.summary
-        if response.robots.forbidsIndexing(at: response.fetchedAt) {
+        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+        if !isIndexable, added?.file == nil {
             output.skip(for: .noindex)
+        } else if added?.content?.isDuplicate == true, added?.file == nil {
+            output.skip(for: .dropped)
         } else {
             let (fields, fault) = found(in: response)
             output.emit(
                 SiteItem(
                     response, title: page.title, links: scan.links.count,
-                    failure: fault ?? (page.isTruncated ? Self.tooManyLinks : nil), fields: fields))
+                    failure: fault ?? added?.content?.failure ?? (page.isTruncated ? Self.tooManyLinks : nil),
+                    fields: fields, features: added))
         }
         if page.isTruncated { output.warn(.tooManyLinks(response.url)) }
+        // Assets come first, so that one which is also a link is not refused for its host or depth.
+        try await features?.followReferences(of: response, &output)
         output.followLinks(of: response)
+        return output
+    }
+
+    /// The output for a page that a link check fetches, but does not crawl.
+    private static func checkedOnly(_ response: borrowing Response) -> NodeOutput {
+        var output = NodeOutput.items([SiteItem(response, title: response.title)])
+        output.needsReview = false
+        guard response.parent == nil else { return output }
+        output.warn(
+            CrawlWarning(
+                code: "out_of_scope", severity: .limit, example: response.url.href,
+                cause: "a seed redirects to another site, whose links were not checked",
+                remedy: "use that URL as the seed"))
         return output
     }
 
@@ -138,6 +170,7 @@ struct SitePage: Node {
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        try await features?.links?.recordResult(of: response, isInScope: context.isInScope)
         if let target = response.redirectTarget {
             // A redirect's own page is a line of courtesy that nobody sees.
             return .items([SiteItem(response, title: nil, location: target.href)])
@@ -152,6 +185,7 @@ struct SitePage: Node {
     func handleFailure(
         _ failure: FetchFailure, of request: Request, _ context: ParseContext
     ) async throws -> NodeOutput {
-        .items([SiteItem(failure, of: request, context)])
+        try await features?.links?.record(.failed(failure.kind, message: failure.message), for: request.url)
+        return .items([SiteItem(failure, of: request, context)])
     }
 }

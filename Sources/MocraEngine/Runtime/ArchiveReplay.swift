@@ -24,6 +24,8 @@ public struct ArchiveReplay: Sendable {
         public var failed = 0
         /// Damaged sections that were skipped, each of one or more records.
         public var damaged = 0
+        /// Pages whose item was dropped as a duplicate.
+        package var dropped = 0
         /// The first ten messages about these and about truncated files.
         public var notices: [String] = []
 
@@ -109,7 +111,7 @@ public struct ArchiveReplay: Sendable {
                 else { continue }
                 switch try ArchivedResponse(answer.record, originals: survey.originals) {
                 case .read(let url, let response):
-                    let items = await items(of: answer, url, response, &summary)
+                    let items = try await items(of: answer, url, response, &summary)
                     for sink in sinks where !items.isEmpty { try await sink.write(items) }
                 case .unreadable(let reason):
                     summary.missing += 1
@@ -156,7 +158,7 @@ public struct ArchiveReplay: Sendable {
     /// What the node makes of the answer.
     private func items(
         of answer: ArchivedAnswers.Answer, _ url: WebURL, _ stored: OwnedAnswer, _ summary: inout Summary
-    ) async -> ItemBatch {
+    ) async throws(OutputFailure) -> ItemBatch {
         let facts = answer.facts ?? ArchivedFacts()
         let turn: ArchivedFacts.Turn = answer.facts?.turn ?? (200..<300 ~= stored.status ? .parse : .status)
         let own = facts.module == module.name ? module.nodeIndex(NodeKey(stringLiteral: facts.node)) : nil
@@ -188,7 +190,10 @@ public struct ArchiveReplay: Sendable {
             if let fault = response.extractionFault { throw fault }
             summary.warningTable.add(contentsOf: output.warnings + response.extractionWarnings)
             summary.items += output.items.count
+            summary.dropped += output.skips[.dropped] ?? 0
             return output.items
+        } catch let failure as OutputFailure {
+            throw failure
         } catch {
             summary.failed += 1
             summary.note("\(url.href): the module failed: \(error)")

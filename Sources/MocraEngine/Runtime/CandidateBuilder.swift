@@ -152,7 +152,9 @@ struct CandidateBuilder {
             parent: pending.parent, payload: pending)
         // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
         let isList = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
-        candidate.isLink = pending.parent != nil && !isList
+        let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
+        candidate.isLink = pending.parent != nil && !isList && reach != .itemFile
+        candidate.isUnscoped = reach != .scope
         return candidate
     }
 

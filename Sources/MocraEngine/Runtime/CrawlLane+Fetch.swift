@@ -11,16 +11,19 @@ extension CrawlLane {
     ///   - seat: Nil for the run's own.
     func fetch(
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
+        saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         guard let fence = context.fence else {
-            return try await waitAndFetch(request, for: page, of: module, seat: seat, requested: requested)
+            return try await waitAndFetch(
+                request, for: page, of: module, seat: seat, saver: saver, requested: requested)
         }
         // The lease can also expire while the fetch resolves its host or connects.
         var request = request
         request.maySend = { fence.holdsLease() }
         do throws(FetchError) {
-            return try await waitAndFetch(request, for: page, of: module, seat: seat, requested: requested)
+            return try await waitAndFetch(
+                request, for: page, of: module, seat: seat, saver: saver, requested: requested)
         } catch {
             try checkLease()
             throw error
@@ -29,12 +32,13 @@ extension CrawlLane {
 
     private func waitAndFetch(
         _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsSeat?,
+        saver: BodySaver?,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || !context.fetchSlots.isEmpty else {
             return try await context.fetchRouter.fetch(
-                request, for: page, of: module, on: lane, requested: requested
+                request, for: page, of: module, on: lane, saver: saver, requested: requested
             ) { () throws(FetchError) in try checkLease() }
         }
         let host = String(request.url.host)
@@ -65,7 +69,7 @@ extension CrawlLane {
         }
         defer { seat?.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs) }
         return try await context.fetchRouter.fetch(
-            request, for: page, of: module, on: lane, requested: requested
+            request, for: page, of: module, on: lane, saver: saver, requested: requested
         ) { () throws(FetchError) in try checkAfterWaiting(request.url, host: host, isPage: page != nil) }
     }
 

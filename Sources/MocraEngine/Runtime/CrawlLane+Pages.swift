@@ -52,7 +52,8 @@ extension CrawlLane {
                 if let slot { commitPath.clearMark(slot) }
             }
             download = try await fetch(
-                request, for: pending.request, of: pending.moduleIndex, requested: departure(of: id))
+                request, for: pending.request, of: pending.moduleIndex, saver: bodySaver(id),
+                requested: departure(of: id))
         } catch {
             _ = releaseSession(pending.request, module: pending.moduleIndex, status: nil)
             return await ended(id, FetchFailure(error), startedAt: startedAt)
@@ -361,6 +362,10 @@ extension CrawlLane {
     ) async {
         let pending = frontier.entry(id).payload
         let parseContext = parseContext(id, at: response.fetchedAt, fetchMs: response.fetchMs)
+        // PDFs may have to wait for each other, which is not the module's time.
+        if work == .parse, stepRules(id)?.readsPDFs == true, parseContext.isInScope {
+            await response.loadPDFText()
+        }
         let output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
         let slot = await mark(pending)
@@ -376,6 +381,7 @@ extension CrawlLane {
             guard endCall() else { return }
             // It may have heeded its cancellation.
             if isClosing { return frontier.putBack(id) }
+            if let failure = error as? OutputFailure { return outputFailed(id, failure) }
             return await moduleFailed(id, error, record)
         }
         await deliver(
@@ -407,7 +413,7 @@ extension CrawlLane {
 
     /// Ends a leased page without an answer; the node hears of it.
     func end(_ id: RequestID, _ failure: FetchFailure, _ record: FetchRecord) async {
-        if failure.kind == .blocked { return skip(id, .blocked) }
+        if failure.kind == .blocked, stepRules(id)?.reach != .itemFile { return skip(id, .blocked) }
         let pending = frontier.entry(id).payload
         context.telemetry.events.tell(.failure(eventPage(id), failure.kind, message: failure.message))
         statistics.count(failure.kind)
@@ -427,6 +433,7 @@ extension CrawlLane {
         } catch {
             guard endCall() else { return }
             if isClosing { return frontier.putBack(id) }
+            if let failure = error as? OutputFailure { return outputFailed(id, failure) }
             bury(id, .parse, "\(error)", record)
         }
         pump()
@@ -556,7 +563,8 @@ extension CrawlLane {
             run: context.run, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
-            fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil)
+            fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
+            isInScope: isInScope(id))
     }
 
     /// Retry-After counts with 429 and 503 alone.

@@ -236,7 +236,9 @@ import MocraFastPath
                 frontier.setAside(id)
                 setAside(pending)
             case .fetchRobots(let ticket): return .robots(ticket)
-            case .skip(let id, let reason): skip(id, reason)
+            case .skip(let id, let reason):
+                if let failure = failure(for: reason, of: id) { return .fail(id, failure, wasTried: true) }
+                skip(id, reason)
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):

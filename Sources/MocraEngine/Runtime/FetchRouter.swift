@@ -43,12 +43,13 @@ struct FetchRouter: Sendable {
     ///   - check: Called right before the request is sent, and may throw to prevent that.
     func fetch(
         _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
+        saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         try check()
         guard let name = page?.downloader else {
             return try await send(
-                request, for: page, of: module, on: lane, requested: requested, check: check)
+                request, for: page, of: module, on: lane, saver: saver, requested: requested, check: check)
         }
         let answer: FunctionDownloader.Answer
         switch downloaders[name] {
@@ -76,11 +77,12 @@ struct FetchRouter: Sendable {
     @inline(__always)
     func send(
         _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
+        saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         let cache = page?.responseCache ?? module.flatMap { modules[$0].responseCache }
         guard let pool = proxies(of: module), request.proxy == .asConfigured else {
-            return try await lane.fetch(request, cache: cache, requested: requested)
+            return try await lane.fetch(request, cache: cache, savingWith: saver, requested: requested)
         }
         let host = request.url.host
         guard let turn = await pool.take(for: page?.session.map { "\(host) \($0)" } ?? host) else {
@@ -93,7 +95,8 @@ struct FetchRouter: Sendable {
         do throws(FetchError) {
             // Taking a proxy may have waited for its rate limit.
             try check()
-            let download = try await lane.fetch(request, cache: cache, requested: requested)
+            let download = try await lane.fetch(
+                request, cache: cache, savingWith: saver, requested: requested)
             pool.answered(turn, status: download.status, isKept: download.origin == .cache)
             return download
         } catch {

@@ -23,6 +23,7 @@ final class OutputReviewer: Sendable {
 
     /// Reviews a step's output while its response is still available.
     func review(_ output: inout NodeOutput, of response: borrowing Response, module: Int, node: Int) {
+        guard output.needsReview else { return }
         let hasOwnLimit = modules[module].nodes[node].bodyBytesMax != nil
         if response.isTruncated, !hasOwnLimit {
             let readsAll = modules[module].media != .unread || hasArchive
@@ -79,6 +80,9 @@ final class OutputReviewer: Sendable {
         if pending.isStart { followSeed(next.redirectChain[0], to: target, on: request.url, module: module) }
         // Failed inputs wait for this page, even if it has moved to a URL that the crawl has seen.
         if pending.fallsBackFor > 0 { next.request.dontFilter = true }
+        if modules[module].nodes[pending.nodeIndex].rules?.reach == .itemFile {
+            next.request.dontFilter = true
+        }
         return next
     }
 

@@ -4,6 +4,7 @@ import MocraFastPath
 struct RunLimits: Sendable {
     let laneCount: Int
     let frontier: FrontierLimits
+    let fetch: FetchConfiguration
     /// Each worker has at most one fetch.
     let workersMax: Int
     /// How long a module may have a page or an input before it counts as hung.
@@ -22,6 +23,7 @@ struct RunLimits: Sendable {
         let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / sharers)
         self.laneCount = laneCount
         self.frontier = frontier
+        fetch = configuration.download.fetch
         self.workersMax = workersMax
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount

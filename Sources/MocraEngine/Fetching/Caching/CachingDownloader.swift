@@ -60,9 +60,15 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
     public func fetch(
         _ request: FetchRequest, cache use: CacheUse?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
+        try await lookUp(request, use, saver: nil, requested: requested)
+    }
+
+    private func lookUp(
+        _ request: FetchRequest, _ use: CacheUse?, saver: BodySaver?, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
         let use = use ?? cache.options.use
         guard use != .never, CacheRules.isCacheable(request) else {
-            let download = try await base.fetch(request, requested: requested)
+            let download = try await base.fetch(request, cache: nil, savingWith: saver, requested: requested)
             if !["GET", "HEAD", "OPTIONS", "TRACE"].contains(request.method), download.status < 400 {
                 cache.forget(request)
             }
@@ -82,7 +88,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         }
         var asking = request
         if let kept { asking.headers += CacheRules.conditions(kept.headers) }
-        let download = try await base.fetch(asking, requested: requested)
+        let download = try await base.fetch(asking, cache: nil, savingWith: saver, requested: requested)
         return keep(download, kept, known, requestedAt, ttl: ttl)
     }
 
@@ -104,7 +110,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         }
         let isStorable = CacheRules.isStorable(status: download.status, headers)
         let isPage = ttl != nil && CacheRules.pages.contains(download.status)
-        guard isStorable || isPage, !download.isTruncated else { return download }
+        guard isStorable || isPage, !download.isTruncated, download.savedFile == nil else { return download }
         // Without a fixed time it is asked about, where its server did not want it kept.
         let freshUntil =
             isStorable
@@ -145,5 +151,13 @@ extension Download {
 extension CachingLane: AddressCheckingLane {
     func checkAddress(for request: FetchRequest) async throws(FetchError) {
         try await (base as? any AddressCheckingLane)?.checkAddress(for: request)
+    }
+}
+
+extension CachingLane: SavingLane {
+    func fetch(
+        _ request: FetchRequest, cache: CacheUse?, saver: BodySaver, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
+        try await lookUp(request, cache, saver: saver, requested: requested)
     }
 }

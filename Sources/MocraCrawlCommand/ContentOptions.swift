@@ -1,0 +1,80 @@
+import ArgumentParser
+internal import Foundation
+package import MocraEngine
+
+/// The options for main content, which `crawl` and `replay` share.
+package struct ContentOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            """
+            Add each page's main content as text, markdown or html, with its metadata and a hash. PDFs need \
+            pdftotext.
+            """, valueName: "format"))
+    var content: String?
+    @Flag(help: "Keep navigation, footers and the like in the content.")
+    var wholePage = false
+    @Flag(help: "Write no item for a page whose content an earlier page had.")
+    var dropDuplicates = false
+    @Option(
+        help: ArgumentHelp(
+            "Also write each page to a .md file with front matter. Implies --content markdown.",
+            valueName: "directory"))
+    var markdownDir: String?
+
+    package init() {}
+
+    package func validate() throws { try LocalPath.check(["--markdown-dir": markdownDir]) }
+
+    /// Nil if no option was given.
+    package var plan: ContentPlan? {
+        let plan = ContentPlan(
+            format: content ?? markdownDir.map { _ in ContentFormat.markdown.description },
+            isWholePage: wholePage,
+            dropsDuplicates: dropDuplicates,
+            markdownDirectory: markdownDir.map { URL(fileURLWithPath: $0).path })
+        return plan == ContentPlan() ? nil : plan
+    }
+}
+
+/// What a crawl stores of `ContentOptions`.
+package struct ContentPlan: Codable, Equatable {
+    var format: String?
+    var isWholePage = false
+    var dropsDuplicates = false
+    var markdownDirectory: String?
+
+    func merged(over earlier: ContentPlan?) -> ContentPlan {
+        guard let earlier else { return self }
+        return ContentPlan(
+            format: format ?? earlier.format, isWholePage: isWholePage || earlier.isWholePage,
+            dropsDuplicates: dropsDuplicates || earlier.dropsDuplicates,
+            markdownDirectory: markdownDirectory ?? earlier.markdownDirectory)
+    }
+
+    /// - Parameter index: Nil if the result is only inspected.
+    func content(index: SiteIndex?) throws -> SiteContent {
+        guard let format else {
+            throw Ending(
+                Ending.wrongUse, "\(isWholePage ? "--whole-page" : "--drop-duplicates") requires --content")
+        }
+        var content = SiteContent(format: try ContentFormat(option: format))
+        guard markdownDirectory == nil || content.format == .markdown else {
+            throw Ending(Ending.wrongUse, "--markdown-dir cannot be combined with --content \(format)")
+        }
+        (content.isWholePage, content.markdownDirectory) = (isWholePage, markdownDirectory)
+        if dropsDuplicates { content.duplicates = index }
+        return content
+    }
+}
+
+extension ContentFormat {
+    /// Reads the value of `--content`.
+    package init(option: String) throws {
+        guard let format = ContentFormat(name: option) else {
+            throw Ending(
+                Ending.wrongUse, "--content: found \(option.debugDescription), accepted: text, markdown, html"
+            )
+        }
+        self = format
+    }
+}

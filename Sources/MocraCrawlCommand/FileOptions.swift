@@ -1,0 +1,104 @@
+import ArgumentParser
+internal import Foundation
+internal import MocraEngine
+
+/// The options of `mocra crawl` for files and link checking.
+struct FileOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            """
+            Save files of any size in this directory; by default every response that is not HTML. With \
+            --module, the directory for its file fields.
+            """, valueName: "directory"))
+    var save: String?
+    @Option(
+        help: ArgumentHelp(
+            "Save only these types, such as pdf,image. Accepted: \(FileTypes.accepted). Repeatable.",
+            valueName: "types"))
+    var saveType: [String] = []
+    @Option(
+        parsing: .unconditionalSingleValue,
+        help: ArgumentHelp(
+            "Save only files whose URL matches this regular expression. Repeatable.", valueName: "regex"))
+    var saveMatch: [String] = []
+    @Flag(
+        help: """
+            Also fetch the images, style sheets, scripts and fonts of each page, from any host, for --save \
+            or WARC output.
+            """)
+    var assets = false
+    @Flag(
+        help: """
+            Report broken links, images and anchors with their referring pages, and exit with code 3 if \
+            there are any. Items are written only with -o.
+            """)
+    var checkLinks = false
+
+    func validate() throws { try LocalPath.check(["--save": save]) }
+
+    /// Nil if no option was given.
+    var plan: FilePlan? {
+        let types = saveType.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }
+        let plan = FilePlan(
+            directory: save.map { URL(fileURLWithPath: $0).path }, types: types.map { String($0.trimmed) },
+            patterns: saveMatch, fetchesAssets: assets, checksLinks: checkLinks)
+        return plan == FilePlan() ? nil : plan
+    }
+}
+
+/// What a crawl stores of `FileOptions`.
+struct FilePlan: Codable, Equatable {
+    var directory: String?
+    var types: [String] = []
+    var patterns: [String] = []
+    var fetchesAssets = false
+    var checksLinks = false
+
+    /// The kinds of assets, under their groups' names in `--save-type`.
+    private static let groups: [PageAsset.Kind: String] = [
+        .image: "image", .stylesheet: "css", .script: "js", .font: "font", .audio: "audio", .video: "video",
+    ]
+    private static let usualAssets: Set<PageAsset.Kind> = [.image, .stylesheet, .script, .font]
+
+    func merged(over earlier: FilePlan?) -> FilePlan {
+        guard let earlier else { return self }
+        return FilePlan(
+            directory: directory ?? earlier.directory, types: types.isEmpty ? earlier.types : types,
+            patterns: patterns.isEmpty ? earlier.patterns : patterns,
+            fetchesAssets: fetchesAssets || earlier.fetchesAssets,
+            checksLinks: checksLinks || earlier.checksLinks)
+    }
+
+    /// Those of `--assets`, and those that `--save-type` names.
+    var assetKinds: Set<PageAsset.Kind> {
+        let saved = FileTypes(types)
+        var kinds = Set(Self.groups.filter { saved?.touches(group: $0.value) == true }.keys)
+        // Only style sheets name fonts.
+        if kinds.contains(.font) { kinds.insert(.stylesheet) }
+        return fetchesAssets ? kinds.union(Self.usualAssets) : kinds
+    }
+
+    func saving() throws -> FileSaving? {
+        guard let directory else {
+            if types.isEmpty && patterns.isEmpty { return nil }
+            throw Ending(
+                Ending.wrongUse, "\(types.isEmpty ? "--save-match" : "--save-type") requires --save DIR")
+        }
+        if let wrong = types.first(where: { FileTypes([$0]) == nil }) {
+            throw Ending(
+                Ending.wrongUse,
+                "--save-type: found \(wrong.debugDescription), accepted: \(FileTypes.accepted)")
+        }
+        var saving = FileSaving(directory: directory)
+        if !types.isEmpty { saving.types = FileTypes(types) }
+        if fetchesAssets { saving.assetTypes = FileTypes(Self.usualAssets.compactMap { Self.groups[$0] }) }
+        for pattern in patterns {
+            do throws(ExtractionError) {
+                saving.patterns.append(try TextPattern(pattern))
+            } catch {
+                throw Ending(Ending.wrongUse, "--save-match: \(error)")
+            }
+        }
+        return saving
+    }
+}

@@ -1,0 +1,138 @@
+// From a plan's content and file options to what the site module does.
+internal import Foundation
+internal import Glibc
+package import MocraEngine
+package import MocraFastPath
+internal import Synchronization
+
+extension CrawlPlan {
+    /// Within a state directory.
+    static let indexName = "/index"
+
+    var checksLinks: Bool { files?.checksLinks == true }
+
+    /// Creates the output directories. Nil for a plain crawl.
+    ///
+    /// - Parameter state: The state directory; nil for a crawl without one.
+    package func openFeatures(
+        state: String?, canonicalization: URLCanonicalization = .default
+    ) throws -> SiteFeatures? {
+        guard content != nil || files != nil else { return nil }
+        try makeOutputDirectories()
+        let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
+        return SiteFeatures(
+            content: try content?.content(index: index), saving: try files?.saving(),
+            assets: files?.assetKinds ?? [],
+            links: checksLinks
+                ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil)
+    }
+
+    func makeOutputDirectories() throws {
+        for case (let flag, let path?) in [
+            ("--save", files?.directory), ("--markdown-dir", content?.markdownDirectory),
+        ] {
+            do throws(FileDescriptor.Failure) {
+                try FileWriter.makeDirectories(path)
+                guard unsafe access(path, W_OK) == 0 else { throw FileDescriptor.Failure(errno) }
+            } catch {
+                throw Ending(Ending.disk, "\(flag): \(path) cannot be written (\(error.reason))")
+            }
+        }
+    }
+
+    /// The fields that the options add to items. Refuses options that cannot be combined.
+    func featureFields() throws -> [String] {
+        if module != nil {
+            guard content == nil else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "the --module file defines the items: declare a field such as text = \"content:markdown\""
+                )
+            }
+            guard files == nil || files == FilePlan(directory: files?.directory) else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "the --module file defines the crawl: omit --save-type, --save-match, --assets and"
+                        + " --check-links"
+                )
+            }
+            return []
+        }
+        let names =
+            (try files?.saving() == nil ? [] : SavedFile.fieldNames)
+            + (try content?.content(index: nil).fieldNames ?? [])
+        if let taken = (select ?? []).map(SiteField.name(in:)).first(where: names.contains) {
+            throw Ending(
+                Ending.wrongUse, "--select: --content or --save writes \(taken); choose another name")
+        }
+        return names
+    }
+
+    /// Refuses a link check that would miss the pages crawled so far.
+    func checkResuming(_ earlier: CrawlPlan) throws {
+        guard checksLinks, !earlier.checksLinks else { return }
+        throw Ending(Ending.wrongUse, "--check-links must see every page: start again with --fresh")
+    }
+
+    /// The result of `--check-links`; nil without that flag, and after an interruption.
+    func linkReport(_ summary: RunSummary, state: String?) async throws -> LinkReport? {
+        guard checksLinks, summary.outcome != .stopped, summary.outcome != .cancelled else { return nil }
+        let index = try Self.index(state: state)
+        do {
+            let run = try state.map { try KeptRun(reading: $0) }
+            let report = try await LinkReport.read(index, run: run)
+            await run?.close()
+            await index.close()
+            return report
+        } catch {
+            throw Ending(Ending.disk, "--check-links: \(error)")
+        }
+    }
+
+    private static func index(state: String?) throws -> SiteIndex {
+        SiteIndex(path: try (state ?? TemporaryDirectory.path()) + indexName)
+    }
+}
+
+extension LinkReport {
+    /// Dead letters do not count, because the report has judged their URLs.
+    func exitCode(after summary: RunSummary) -> Int32 {
+        let code = summary.exitCode
+        if code == Ending.failed { return code }
+        if brokenCount > 0 || summary.itemsRefused > 0 { return Ending.deadLetters }
+        guard code == Ending.deadLetters else { return code }
+        return summary.warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
+    }
+
+    /// A JSON object with this report as its last member.
+    func added(to object: String) -> String {
+        var writer = JSONWriter()
+        writer.value(self)
+        return object.dropLast() + ",\"links\":" + String(decoding: writer.bytes, as: UTF8.self) + "}"
+    }
+}
+
+/// A directory that is created on first use, and removed when the process exits.
+private enum TemporaryDirectory {
+    private static let created = Mutex<String?>(nil)
+
+    static func path() throws -> String {
+        try created.withLock { created in
+            if let created { return created }
+            let parent = ProcessInfo.processInfo.environment["TMPDIR"] ?? "/tmp"
+            var template = Array("\(parent)/mocra-XXXXXX".utf8CString)
+            guard unsafe mkdtemp(&template) != nil else {
+                let reason = FileDescriptor.Failure(errno).reason
+                throw Ending(Ending.disk, "\(parent) cannot be written (\(reason)): set TMPDIR")
+            }
+            let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+            created = path
+            atexit { TemporaryDirectory.remove() }
+            return path
+        }
+    }
+
+    private static func remove() {
+        if let path = created.withLock({ $0 }) { try? FileManager.default.removeItem(atPath: path) }
+    }
+}

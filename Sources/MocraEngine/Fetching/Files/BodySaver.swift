@@ -1,0 +1,178 @@
+import MocraFastPath
+import Synchronization
+
+/// Fetches a response as a stream, and decides from its headers whether the body goes to a file.
+///
+/// A file has neither a size limit nor a total timeout; the idle timeout and the minimum rate still apply.
+/// Any other body is collected within the usual limits.
+final class BodySaver: Sendable {
+    private let saving: FileSaving
+    /// Whether the start of a saved body stays in memory even if it is not text, as an archive needs.
+    private let keepsBodies: Bool
+    /// The defaults for a request without limits of its own.
+    private let timeoutMs: Int
+    private let bodyBytesMax: Int
+    /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
+    private let fail: @Sendable (SinkError) -> Void
+
+    /// What the receiving task and the loop's callbacks tell each other.
+    private final class Progress: Sendable {
+        let isFile = Atomic(false)
+        let isTimedOut = Atomic(false)
+        let isOver = Atomic(false)
+    }
+
+    private static let writeBytes = 256 << 10
+    /// The longest timeout that a fetch can have.
+    private static let dayMs = 86_400_000
+
+    init(
+        _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration,
+        fail: @escaping @Sendable (SinkError) -> Void
+    ) {
+        (self.saving, self.keepsBodies, self.fail) = (saving, keepsBodies, fail)
+        (timeoutMs, bodyBytesMax) = (limits.timeoutMs, limits.maxResponseSizeBytes)
+    }
+
+    /// Call it on the loop's thread.
+    func fetch(
+        _ request: FetchRequest, on loop: RingLoop, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
+        let progress = Progress()
+        let task = Task(executorPreference: loop.taskExecutor) { () -> Result<OwnedAnswer, FetchError> in
+            do throws(FetchError) {
+                return .success(try await self.receive(request, on: loop, progress, requested: requested))
+            } catch {
+                return .failure(error)
+            }
+        }
+        let timer = loop.schedule(at: LoopInstant.now().advanced(byMs: request.timeoutMs ?? timeoutMs)) {
+            guard !progress.isFile.load(ordering: .relaxed) else { return }
+            progress.isTimedOut.store(true, ordering: .relaxed)
+            task.cancel()
+        }
+        let result = await withTaskCancellationHandler {
+            await task.value
+        } onCancel: {
+            task.cancel()
+        }
+        loop.cancel(timer)
+        progress.isOver.store(true, ordering: .relaxed)
+        if case .failure(let error) = result, error.kind == .cancelled,
+            progress.isTimedOut.load(ordering: .relaxed)
+        {
+            throw FetchError(
+                kind: .timeoutTotal, code: "TIMEOUT_TOTAL", message: "the fetch exceeded its total timeout",
+                isRetryable: true)
+        }
+        return Download(try result.get())
+    }
+
+    private func receive(
+        _ request: FetchRequest, on loop: RingLoop, _ progress: Progress, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> OwnedAnswer {
+        let startedAt = LoopInstant.now()
+        var unlimited = request
+        (unlimited.timeoutMs, unlimited.bodyBytesMax, unlimited.mediaBytesMax) = (Self.dayMs, 1 << 60, nil)
+        var stream = try await loop.stream(unlimited)
+        // A stream does not tell when its request left, but by now it has.
+        if let requested { loop.post { if !progress.isOver.load(ordering: .relaxed) { requested() } } }
+        var answer = OwnedAnswer(status: stream.status, headers: stream.headers)
+        answer.timing = DownloadTiming(stream.timing)
+        let type = stream.header("content-type").flatMap(ContentType.parse)
+        let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
+        var limit = request.bodyBytesMax ?? bodyBytesMax
+        if let writer = saving.writer(
+            for: request.url, status: stream.status, type: type,
+            disposition: stream.header("content-disposition"))
+        {
+            progress.isFile.store(true, ordering: .relaxed)
+            let keptBytes = keepsBodies || type?.isText != false ? limit : 0
+            try await save(&stream, with: writer, keeping: keptBytes, in: &answer)
+        } else {
+            let mediaLimit = type?.isText == false ? request.mediaBytesMax : nil
+            if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
+            try await collect(&stream, upTo: limit, in: &answer)
+            answer.isBodySkipped = answer.isTruncated && mediaLimit != nil
+        }
+        // A stream does not count the bytes on the wire.
+        let received = answer.savedFile?.size ?? answer.body.count
+        answer.wireBytes = answer.headers.reduce(min(length ?? received, received)) {
+            $0 + $1.name.utf8.count + $1.value.utf8.count + 4
+        }
+        // Behind a proxy, a lookup would reveal the crawl. Otherwise the address is in the cache.
+        if request.proxy == .asConfigured { answer.remoteAddress = try? await loop.address(of: request.url) }
+        answer.timing.totalUs = Int((LoopInstant.now().nanoseconds - startedAt.nanoseconds) / 1_000)
+        return answer
+    }
+
+    private func collect(
+        _ stream: inout FetchStream, upTo limit: Int, in answer: inout OwnedAnswer
+    ) async throws(FetchError) {
+        while answer.body.count <= limit, try await Self.read(&stream, into: &answer.body) {}
+        answer.isTruncated = answer.body.count > limit || stream.isTruncated()
+        answer.body.removeLast(max(0, answer.body.count - limit))
+    }
+
+    private func save(
+        _ stream: inout FetchStream, with writer: FileWriter, keeping keptBytes: Int,
+        in answer: inout OwnedAnswer
+    ) async throws(FetchError) {
+        while answer.savedFile == nil {
+            var buffer: [UInt8] = []
+            var isOpen = true
+            while isOpen, buffer.count < Self.writeBytes {
+                isOpen = try await Self.read(&stream, into: &buffer)
+            }
+            guard isOpen || !stream.isTruncated() else {
+                throw FetchError(
+                    kind: .reset, code: "TRUNCATED",
+                    message: "the server did not confirm the end of the file",
+                    isRetryable: true)
+            }
+            answer.body += buffer.prefix(keptBytes - answer.body.count)
+            do throws(SinkError) {
+                if isOpen {
+                    try await writer.append(buffer)
+                } else {
+                    answer.savedFile = try await writer.finish(with: buffer)
+                }
+            } catch {
+                fail(error)
+                throw FetchError(
+                    kind: .cancelled, code: "CANCELLED", message: error.description, isRetryable: false)
+            }
+        }
+        answer.isTruncated = keptBytes > 0 && answer.savedFile?.size != answer.body.count
+    }
+
+    /// Appends the next piece. False at the end of the body.
+    private static func read(
+        _ stream: inout FetchStream, into bytes: inout [UInt8]
+    ) async throws(FetchError) -> Bool {
+        guard let piece = try await stream.next() else { return false }
+        piece.withBytes { span in unsafe span.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) } }
+        return true
+    }
+}
+
+/// A lane that can stream bodies to files.
+protocol SavingLane {
+    func fetch(
+        _ request: FetchRequest, cache: CacheUse?, saver: BodySaver, requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download
+}
+
+extension DownloadLane {
+    /// A lane that cannot stream returns the body as usual.
+    @inline(__always)
+    func fetch(
+        _ request: FetchRequest, cache: CacheUse?, savingWith saver: BodySaver?,
+        requested: (@Sendable () -> Void)?
+    ) async throws(FetchError) -> Download {
+        guard let saver, let lane = self as? any SavingLane else {
+            return try await fetch(request, cache: cache, requested: requested)
+        }
+        return try await lane.fetch(request, cache: cache, saver: saver, requested: requested)
+    }
+}

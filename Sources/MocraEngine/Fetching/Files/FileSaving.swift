@@ -1,0 +1,56 @@
+import MocraFastPath
+
+/// Which responses are saved as files, and where.
+package struct FileSaving: Sendable {
+    package let directory: String
+    /// Nil: every type but HTML.
+    package var types: FileTypes?
+    /// If there are any, the URL must match one.
+    package var patterns: [TextPattern] = []
+    /// Types that are saved whatever `types` and `patterns` say.
+    package var assetTypes: FileTypes?
+    /// Whether every response is saved, pages included.
+    var savesAll = false
+
+    package init(directory: String) { self.directory = directory }
+
+    /// A writer for the body; nil if it is not to be saved.
+    func writer(for url: WebURL, status: Int, type: ContentType?, disposition: String?) -> FileWriter? {
+        // Other successful responses have no body, or only a part of one.
+        guard status == 200 || status == 203 else { return nil }
+        let name = FileName(url, type: type, disposition: disposition)
+        let isChosen =
+            (types?.contains(type, name: name) ?? (type?.isHTML != true))
+            && (patterns.isEmpty || patterns.contains { $0.firstMatch(in: url.href) != nil })
+        guard savesAll || isChosen || assetTypes?.contains(type, name: name) == true else { return nil }
+        return FileWriter(in: directory, name: name)
+    }
+
+    /// The response's file. A body that was not streamed, such as one from the cache, is written now.
+    func file(of response: borrowing Response) async throws(OutputFailure) -> SavedFile? {
+        if let file = response.download.savedFile { return file }
+        guard !response.isTruncated,
+            let writer = writer(
+                for: response.url, status: response.status, type: response.contentType,
+                disposition: response.header("content-disposition"))
+        else { return nil }
+        do {
+            return try await writer.finish(with: response.bodyCopy())
+        } catch {
+            throw .file(error)
+        }
+    }
+}
+
+/// A step could not write to the disk. This ends the run, and the page stays queued.
+package enum OutputFailure: Error, CustomStringConvertible {
+    case file(SinkError)
+    case index(StoreError)
+
+    package var description: String {
+        switch self {
+        case .file(let error): error.description
+        case .index(let error): error.description
+        }
+    }
+}

@@ -1,0 +1,130 @@
+package import MocraFastPath
+
+/// Records what a link check needs: every reference of every page, and the result of every URL.
+/// `LinkReport` joins the two after the crawl, so their order does not matter.
+///
+/// ```
+/// table log:   target URL | 0 | fragment | 0 | referring page  →  kind of reference
+/// table tasks: URL                                             →  LinkResult
+/// ```
+package struct LinkRecorder: Sendable {
+    static let references = StoreTable.log
+    static let results = StoreTable.tasks
+
+    let index: SiteIndex
+    private let canonicalization: URLCanonicalization
+
+    package init(index: SiteIndex, canonicalization: URLCanonicalization) {
+        (self.index, self.canonicalization) = (index, canonicalization)
+    }
+
+    func recordLinks(of response: borrowing Response, assets: SiteAssets) async throws(OutputFailure) {
+        let page = response.url.href
+        var batch = StoreBatch()
+        func add(_ target: String, fragment: Substring = "", kind: String) {
+            batch.put(Self.references, Array("\(target)\0\(fragment)\0\(page)".utf8), Array(kind.utf8))
+        }
+        for link in response.scan.links {
+            add(canonical(link.url), fragment: link.url.fragment ?? "", kind: "link")
+        }
+        for reference in Self.malformedLinks(of: response) {
+            add(HumanText.printable(reference), kind: "link")
+        }
+        for (asset, url) in assets.found {
+            add(url.map(canonical) ?? HumanText.printable(asset.reference), kind: asset.kind.rawValue)
+        }
+        if !batch.isEmpty { try await write(batch) }
+    }
+
+    func recordResult(of response: borrowing Response, isInScope: Bool) async throws(OutputFailure) {
+        let result: LinkResult
+        if let failure = response.failure {
+            result = .failed(failure.kind, message: failure.message)
+        } else if let target = response.redirectTarget {
+            result = .redirect(to: target.href)
+        } else if response.isSuccess, response.isHTML {
+            let document = response.document
+            let names = document.css("[id]::attr(id)").texts + document.css("a[name]::attr(name)").texts
+            // Scripts may add anchors. On the crawled site, that is for its owner to judge.
+            let mayHaveMore = response.isTruncated || !isInScope && !document.css("script").isEmpty
+            let isComplete = response.takeExtractionFault() == nil && !mayHaveMore
+            result = .page(anchors: Set(names.map(LinkResult.hash)), isComplete: isComplete)
+        } else {
+            result = .status(response.status)
+        }
+        try await record(result, for: response.url)
+    }
+
+    func record(_ result: LinkResult, for url: WebURL) async throws(OutputFailure) {
+        var batch = StoreBatch()
+        batch.put(Self.results, Array(url.href.utf8), result.row)
+        try await write(batch)
+    }
+
+    private func write(_ batch: StoreBatch) async throws(OutputFailure) {
+        try await index.use { store throws(StoreError) in try store.write(batch, durably: false) }
+    }
+
+    private func canonical(_ url: WebURL) -> String {
+        url.withoutCredentials.canonicalized(canonicalization).href
+    }
+
+    /// The links that are meant for the web, but are no URLs.
+    private static func malformedLinks(of response: borrowing Response) -> [String] {
+        guard response.scan.summary.skippedLinks > 0 else { return [] }
+        let document = response.document
+        let references = document.css("a[href]::attr(href)").texts
+        // `SiteAssets` has reported a page that is too costly to search.
+        _ = response.takeExtractionFault()
+        return references.filter {
+            PageAsset.foreignScheme(of: $0[...].trimmed) == nil && document.resolve($0) == nil
+        }
+    }
+}
+
+/// How the fetch of a URL ended.
+enum LinkResult: Sendable {
+    /// An HTML page, with hashes of its anchors' names.
+    case page(anchors: Set<UInt64>, isComplete: Bool)
+    case redirect(to: String)
+    /// Any other response.
+    case status(Int)
+    case failed(ErrorKind, message: String)
+
+    static func hash(_ anchor: String) -> UInt64 { URLFingerprint(Array(anchor.utf8).span).low }
+
+    var row: [UInt8] {
+        var writer = RowWriter()
+        switch self {
+        case .page(let anchors, let isComplete):
+            writer.byte(isComplete ? 1 : 2)
+            for anchor in anchors { writer.sortable(anchor) }
+        case .redirect(let target):
+            writer.byte(3)
+            writer.text(target)
+        case .status(let status):
+            writer.byte(4)
+            writer.number(status)
+        case .failed(let kind, let message):
+            writer.byte(5)
+            writer.text(kind.rawValue)
+            writer.text(message)
+        }
+        return writer.bytes
+    }
+
+    init(row: RawSpan) throws(RowError) {
+        var reader = RowReader(row)
+        switch try reader.byte() {
+        case let tag where tag == 1 || tag == 2:
+            var anchors: Set<UInt64> = []
+            while !reader.isAtEnd { anchors.insert(try reader.sortable64()) }
+            self = .page(anchors: anchors, isComplete: tag == 1)
+        case 3: self = .redirect(to: try reader.text())
+        case 4: self = .status(try reader.count())
+        case 5:
+            self = .failed(ErrorKind(rawValue: try reader.text()) ?? .internal, message: try reader.text())
+        default: throw RowError(reason: "an unknown link result", offset: 0)
+        }
+    }
+}

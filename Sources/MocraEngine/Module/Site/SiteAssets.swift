@@ -1,0 +1,84 @@
+import MocraFastPath
+
+/// The embedded files of one page or style sheet.
+struct SiteAssets {
+    /// Where a request keeps the number of style sheets that led to it.
+    private static let levelKey = "asset_level"
+    /// Assets are no step deeper than their page, so the depth limit cannot end a chain of imports.
+    private static let levelsMax = 8
+
+    /// The URL is nil for a malformed reference.
+    private(set) var found: [(asset: PageAsset, url: WebURL?)] = []
+    private(set) var requests: [Request] = []
+    private(set) var isTruncated = false
+
+    init(in response: borrowing Response, kinds: Set<PageAsset.Kind>) {
+        let document = response.isHTML ? response.document : nil
+        guard document != nil || response.contentType?.essence == "text/css" else { return }
+        let assets =
+            if let document { PageAsset.all(in: document) } else {
+                PageAsset.all(inStyleSheet: response.text())
+            }
+        isTruncated = response.takeExtractionFault() != nil
+        let level = document == nil ? (response.meta[Self.levelKey].flatMap { Int($0) } ?? 0) + 1 : 0
+        let limits = ExtractionLimits()
+        var bytes = 0
+        var seen: Set<String> = []
+        for asset in assets where kinds.contains(asset.kind) && seen.insert(asset.reference).inserted {
+            guard PageAsset.foreignScheme(of: asset.reference[...].trimmed) == nil else { continue }
+            let url =
+                if let document { document.resolve(asset.reference) } else {
+                    try? WebURL(asset.reference, base: response.url)
+                }
+            bytes += url?.href.utf8.count ?? 0
+            guard found.count < limits.linksMax, bytes <= limits.linkBytesMax, level <= Self.levelsMax else {
+                isTruncated = true
+                return
+            }
+            found.append((asset, url))
+            guard let url else { continue }
+            var request = Request(url)
+            (request.node, request.isStep) = (SiteAsset.key, false)
+            if level > 0 { request.meta[Self.levelKey] = String(level) }
+            requests.append(request)
+        }
+    }
+}
+
+/// The step that fetches assets.
+struct SiteAsset: Node {
+    static let key: NodeKey = "asset"
+
+    let page: SitePage
+    let features: SiteFeatures
+
+    /// Its requests come from pages.
+    func generate(_ input: Never, _ context: GenerateContext) async throws -> [Request] {}
+
+    func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        var output = NodeOutput()
+        output.needsReview = !response.isHTML
+        try await features.links?.recordResult(of: response, isInScope: context.isInScope)
+        if response.isHTML, context.isInScope {
+            // The URL now counts as seen, so no link would bring it to the page step.
+            var request = Request(response.url)
+            (request.node, request.isStep, request.dontFilter) = (SitePage.key, false, true)
+            output.follow(request)
+            return output
+        }
+        let fields = try await features.fields(of: response, isIndexable: false, &output)
+        output.emit(SiteItem(response, title: nil, features: fields))
+        if !response.isHTML { try await features.followReferences(of: response, &output) }
+        return output
+    }
+
+    func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        try await page.handleStatus(response, context)
+    }
+
+    func handleFailure(
+        _ failure: FetchFailure, of request: Request, _ context: ParseContext
+    ) async throws -> NodeOutput {
+        try await page.handleFailure(failure, of: request, context)
+    }
+}

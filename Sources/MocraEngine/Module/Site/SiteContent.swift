@@ -1,0 +1,88 @@
+package import MocraFastPath
+
+/// What a site crawl does with the content of its pages.
+package struct SiteContent: Sendable {
+    package let format: ContentFormat
+    package var isWholePage = false
+    /// Set to drop pages whose content an earlier page had.
+    package var duplicates: SiteIndex?
+    /// Set to write each page to a Markdown file.
+    package var markdownDirectory: String?
+
+    package init(format: ContentFormat) { self.format = format }
+
+    /// The fields of one item.
+    struct Fields: Sendable {
+        let format: ContentFormat
+        var content = PageContent(body: "")
+        var hash: ContentHash?
+        var markdownPath: String?
+        var failure: FetchFailure?
+        var isDuplicate = false
+
+        func write(to writer: inout JSONWriter) {
+            for (name, value) in content.metadata.fields { writer.field(name, value) }
+            writer.field("content_hash", hash?.description)
+            if let markdownPath { writer.field("markdown_path", markdownPath) }
+            writer.field(format.description, content.body)
+        }
+    }
+
+    package var fieldNames: [String] {
+        PageMetadata.fieldNames + ["content_hash"] + (markdownDirectory == nil ? [] : ["markdown_path"])
+            + [format.description]
+    }
+
+    /// Nil for a media type without content.
+    func fields(
+        of response: borrowing Response, _ output: inout NodeOutput
+    ) async throws(OutputFailure) -> Fields? {
+        guard response.hasContent else { return nil }
+        var fields = Fields(format: format)
+        do {
+            fields.content = try await response.content(format, wholePage: isWholePage)
+        } catch {
+            output.warn(error.warning(for: response.url))
+            fields.failure = FetchFailure(kind: .parse, message: error.description, isRetryable: false)
+            return fields
+        }
+        if let warning = fields.content.warning(for: response.url) { output.warn(warning) }
+        guard !fields.content.body.isEmpty else { return fields }
+        let hash = fields.content.hash
+        fields.hash = hash
+        if let duplicates { fields.isDuplicate = try await !duplicates.claim(hash, for: response.url) }
+        guard let markdownDirectory, !fields.isDuplicate else { return fields }
+        let text = fields.content.withFrontMatter(url: response.url, title: response.title)
+        let writer = FileWriter(in: markdownDirectory, name: FileName(markdownOf: response.url))
+        do {
+            let file = try await writer.finish(with: Array(text.utf8))
+            if let warning = file.warning(for: response.url) { output.warn(warning) }
+            fields.markdownPath = file.path
+        } catch {
+            throw .file(error)
+        }
+        return fields
+    }
+}
+
+extension PageContent {
+    /// The warning about content that is missing or incomplete.
+    package func warning(for url: WebURL) -> CrawlWarning? {
+        if isTruncated {
+            return CrawlWarning(
+                code: "content_limit", severity: .limit, example: url.href,
+                cause: "content was cut off because the page expands far beyond its size",
+                remedy: "extract the part that you need with a selector")
+        }
+        guard body.isEmpty else { return nil }
+        return CrawlWarning(
+            code: "no_content", example: url.href, cause: "pages have no main content",
+            remedy: "to keep all of their text, use --whole-page (in a module: whole_page = true)")
+    }
+}
+
+extension ContentError {
+    func warning(for url: WebURL) -> CrawlWarning {
+        CrawlWarning(code: code, example: url.href, cause: cause, remedy: remedy)
+    }
+}

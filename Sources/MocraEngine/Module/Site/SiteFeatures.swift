@@ -1,0 +1,67 @@
+import MocraFastPath
+
+/// The optional work of a site crawl: content, files, assets and link checking.
+package final class SiteFeatures: Sendable {
+    let content: SiteContent?
+    private let saving: FileSaving?
+    /// The kinds of embedded files to fetch, from any host.
+    private let assets: Set<PageAsset.Kind>
+    let links: LinkRecorder?
+
+    /// A link check fetches all assets.
+    package init(
+        content: SiteContent?, saving: FileSaving?, assets: Set<PageAsset.Kind>, links: LinkRecorder?
+    ) {
+        (self.content, self.saving, self.links) = (content, saving, links)
+        self.assets = links == nil ? assets : Set(PageAsset.Kind.allCases)
+    }
+
+    /// What the features add to an item.
+    struct Fields: Sendable {
+        var file: SavedFile?
+        var content: SiteContent.Fields?
+
+        func write(to writer: inout JSONWriter) {
+            file?.writeFields(to: &writer)
+            content?.write(to: &writer)
+        }
+    }
+
+    /// Saves the response if it is a file. A file has an item even if it is marked `noindex`.
+    func fields(
+        of response: borrowing Response, isIndexable: Bool, _ output: inout NodeOutput
+    ) async throws(OutputFailure) -> Fields {
+        var fields = Fields(file: try await saving?.file(of: response))
+        if let warning = fields.file?.warning(for: response.url) { output.warn(warning) }
+        if isIndexable { fields.content = try await content?.fields(of: response, &output) }
+        return fields
+    }
+
+    /// Requests the assets of a page or a style sheet, and records its links.
+    func followReferences(of response: borrowing Response, _ output: inout NodeOutput)
+        async throws(OutputFailure)
+    {
+        guard !assets.isEmpty else { return }
+        let found = SiteAssets(in: response, kinds: assets)
+        if found.isTruncated { output.warn(.tooManyLinks(response.url)) }
+        if response.allowsAllLinks { output.follow(contentsOf: found.requests) }
+        try await links?.recordLinks(of: response, assets: found)
+    }
+
+    func workflow(around page: SitePage) -> Workflow {
+        var pages = ErasedNode(page)
+        pages.rules = StepRules(
+            reach: links == nil ? .scope : .beyondScope, saving: saving, savesBeyondScope: false,
+            readsSavedBodies: page.usesSitemaps, readsPDFs: content != nil)
+        let nodes = [pages, ErasedNode(SiteRobots()), ErasedNode(SiteSitemap())]
+        guard !assets.isEmpty else { return Workflow(nodes: nodes) }
+        var embedded = ErasedNode(SiteAsset(page: page, features: self))
+        embedded.rules = StepRules(reach: .beyondScope, saving: saving)
+        return Workflow(nodes: nodes + [embedded])
+    }
+
+    package func close() async {
+        await content?.duplicates?.close()
+        await links?.index.close()
+    }
+}

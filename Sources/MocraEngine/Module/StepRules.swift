@@ -1,0 +1,29 @@
+/// How the engine treats the requests of a step that reads content or fetches files. Most steps have none.
+final class StepRules: Sendable {
+    enum Reach: Sendable {
+        /// The module's scope, the depth limit and the URL patterns apply.
+        case scope
+        /// Only `frontier.exclude` applies. `ParseContext.isInScope` says whether the rest would have.
+        case beyondScope
+        /// Each request carries an item that waits for a file. No pattern applies, redirects are not
+        /// deduplicated, and the step hears of refusals as failures.
+        case itemFile
+    }
+
+    let reach: Reach
+    let saving: FileSaving?
+    /// Whether files are saved even if their URL is out of scope.
+    let savesBeyondScope: Bool
+    /// Whether the step reads bodies that were saved, even if they are not text.
+    let readsSavedBodies: Bool
+    /// Whether the text of a PDF is extracted before the step's deadline starts.
+    let readsPDFs: Bool
+
+    init(
+        reach: Reach = .scope, saving: FileSaving? = nil, savesBeyondScope: Bool = true,
+        readsSavedBodies: Bool = false, readsPDFs: Bool = false
+    ) {
+        (self.reach, self.saving, self.savesBeyondScope) = (reach, saving, savesBeyondScope)
+        (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
+    }
+}

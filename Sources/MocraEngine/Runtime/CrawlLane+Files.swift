@@ -1,0 +1,47 @@
+// Applies a step's `StepRules` to its pages.
+
+import MocraFastPath
+
+extension CrawlLane {
+    func stepRules(_ id: RequestID) -> StepRules? {
+        let pending = frontier.entry(id).payload
+        return context.modules[pending.moduleIndex].nodes[pending.nodeIndex].rules
+    }
+
+    /// Nil if the page's step saves no files.
+    func bodySaver(_ id: RequestID) -> BodySaver? {
+        guard let rules = stepRules(id), let saving = rules.saving, rules.savesBeyondScope || isInScope(id)
+        else { return nil }
+        return BodySaver(
+            saving, keepsBodies: rules.readsSavedBodies || context.archive != nil, context.limits.fetch
+        ) { [coordinator = context.coordinator] in coordinator.end(.failed(.sink($0))) }
+    }
+
+    /// Whether a page would have been fetched by a step that keeps to the scope.
+    func isInScope(_ id: RequestID) -> Bool {
+        guard stepRules(id)?.reach == .beyondScope else { return true }
+        let entry = frontier.entry(id)
+        let (limits, module) = (context.limits.frontier, entry.payload.moduleIndex)
+        return entry.depth <= limits.maxDepth ?? .max
+            && (context.modules[module].scope.allows(entry.url.host)
+                || context.urlRules.seedScope?.allows(entry.url, module: module) == true)
+            && (entry.payload.isStart || limits.filter.isEmpty || limits.filter.allows(entry.url))
+    }
+
+    /// A refusal as a failure, for a step that would otherwise lose an item with it.
+    func failure(for reason: SkipReason, of id: RequestID) -> FetchFailure? {
+        guard stepRules(id)?.reach == .itemFile else { return nil }
+        return FetchFailure(
+            kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
+            isRetryable: false)
+    }
+
+    /// Leaves the page queued, and ends the run.
+    func outputFailed(_ id: RequestID, _ failure: OutputFailure) {
+        frontier.putBack(id)
+        switch failure {
+        case .file(let error): context.coordinator.end(.failed(.sink(error)))
+        case .index(let error): context.coordinator.end(.failed(.store(error)))
+        }
+    }
+}

@@ -1,0 +1,94 @@
+/// A file that a page or a style sheet embeds.
+package struct PageAsset: Sendable, Hashable {
+    package enum Kind: String, Sendable, CaseIterable {
+        case image, stylesheet, script, font, audio, video
+    }
+
+    /// As written, not yet resolved.
+    package let reference: String
+    package let kind: Kind
+
+    private static let elements =
+        "img, source, video, audio, script[src], link[href], input[src], style, [style]"
+
+    /// The assets of a page in document order, with repeats.
+    package static func all(in document: HTMLDocument) -> [PageAsset] {
+        var assets: [PageAsset] = []
+        var player = Kind.video
+        for node in document.css(elements) {
+            func add(_ kind: Kind?, _ references: [String?]) {
+                guard let kind else { return }
+                for case let reference? in references where !reference[...].trimmed.isEmpty {
+                    assets.append(PageAsset(reference: reference, kind: kind))
+                }
+            }
+            switch node.name {
+            case "img": add(.image, [node["src"], node["data-src"]] + candidates(in: node["srcset"]))
+            case "input": add(.image, [node["src"]])
+            case "script": add(.script, [node["src"]])
+            case "link": add(kind(ofLink: node), [node["href"]])
+            case "style": assets += all(inStyleSheet: node.writtenText)
+            case "audio", "video":
+                player = node.name == "audio" ? .audio : .video
+                add(player, [node["src"]])
+                add(.image, [node["poster"]])
+            case "source":
+                add(player, [node["src"]])
+                add(.image, candidates(in: node["srcset"]))
+            default: break
+            }
+            if let style = node["style"] { assets += all(inStyleSheet: style) }
+        }
+        return assets
+    }
+
+    /// The targets of `url()` and `@import`. Complexity: O(n).
+    package static func all(inStyleSheet text: String) -> [PageAsset] {
+        var scanner = StyleSheetScanner(Array(text.utf8))
+        var assets: [PageAsset] = []
+        while let (reference, kind) = scanner.next() {
+            // A fragment alone names an element of the page.
+            if !reference.isEmpty, !reference.hasPrefix("#") {
+                assets.append(PageAsset(reference: reference, kind: kind))
+            }
+        }
+        return assets
+    }
+
+    /// The scheme of a reference in lower case; nil if it has none, or if it is http or https.
+    package static func foreignScheme(of reference: Substring) -> String? {
+        let name = reference.utf8.prefix {
+            ASCII.isLetter($0) || ASCII.isDigit($0) || "+-.".utf8.contains($0)
+        }
+        guard let first = name.first, ASCII.isLetter(first),
+            reference.utf8[name.endIndex...].first == UInt8(ascii: ":")
+        else { return nil }
+        let scheme = String(decoding: name.map(ASCII.lowercased), as: UTF8.self)
+        return scheme == "http" || scheme == "https" ? nil : scheme
+    }
+
+    private static func kind(ofLink node: HTMLNode) -> Kind? {
+        let relations = (node["rel"] ?? "").lowercased().split(whereSeparator: \.isWhitespace)
+        if relations.contains("stylesheet") { return .stylesheet }
+        if relations.contains("icon") || relations.contains("apple-touch-icon") { return .image }
+        if relations.contains("modulepreload") { return .script }
+        guard relations.contains("preload"), let target = node["as"]?.lowercased() else { return nil }
+        return target == "style" ? .stylesheet : Kind(rawValue: target)
+    }
+
+    /// The URLs of a `srcset`. Source: HTML Standard, "parse a srcset attribute".
+    private static func candidates(in srcset: String?) -> [String?] {
+        let comma = UInt8(ascii: ",")
+        var rest = Array((srcset ?? "").utf8)[...]
+        var references: [String?] = []
+        while true {
+            rest = rest.drop { $0 == comma || ASCII.isWhitespace($0) }
+            var reference = rest.prefix { !ASCII.isWhitespace($0) }
+            if reference.isEmpty { return references }
+            rest = rest[reference.endIndex...]
+            if reference.last != comma { rest = rest.drop { $0 != comma } }
+            while reference.last == comma { reference.removeLast() }
+            references.append(String(decoding: reference, as: UTF8.self))
+        }
+    }
+}

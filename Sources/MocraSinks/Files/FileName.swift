@@ -1,0 +1,106 @@
+package import MocraFastPath
+
+/// The relative path that a URL asks for: its host, its directories and a name.
+///
+/// No part is empty, hidden or too long, or has a slash or a control character.
+package struct FileName: Sendable {
+    let directories: [String]
+    /// Identifies the URL.
+    let source: String
+    private var stem: String
+    /// Empty, or an extension with its dot.
+    private var suffix: String
+
+    /// Leaves room for a hash and an extension within the usual 255 bytes.
+    private static let partBytesMax = 180
+    private static let directoryBytesMax = 1_024
+    /// Extensions that name the server's program and not the file.
+    private static let programs: Set = [".php", ".asp", ".aspx", ".ashx", ".jsp", ".cgi", ".do"]
+
+    /// The name for a response body.
+    package init(_ url: WebURL, type: ContentType?, disposition: String?) {
+        self.init(url, name: disposition.flatMap(ContentDisposition.fileName))
+        if suffix.isEmpty || Self.programs.contains(suffix.lowercased()),
+            let known = FileType.withMediaType(type?.essence)
+        {
+            suffix = "." + known.extensions[0]
+        }
+    }
+
+    /// The name for a page's Markdown.
+    package init(markdownOf url: WebURL) {
+        self.init(url, name: nil)
+        let isReplaced = Self.programs.union([".html", ".htm", ".xhtml", ".md"]).contains(suffix.lowercased())
+        (stem, suffix) = (isReplaced ? stem : stem + suffix, ".md")
+    }
+
+    private init(_ url: WebURL, name: String?) {
+        source = url.fingerprint.description
+        var segments = url.path.split(separator: "/", omittingEmptySubsequences: false)
+        let own = segments.popLast().map(PercentEncoding.decoded) ?? ""
+        var directories = [Self.safe(url.host + (url.port.map { "_\($0)" } ?? ""))]
+        var bytesLeft = Self.directoryBytesMax
+        for segment in segments where !segment.isEmpty {
+            let directory = Self.safe(PercentEncoding.decoded(segment))
+            bytesLeft -= directory.utf8.count + 1
+            if bytesLeft < 0 { break }
+            directories.append(directory)
+        }
+        self.directories = directories
+        let whole = name ?? (own.isEmpty ? "index" : own)
+        let ending = whole.utf8.reversed().prefix { ASCII.isLetter($0) || ASCII.isDigit($0) }.count
+        let front = whole.utf8.dropLast(ending)
+        let hasSuffix = (1...10).contains(ending) && front.count > 1 && front.last == UInt8(ascii: ".")
+        stem = Self.safe(hasSuffix ? String(decoding: front.dropLast(), as: UTF8.self) : whole)
+        suffix = hasSuffix ? String(decoding: whole.utf8.suffix(ending + 1), as: UTF8.self) : ""
+        if suffix != "", stem.hasSuffix(".tar") {
+            (stem, suffix) = (String(stem.dropLast(4)), ".tar" + suffix)
+        }
+        // URLs that differ only in their queries would otherwise compete for one name.
+        if name == nil, url.query != nil { stem += "-" + source.prefix(8) }
+    }
+
+    var last: String { stem + suffix }
+
+    /// The name to try after so many others were taken.
+    func alternative(_ attempt: Int) -> String {
+        attempt == 0 ? last : "\(stem)-\(source.prefix(8))\(attempt > 1 ? "-\(attempt)" : "")\(suffix)"
+    }
+
+    private static func safe(_ text: String) -> String {
+        var result = ""
+        for scalar in text.unicodeScalars {
+            guard result.utf8.count + scalar.utf8.count <= partBytesMax else { break }
+            let isInvisible =
+                switch scalar.properties.generalCategory {
+                case .control, .format, .lineSeparator, .paragraphSeparator: true
+                default: false
+                }
+            // A leading dot would hide the file, or name the parent. A leading dash reads as an option.
+            let isReserved = (result.isEmpty ? #"/\:*?"<>|.-"# : #"/\:*?"<>|"#).unicodeScalars.contains(
+                scalar)
+            result.unicodeScalars.append(isInvisible || isReserved ? "_" : scalar)
+        }
+        return result.isEmpty ? "_" : result
+    }
+}
+
+package enum PercentEncoding {
+    /// Decodes `%XX` as UTF-8. A percent sign without two hexadecimal digits stays.
+    package static func decoded(_ text: Substring) -> String {
+        String(decoding: bytes(text), as: UTF8.self)
+    }
+
+    static func bytes(_ text: Substring) -> [UInt8] {
+        var rest = Array(text.utf8)[...]
+        var bytes: [UInt8] = []
+        while let byte = rest.popFirst() {
+            let digits =
+                byte == UInt8(ascii: "%")
+                ? rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue } : []
+            bytes.append(digits.count == 2 ? UInt8(digits[0] << 4 | digits[1]) : byte)
+            if digits.count == 2 { rest = rest.dropFirst(2) }
+        }
+        return bytes
+    }
+}

@@ -1,0 +1,110 @@
+/// A well-known kind of file.
+struct FileType: Sendable {
+    /// A name for several types, such as `image`.
+    let group: String
+    /// The usual one comes first.
+    let extensions: [String]
+    let mediaTypes: [String]
+
+    private init(_ group: String, _ extensions: String, _ mediaTypes: String...) {
+        self.group = group
+        self.extensions = extensions.split(separator: " ").map(String.init)
+        self.mediaTypes = mediaTypes
+    }
+
+    private static let office = "application/vnd.openxmlformats-officedocument."
+    private static let openDocument = "application/vnd.oasis.opendocument."
+
+    static let all: [FileType] = [
+        .init("html", "html htm", "text/html"), .init("html", "xhtml", "application/xhtml+xml"),
+        .init("css", "css", "text/css"),
+        .init("js", "js mjs", "text/javascript", "application/javascript", "application/x-javascript"),
+        .init("image", "jpg jpeg", "image/jpeg"), .init("image", "png", "image/png"),
+        .init("image", "gif", "image/gif"), .init("image", "webp", "image/webp"),
+        .init("image", "avif", "image/avif"), .init("image", "svg", "image/svg+xml"),
+        .init("image", "tiff tif", "image/tiff"), .init("image", "bmp", "image/bmp"),
+        .init("image", "ico", "image/x-icon", "image/vnd.microsoft.icon"),
+        .init("audio", "mp3", "audio/mpeg"), .init("audio", "m4a", "audio/mp4"),
+        .init("audio", "ogg oga opus", "audio/ogg"), .init("audio", "flac", "audio/flac"),
+        .init("audio", "wav", "audio/wav", "audio/x-wav"),
+        .init("video", "mp4 m4v", "video/mp4"), .init("video", "webm", "video/webm"),
+        .init("video", "mov", "video/quicktime"), .init("video", "mkv", "video/x-matroska"),
+        .init("font", "woff2", "font/woff2"), .init("font", "woff", "font/woff", "application/font-woff"),
+        .init("font", "ttf", "font/ttf"), .init("font", "otf", "font/otf"),
+        .init("font", "eot", "application/vnd.ms-fontobject"),
+        .init("document", "pdf", "application/pdf"), .init("document", "epub", "application/epub+zip"),
+        .init("document", "doc", "application/msword"), .init("document", "rtf", "application/rtf"),
+        .init("document", "xls", "application/vnd.ms-excel"),
+        .init("document", "ppt", "application/vnd.ms-powerpoint"),
+        .init("document", "docx", office + "wordprocessingml.document"),
+        .init("document", "xlsx", office + "spreadsheetml.sheet"),
+        .init("document", "pptx", office + "presentationml.presentation"),
+        .init("document", "odt", openDocument + "text"),
+        .init("document", "ods", openDocument + "spreadsheet"),
+        .init("document", "odp", openDocument + "presentation"),
+        .init("archive", "zip", "application/zip", "application/x-zip-compressed"),
+        .init("archive", "gz tgz", "application/gzip", "application/x-gzip"),
+        .init("archive", "tar", "application/x-tar"), .init("archive", "bz2", "application/x-bzip2"),
+        .init("archive", "xz", "application/x-xz"), .init("archive", "zst", "application/zstd"),
+        .init("archive", "7z", "application/x-7z-compressed"), .init("archive", "rar", "application/vnd.rar"),
+        .init("text", "txt", "text/plain"), .init("text", "md", "text/markdown"),
+        .init("text", "csv", "text/csv"), .init("text", "json", "application/json"),
+        .init("text", "xml", "application/xml", "text/xml"),
+    ]
+
+    static func withMediaType(_ essence: String?) -> FileType? {
+        essence.flatMap { essence in all.first { $0.mediaTypes.contains(essence) } }
+    }
+}
+
+/// A list of file types, such as `pdf,image,.iso,application/wasm`.
+package struct FileTypes: Sendable {
+    private var groups: Set<String> = []
+    private var extensions: Set<String> = []
+    private var mediaTypes: Set<String> = []
+
+    package static let accepted =
+        "image, audio, video, font, document, archive, text, html, css, js, a common extension such as pdf,"
+        + " any other extension with its dot (.iso), or a media type (application/wasm)"
+
+    /// Nil if a name is not known.
+    package init?(_ names: some Sequence<String>) {
+        for name in names.map({ $0.lowercased() }) {
+            let known = FileType.all.filter { $0.group == name || $0.extensions.contains(name) }
+            if known.contains(where: { $0.group == name }) { groups.insert(name) }
+            if !known.isEmpty {
+                extensions.formUnion(known.flatMap(\.extensions))
+                mediaTypes.formUnion(known.flatMap(\.mediaTypes))
+            } else if name.hasPrefix("."), name.count > 1 {
+                extensions.insert(String(name.dropFirst()))
+            } else if name.hasSuffix("/*") {
+                groups.insert(String(name.dropLast(2)))
+            } else if ContentType.parse(name)?.essence == name {
+                mediaTypes.insert(name)
+            } else {
+                return nil
+            }
+        }
+    }
+
+    /// Whether the list names the group or one of its types.
+    package func touches(group: String) -> Bool {
+        groups.contains(group)
+            || FileType.all.contains {
+                $0.group == group
+                    && !(extensions.isDisjoint(with: $0.extensions)
+                        && mediaTypes.isDisjoint(with: $0.mediaTypes))
+            }
+    }
+
+    /// An HTML response is a page, whatever its name says: often it is an error page.
+    package func contains(_ type: ContentType?, name: FileName) -> Bool {
+        if let type {
+            if mediaTypes.contains(type.essence) { return true }
+            if type.isHTML { return false }
+            if groups.contains(String(type.essence.prefix { $0 != "/" })) { return true }
+        }
+        let name = name.last.lowercased()
+        return extensions.contains { name.hasSuffix("." + $0) }
+    }
+}

@@ -1,0 +1,176 @@
+internal import CMocraOS
+internal import Glibc
+import MocraFastPath
+internal import Synchronization
+
+/// Writes one file below a directory, off the calling thread. The file gets its name only when it is complete
+/// and synced, and disappears if the writer is dropped before that.
+///
+/// A file records its URL's fingerprint in an extended attribute. A URL therefore replaces its own file, also
+/// after a crash, and never another one. Without that attribute, only a file with equal content is reused.
+///
+/// Guard of `@unchecked Sendable`: its owner awaits each call before the next.
+package final class FileWriter: @unchecked Sendable {
+    private typealias Failure = FileDescriptor.Failure
+
+    private static let attemptsMax = 1_000
+    /// Makes choosing a name and taking it one step.
+    private static let naming = Mutex(())
+
+    private let directory: String
+    private let name: FileName
+    private var file: FileDescriptor?
+    /// Nil while the file has no name at all.
+    private var temporaryPath: String?
+    private var hasher = ContentHasher()
+    private var size = 0
+
+    package init(in directory: String, name: FileName) {
+        (self.directory, self.name) = (directory, name)
+    }
+
+    deinit {
+        if let temporaryPath { unsafe unlink(temporaryPath) }
+    }
+
+    package func append(_ bytes: [UInt8]) async throws(SinkError) {
+        try await run { [self] () throws(Failure) in _ = try write(bytes) }
+    }
+
+    /// Appends the last bytes and publishes the file.
+    package func finish(with bytes: [UInt8]) async throws(SinkError) -> SavedFile {
+        try await run { [self] () throws(Failure) in try publish(try write(bytes)) }
+    }
+
+    private func run<Value: Sendable>(
+        _ work: @escaping @Sendable () throws(Failure) -> Value
+    ) async throws(SinkError) -> Value {
+        do throws(Failure) {
+            return try await BlockingPool.disk.run(work)
+        } catch {
+            let path = ([directory] + name.directories + [name.last]).joined(separator: "/")
+            let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
+            throw isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
+        }
+    }
+
+    // MARK: On a disk thread
+
+    private func write(_ bytes: [UInt8]) throws(Failure) -> FileDescriptor {
+        if file == nil { file = try create() }
+        guard let file else { preconditionFailure("the file was just created") }
+        try file.write(bytes)
+        hasher.update(bytes.span)
+        size += bytes.count
+        return file
+    }
+
+    private func create() throws(Failure) -> FileDescriptor {
+        try Self.makeDirectories(directory)
+        let unnamed = unsafe mocra_file_create_unnamed(directory)
+        guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }
+        // After a crash, the same URL takes over what it left. The lock keeps concurrent writers apart.
+        for attempt in 0..<Self.attemptsMax {
+            let path = "\(directory)/.\(name.source)-\(attempt).part"
+            let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_NOFOLLOW)
+            if flock(file.number, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK { continue }
+            temporaryPath = path
+            guard ftruncate(file.number, 0) == 0 else { throw Failure(errno) }
+            return file
+        }
+        throw Failure(EBUSY)
+    }
+
+    private func publish(_ file: FileDescriptor) throws(Failure) -> SavedFile {
+        unsafe mocra_file_set_source(file.number, name.source)
+        try file.sync()
+        let hash = hasher.finish()
+        let parents = try makeParents()
+        let parent = ([directory] + parents).joined(separator: "/")
+        for attempt in 0..<Self.attemptsMax {
+            let last = name.alternative(attempt)
+            let path = "\(parent)/\(last)"
+            let isPlaced = try Self.naming.withLock { _ throws(Failure) in try place(file, at: path) }
+            guard isPlaced || isUnmarkedCopy(path, hash: hash) else { continue }
+            try FileDescriptor(parent, flags: O_RDONLY | O_DIRECTORY).sync()
+            return SavedFile(
+                directory: directory, path: (parents + [last]).joined(separator: "/"), size: size, hash: hash,
+                isRenamed: attempt > 0 || parents != name.directories)
+        }
+        throw Failure(EEXIST)
+    }
+
+    /// False if something else has that name.
+    private func place(_ file: FileDescriptor, at path: String) throws(Failure) -> Bool {
+        let exists = Self.status(of: path) != nil
+        if exists, unsafe mocra_file_compare_source(path, name.source) != MOCRA_FILE_SOURCE_SAME {
+            return false
+        }
+        let source = temporaryPath ?? (exists ? "\(directory)/.\(name.source).part" : path)
+        if temporaryPath == nil {
+            if exists { unsafe unlink(source) }
+            let result = unsafe mocra_file_link(file.number, source)
+            // Another process was faster.
+            if result == -EEXIST { return false }
+            guard result == 0 else { throw Failure(-result) }
+            guard exists else { return true }
+            temporaryPath = source
+        }
+        guard unsafe rename(source, path) == 0 else { throw Failure(errno) }
+        temporaryPath = nil
+        return true
+    }
+
+    /// Whether `path` is a file without a recorded source that has this content.
+    private func isUnmarkedCopy(_ path: String, hash: ContentHash) -> Bool {
+        guard let status = Self.status(of: path), status.st_mode & S_IFMT == S_IFREG, status.st_size == size,
+            unsafe mocra_file_compare_source(path, name.source) == MOCRA_FILE_SOURCE_UNKNOWN,
+            let other = try? FileDescriptor(path, flags: O_RDONLY)
+        else { return false }
+        var hasher = ContentHasher()
+        for offset in stride(from: 0, to: size, by: 1 << 20) {
+            guard let bytes = try? other.read(from: offset, bytesMax: 1 << 20) else { return false }
+            hasher.update(bytes.span)
+        }
+        return hasher.finish() == hash
+    }
+
+    /// Creates the file's directories. One whose name belongs to a file or a symbolic link gets a number.
+    private func makeParents() throws(Failure) -> [String] {
+        var (path, parents) = (directory, [String]())
+        for wanted in name.directories {
+            var (part, attempt) = (wanted, 1)
+            while try !Self.makeDirectory("\(path)/\(part)") {
+                attempt += 1
+                part = "\(wanted)-\(attempt)"
+            }
+            path += "/" + part
+            parents.append(part)
+        }
+        return parents
+    }
+
+    /// False if the path exists and is no directory.
+    private static func makeDirectory(_ path: String) throws(Failure) -> Bool {
+        if unsafe mkdir(path, 0o777) == 0 {
+            try FileDescriptor(FilePaths.folder(of: path), flags: O_RDONLY | O_DIRECTORY).sync()
+            return true
+        }
+        guard errno == EEXIST else { throw Failure(errno) }
+        return status(of: path).map { $0.st_mode & S_IFMT == S_IFDIR } ?? false
+    }
+
+    /// Creates the directory that the user chose, which may be a symbolic link, and those above it.
+    package static func makeDirectories(_ path: String) throws(FileDescriptor.Failure) {
+        if unsafe access(path + "/.", F_OK) == 0 { return }
+        guard errno == ENOENT else { throw Failure(errno) }
+        let parent = FilePaths.folder(of: path)
+        if parent != path { try makeDirectories(parent) }
+        _ = try makeDirectory(path)
+    }
+
+    private static func status(of path: String) -> stat? {
+        var status = stat()
+        return unsafe lstat(path, &status) == 0 ? status : nil
+    }
+}

@@ -1,0 +1,58 @@
+import Glibc
+
+/// An open file, which is closed with this object. Its calls block.
+package final class FileDescriptor: Sendable {
+    package struct Failure: Error, Sendable {
+        package let code: Int32
+
+        package init(_ code: Int32) { self.code = code }
+
+        package var reason: String { unsafe String(cString: strerror(code)) }
+    }
+
+    package let number: Int32
+
+    /// Takes over a descriptor. A negative number is minus an error code.
+    package init(owning number: Int32) throws(Failure) {
+        guard number >= 0 else { throw Failure(-number) }
+        self.number = number
+    }
+
+    package convenience init(_ path: String, flags: Int32) throws(Failure) {
+        let number = unsafe open(path, flags | O_CLOEXEC, 0o666)
+        try self.init(owning: number < 0 ? -errno : number)
+    }
+
+    deinit { close(number) }
+
+    package func write(_ bytes: [UInt8]) throws(Failure) {
+        var written = 0
+        while written < bytes.count {
+            let count = unsafe bytes[written...].withUnsafeBytes {
+                unsafe Glibc.write(number, $0.baseAddress, $0.count)
+            }
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else { throw Failure(count < 0 ? errno : EIO) }
+            written += count
+        }
+    }
+
+    /// Reads up to `bytesMax` bytes; fewer only at the end of the file.
+    package func read(from offset: Int = 0, bytesMax: Int) throws(Failure) -> [UInt8] {
+        var bytes: [UInt8] = []
+        var buffer = [UInt8](repeating: 0, count: 1 << 16)
+        while bytes.count < bytesMax {
+            let wanted = min(buffer.count, bytesMax - bytes.count)
+            let count = unsafe pread(number, &buffer, wanted, offset + bytes.count)
+            if count < 0, errno == EINTR { continue }
+            guard count >= 0 else { throw Failure(errno) }
+            if count == 0 { break }
+            bytes += buffer[..<count]
+        }
+        return bytes
+    }
+
+    package func sync() throws(Failure) {
+        guard fsync(number) == 0 else { throw Failure(errno) }
+    }
+}
