@@ -250,6 +250,9 @@ let package = Package(
         .testTarget(
             name: "CMocraJSONTests", dependencies: ["CMocraJSON", "TestSupport"], swiftSettings: swiftSettings
         ),
+        .testTarget(
+            name: "CMocraContentTests", dependencies: ["CMocraContent", "CMocraHTML", "TestSupport"],
+            swiftSettings: swiftSettings),
         .target(name: "CRingRefusal", path: "Tests/CRingRefusal", cSettings: cSettings),
         .target(
             name: "CTLSPeer", dependencies: ["COpenSSL"], path: "Tests/CTLSPeer", cSettings: cSettings),
