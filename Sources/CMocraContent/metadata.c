@@ -39,8 +39,9 @@ int mocra_content_metadata_read(const mocra_html_tree *tree, const uint8_t *keep
     byte_span host, path;
     split_url((byte_span){(const uint8_t *)(url_length > 0 ? url : ""), url_length}, &host, &path);
     uint32_t heading = mocra_metadata_choose_headline(tree, keep, host, facts);
-    mocra_metadata_read_byline(tree, keep, heading, facts);
+    mocra_metadata_read_byline(tree, keep, heading, host, facts);
     metadata_text *published = &facts->values[FACT_PUBLISHED];
+    // The date of the last change stands in if the page states no other.
     if (published->length == 0 && !mocra_metadata_find_date(path, true, published))
         mocra_metadata_set(published, metadata_span(&facts->values[FACT_MODIFIED]));
     bool is_copied =

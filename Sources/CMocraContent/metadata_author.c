@@ -41,13 +41,15 @@ static byte_span without_trailer(byte_span text) {
 
 bool mocra_metadata_clean_author(metadata_text *text) {
     static const char *const placeholders[] = {
-        "by",   "author", "authors",    "null",      "undefined",       "unknown",
-        "none", "posted", "written by", "posted by", "about the author"};
+        "by",         "author",    "authors",          "null",   "undefined", "unknown", "none",   "posted",
+        "written by", "posted by", "about the author", "name",   "via",       "login",   "log in", "sign in",
+        "register",   "profile",   "my account",       "default"};
     if (text->length > AUTHOR_BYTES_MAX) return false;
     byte_span name = mocra_metadata_trim(without_trailer(without_label(metadata_span(text))), " ,:|-/");
     size_t words = mocra_metadata_word_count(name);
     if (words == 0 || words > AUTHOR_WORDS_MAX || span_contains(name, "://") || span_starts(name, "www.") ||
-        mocra_metadata_trim(name, "0123456789 ").length == 0)
+        span_contains(name, "{{") || span_contains(name, "rights reserved") ||
+        mocra_metadata_trim(name, "0123456789 .").length == 0)
         return false;
     for (size_t index = 0; index < sizeof placeholders / sizeof *placeholders; index++)
         if (span_is(name, placeholders[index])) return false;

@@ -12,6 +12,7 @@ typedef struct finding {
     // Zero or less means that nothing was found.
     int score;
     unsigned candidates;
+
 } finding;
 
 typedef struct search {
@@ -30,6 +31,7 @@ static bool may_win(search *search, finding *finding, int strength) {
 
 static void accept(search *search, finding *finding, int strength) {
     finding->score = strength - search->penalty;
+
     mocra_metadata_set(&finding->value, metadata_span(&search->text));
 }
 
@@ -83,12 +85,17 @@ static void read_author(search *search, uint32_t root, int strength) {
 
 static int author_strength(byte_span name, byte_span value) {
     static const char *const classes[] = {"author", "byline", "username", "user-name", "writer", NULL};
-    static const char *const paths[] = {"/author/", "/authors/", "/user/", "/users/",
-                                        "/member",  "/profile",  "/u/",    NULL};
+    static const char *const paths[] = {"/author/",  "/authors/", "/user/", "/users/", "/member",
+                                        "/profile/", "/profile.", "/u/",    NULL};
+    static const char *const other_paths[] = {"youtube", "bsky",    "login",    "sign",
+                                              "regist",  "account", "password", NULL};
     if (span_is(name, "itemprop") || span_is(name, "rel")) return span_contains(value, "author") ? 110 : 0;
-    if (span_is(name, "href")) return !has_any(value, paths) ? 0 : span_contains(value, "/author") ? 105 : 85;
+    if (span_is(name, "href"))
+        return !has_any(value, paths) || has_any(value, other_paths) ? 0
+               : span_contains(value, "/author")                     ? 105
+                                                                     : 85;
     if (!span_is(name, "class") && !span_is(name, "id") && !span_is(name, "data-testid")) return 0;
-    if (!has_any(value, classes)) return 0;
+    if (!has_any(value, classes) || span_contains(value, "authori")) return 0;
     return span_contains(value, "name") ? 105 : 95;
 }
 
@@ -107,6 +114,9 @@ static void read_element(search *search, uint32_t node) {
         is_date |= span_is(name, "datetime") ||
                    ((span_is(name, "class") || span_is(name, "itemprop")) && has_any(value, date_classes));
     }
+    // Classes such as "author-jane" on the page or article itself mark no byline.
+    uint8_t element = tree->nodes[node].element;
+    if (element == MOCRA_HTML_BODY || element == MOCRA_HTML_ARTICLE || element == MOCRA_HTML_MAIN) return;
     if (strength > 0 && may_win(search, &search->author, strength)) read_author(search, node, strength);
     if (!is_date || !may_win(search, &search->date, 115)) return;
     static const char *const holders[] = {"datetime", "content", "title"};
@@ -153,7 +163,8 @@ static byte_span trimmed_text(const mocra_html_tree *tree, uint32_t node) {
 
 static uint32_t next_visible(const mocra_html_tree *tree, uint32_t node) {
     const mocra_html_node *item = &tree->nodes[node];
-    bool skips = !item->is_text && (item->element == MOCRA_HTML_NAV || mocra_select_is_opaque(tree, node));
+    bool skips = !item->is_text && (item->element == MOCRA_HTML_NAV || mocra_select_is_opaque(tree, node) ||
+                                    span_is(span_of(tree, item->content), "label"));
     return skips ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
 }
 
@@ -171,10 +182,13 @@ static size_t anchor_position(const mocra_html_tree *tree, const uint8_t *keep, 
 }
 
 void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading,
-                                metadata_facts *facts) {
+                                byte_span host, metadata_facts *facts) {
     enum { SETTLED = 1000 };
     search search = {.tree = tree, .is_month_first = mocra_metadata_is_month_first(facts)};
-    search.author.score = facts->ranks[FACT_AUTHOR] > RANK_WEAK ? SETTLED : 30;
+    byte_span author = metadata_span(&facts->values[FACT_AUTHOR]);
+    // A site that names itself as the author of every page may still credit someone in a byline.
+    bool is_site = facts->ranks[FACT_AUTHOR] <= RANK_TAG && mocra_metadata_names_site(author, facts, host);
+    search.author.score = is_site ? 85 : facts->ranks[FACT_AUTHOR] > RANK_WEAK ? SETTLED : 30;
     search.date.score = facts->ranks[FACT_PUBLISHED] > RANK_NONE ? SETTLED : 30;
     if (search.author.score == SETTLED && search.date.score == SETTLED) return;
     size_t anchor = anchor_position(tree, keep, heading), position = 0;
@@ -197,6 +211,9 @@ void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep
         label = text;
         position++;
     }
-    mocra_metadata_offer(facts, FACT_AUTHOR, RANK_TAG, &search.author.value);
+    // Without a date, a name far from the headline is more often a reviewer's or the author of a teaser.
+    bool is_dated = facts->ranks[FACT_PUBLISHED] != RANK_NONE || search.date.value.length > 0;
+    if (search.author.score >= (is_dated ? 0 : 88))
+        mocra_metadata_offer(facts, FACT_AUTHOR, RANK_DEFINITIVE, &search.author.value);
     mocra_metadata_offer(facts, FACT_PUBLISHED, RANK_TAG, &search.date.value);
 }

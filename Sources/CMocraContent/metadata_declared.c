@@ -66,8 +66,8 @@ static bool clean_language(metadata_text *text) {
         if (is_letter && letters == length) text->data[letters++] = byte;
     }
     text->length = length;
-    return (letters == 2 || letters == 3) && length <= LANGUAGE_BYTES_MAX &&
-           (length == letters || text->data[letters] == '-');
+    return !span_starts(metadata_span(text), "utf") && (letters == 2 || letters == 3) &&
+           length <= LANGUAGE_BYTES_MAX && (length == letters || text->data[letters] == '-');
 }
 
 static bool clean(const metadata_facts *facts, metadata_fact fact, metadata_text *value) {

@@ -50,6 +50,9 @@ int mocra_metadata_read_declared(const mocra_html_tree *tree, metadata_facts *fa
 // Reads the text of one JSON-LD script. Invalid JSON is ignored. Returns 0 or -ENOMEM.
 int mocra_metadata_read_linked(byte_span script, metadata_facts *facts);
 
+// Whether the text is the site's declared name or spells its host name.
+bool mocra_metadata_names_site(byte_span text, const metadata_facts *facts, byte_span host);
+
 // Chooses among the declared titles and the page's headings, and stores the result as FACT_HEADLINE. Returns
 // the heading that shows it, or 0.
 uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
@@ -57,7 +60,7 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
 
 // Looks for a missing author and date in the visible page, near `heading` or the start of the main content.
 void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep, uint32_t heading,
-                                metadata_facts *facts);
+                                byte_span host, metadata_facts *facts);
 
 // Reduces a byline to the names in it, and returns whether any remain.
 bool mocra_metadata_clean_author(metadata_text *text);

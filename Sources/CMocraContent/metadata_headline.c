@@ -35,7 +35,7 @@ static bool spells_host(byte_span text, byte_span host) {
     return count >= 3 && count * 2 > text.length && span_contains(host, letters);
 }
 
-static bool names_site(byte_span text, const metadata_facts *facts, byte_span host) {
+bool mocra_metadata_names_site(byte_span text, const metadata_facts *facts, byte_span host) {
     return metadata_same_words(text, metadata_span(&facts->values[FACT_SITE_NAME])) ||
            spells_host(text, host);
 }
@@ -46,9 +46,9 @@ static byte_span without_site(byte_span title, const metadata_facts *facts, byte
         size_t size = separator_at(title, at);
         if (size == 0) continue;
         byte_span before = {title.data + start, at - start}, after = span_from(title, at + size);
-        if (start == 0 && after.length > 0 && names_site(before, facts, host)) {
+        if (start == 0 && after.length > 0 && mocra_metadata_names_site(before, facts, host)) {
             start = at + size;
-        } else if (names_site(after, facts, host) || before.length >= after.length ||
+        } else if (mocra_metadata_names_site(after, facts, host) || before.length >= after.length ||
                    (before.length >= 12 &&
                     (size == 1 || span_contains((byte_span){title.data + at, size}, "|") ||
                      before.length >= 24))) {
@@ -79,14 +79,20 @@ static unsigned agreement(byte_span heading, const byte_span titles[3]) {
 
 uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
                                         metadata_facts *facts) {
-    const byte_span titles[3] = {
+    byte_span titles[3] = {
         without_site(metadata_span(&facts->values[FACT_SHARED_TITLE]), facts, host),
         without_site(metadata_span(&facts->values[FACT_HEADLINE]), facts, host),
         without_site(metadata_span(&facts->values[FACT_TITLE]), facts, host),
     };
+    // Some sites give every page one title for sharing.
+    if (titles[2].length > 0 &&
+        mocra_metadata_overlap(titles[0], metadata_span(&facts->values[FACT_TITLE])) == 0 &&
+        mocra_metadata_overlap(titles[0], titles[1]) == 0)
+        titles[0].length = 0;
     byte_span declared = titles[0];
     for (size_t index = 1; index < 3; index++)
-        if (titles[index].length > 0 && (declared.length == 0 || names_site(declared, facts, host)))
+        if (titles[index].length > 0 &&
+            (declared.length == 0 || mocra_metadata_names_site(declared, facts, host)))
             declared = titles[index];
     metadata_text text;
     uint32_t best = 0;
@@ -100,7 +106,7 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
         byte_span heading = without_permalink(metadata_span(&text));
         if (heading.length > HEADLINE_BYTES_MAX || mocra_metadata_word_count(heading) == 0) continue;
         unsigned score = agreement(heading, titles);
-        if (score < 200 && declared.length > 0 && names_site(heading, facts, host)) continue;
+        if (score < 200 && declared.length > 0 && mocra_metadata_names_site(heading, facts, host)) continue;
         if (is_first_level)
             score += keep[node] ? 100 : 70;
         else if (score < 180)
@@ -110,10 +116,11 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
             best_score = score;
         }
     }
-    if (best != 0 && (best_score >= 140 || declared.length == 0 || names_site(declared, facts, host))) {
+    if (best != 0 && (best_score >= 140 || declared.length == 0 ||
+                      (keep[best] && mocra_metadata_names_site(declared, facts, host)))) {
         mocra_metadata_set_node(&text, tree, best);
         declared = without_permalink(metadata_span(&text));
     }
-    mocra_metadata_set(&facts->values[FACT_HEADLINE], declared);
+    mocra_metadata_set(&facts->values[FACT_HEADLINE], mocra_metadata_trim(declared, " |"));
     return best_score >= 100 ? best : 0;
 }

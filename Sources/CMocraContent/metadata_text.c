@@ -84,7 +84,9 @@ void mocra_metadata_set_node(metadata_text *text, const mocra_html_tree *tree, u
         const mocra_html_node *item = &tree->nodes[node];
         text->has_gap |= is_block(item) || (item->previous != 0 && is_block(&tree->nodes[item->previous]));
         if (item->is_text) mocra_metadata_append_html(text, span_of(tree, item->content), item->form);
-        bool skips = !item->is_text && node != root && mocra_select_is_opaque(tree, node);
+        bool skips =
+            !item->is_text && node != root &&
+            (mocra_select_is_opaque(tree, node) || (item->element == MOCRA_HTML_BUTTON && text->length > 0));
         node = skips ? mocra_html_tree_skip(tree, node, root) : mocra_html_tree_next(tree, node, root);
     }
     text->is_cut |= node != 0;

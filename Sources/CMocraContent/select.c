@@ -1,28 +1,35 @@
-// See mocra_content_select.h.
+// See mocra_content_select.h. The page becomes an outline of blocks, a model gives each block a
+// probability, and rules turn those into whole structures.
 #include "mocra_content_select.h"
 
+#include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
-#include "select_element.h"
+#include "select_choice.h"
+#include "select_model.h"
+
+static int select_blocks(const select_outline *outline, uint8_t *keep) {
+    select_layout layout;
+    int result = mocra_select_layout_init(&layout, outline);
+    if (result != 0) return result;
+    float *probabilities = calloc(outline->block_count, sizeof *probabilities);
+    result = -ENOMEM;
+    if (probabilities != NULL) {
+        mocra_select_predict(&layout, probabilities);
+        result = mocra_select_choose(&layout, probabilities, keep);
+    }
+    free(probabilities);
+    mocra_select_layout_free(&layout);
+    return result;
+}
 
 int mocra_content_select(const mocra_html_tree *tree, uint8_t *keep) {
-    const uint64_t boilerplate = MOCRA_HINT(NAV) | MOCRA_HINT(ASIDE) | MOCRA_HINT(FOOTER) | MOCRA_HINT(MENU) |
-                                 MOCRA_HINT(BOTTOM) | MOCRA_HINT(SIDEBAR) | MOCRA_HINT(NOSCRIPT);
+    memset(keep, 0, tree->count);
     select_outline outline;
     int result = mocra_select_outline_init(&outline, tree);
     if (result != 0) return result;
-    memset(keep, 0, tree->count);
-    keep[0] = outline.block_count > 0;
-    for (uint32_t index = 1; index < outline.box_count; index++) {
-        const select_box *box = &outline.boxes[index];
-        if (!keep[outline.boxes[box->parent].node] || mocra_select_is_opaque(tree, box->node)) continue;
-        if ((box->hints & boilerplate) != 0 &&
-            box->totals.prose_size <= outline.boxes[0].totals.prose_size / 2)
-            continue;
-        keep[box->node] = 1;
-        for (uint32_t child = tree->nodes[box->node].first_child; child != 0; child = tree->nodes[child].next)
-            keep[child] = tree->nodes[child].is_text;
-    }
+    if (outline.block_count > 0) result = select_blocks(&outline, keep);
     mocra_select_outline_free(&outline);
-    return 0;
+    return result;
 }

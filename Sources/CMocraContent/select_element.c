@@ -120,10 +120,13 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
         box->links_to_host = span_starts(value, "http") || span_starts(value, "//");
     } else if (span_is(name, "id") || span_is(name, "data-testid")) {
         // The identifier of a heading, section or term repeats its text and says nothing about its role.
-        if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT)
+        bool is_bare_section = box->element == MOCRA_HTML_SECTION && box->signature == MOCRA_HTML_SECTION;
+        if (!select_is_heading(box->element) && box->element != MOCRA_HTML_DT &&
+            !(is_bare_section && span_contains(value, "-")))
             box->hints |= cached_hints(classifier, value);
     } else if (span_is(name, "role")) {
         box->hints |= role_hints(value);
+        if (span_is(value, "note") || span_is(value, "doc-footnote")) box->hints &= ~MOCRA_HINT(ASIDE);
     } else if (span_is(name, "itemprop")) {
         bool is_body = span_is(value, "articlebody") || span_is(value, "text");
         box->hints |= is_body ? MOCRA_HINT(ARTICLE_BODY) : cached_hints(classifier, value);
@@ -140,6 +143,7 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     box->signature = node->element;
     box->hints = tag_hints[node->element];
     box->is_inline = is_inline(node->element);
+    box->is_opaque = mocra_select_is_opaque(tree, box->node);
     if (node->element == MOCRA_HTML_OTHER) {
         byte_span name = span_of(tree, node->content);
         if (span_is(name, "label"))

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "select_element.h"
-#include "select_text.h"
+#include "select_head.h"
 
 typedef struct builder {
     select_outline *outline;
@@ -30,34 +30,6 @@ typedef struct builder {
 static bool is_emphasis(uint8_t element) {
     return element == MOCRA_HTML_B || element == MOCRA_HTML_STRONG || element == MOCRA_HTML_EM ||
            element == MOCRA_HTML_I;
-}
-
-static void read_head(builder *builder) {
-    select_outline *outline = builder->outline;
-    const mocra_html_tree *tree = outline->tree;
-    select_text title = {0}, description = {0};
-    for (uint32_t node = 1; node < tree->count; node++) {
-        const mocra_html_node *item = &tree->nodes[node];
-        if (item->is_text || item->space != MOCRA_HTML_SPACE_HTML) continue;
-        if (item->element == MOCRA_HTML_TITLE && item->first_child != 0 && title.words == 0) {
-            byte_span text = span_of(tree, tree->nodes[item->first_child].content);
-            mocra_select_count_text(&builder->vocabulary, SOURCE_TITLE, text.data, text.length, &title);
-        }
-        if (item->element != MOCRA_HTML_META) continue;
-        byte_span name = span_of_attribute(tree, node, "property");
-        if (name.length == 0) name = span_of_attribute(tree, node, "name");
-        if (span_is(name, "description") || span_is(name, "og:description")) {
-            byte_span text = span_of_attribute(tree, node, "content");
-            mocra_select_count_text(&builder->vocabulary, SOURCE_DESCRIPTION, text.data, text.length,
-                                    &description);
-        } else if (span_is(name, "og:type")) {
-            byte_span type = span_of_attribute(tree, node, "content");
-            outline->kind = span_is(type, "article")   ? PAGE_ARTICLE
-                            : span_is(type, "product") ? PAGE_PRODUCT
-                                                       : PAGE_WEBSITE;
-        }
-    }
-    outline->title_words = title.words;
 }
 
 static bool begin_block(builder *builder) {
@@ -144,7 +116,7 @@ static bool walk(builder *builder) {
     for (uint32_t node = nodes[0].first_child; node != 0; node = nodes[node].next) {
         for (; !nodes[node].is_text; node = nodes[node].first_child) {
             open_box(builder, node);
-            if (nodes[node].first_child == 0 || mocra_select_is_opaque(tree, node)) break;
+            if (nodes[node].first_child == 0 || builder->outline->boxes[builder->box].is_opaque) break;
         }
         if (!nodes[node].is_text)
             close_box(builder);
@@ -169,6 +141,12 @@ static void add_totals(select_totals *sum, const select_totals *part) {
     sum->headings += part->headings;
     sum->prices += part->prices;
     sum->dates += part->dates;
+    sum->teasers += part->teasers;
+    sum->words += part->words;
+    sum->title_words += part->title_words;
+    sum->first_person_words += part->first_person_words;
+    sum->notice_words += part->notice_words;
+    sum->post_words += part->post_words;
 }
 
 static void sum_up(select_outline *outline) {
@@ -185,6 +163,14 @@ static void sum_up(select_outline *outline) {
             .blocks = 1,
             .prices = is_short && text->currencies > 0,
             .dates = is_short && (text->topics[TOPIC_DATE] > 0 || (text->digits >= 8 && text->symbols >= 2)),
+            .teasers = text->ends_in_ellipsis || (block->link_size > text->size / 2 &&
+                                                  select_is_heading(boxes[block->container].element)),
+            .words = text->words,
+            .title_words = text->title_words,
+            .first_person_words = text->topics[TOPIC_FIRST_PERSON],
+            .notice_words = text->topics[TOPIC_LEGAL] + text->topics[TOPIC_SUBSCRIBE] +
+                            text->topics[TOPIC_ERROR] + text->topics[TOPIC_SHOP],
+            .post_words = text->size < 60 ? text->topics[TOPIC_COMMENT] + text->topics[TOPIC_REVIEW] : 0,
         };
         add_totals(&boxes[block->box].totals, &totals);
         boxes[block->box].first_block = index;
@@ -215,7 +201,7 @@ int mocra_select_outline_init(select_outline *outline, const mocra_html_tree *tr
         builder->outline = outline;
         mocra_select_load_hints(&builder->classifier.hints);
         mocra_select_load_topics(&builder->vocabulary.topics);
-        read_head(builder);
+        mocra_select_read_head(outline, &builder->vocabulary);
         is_built = walk(builder);
     }
     free(builder);

@@ -21,6 +21,14 @@ typedef struct select_totals {
     uint32_t headings;
     uint32_t prices;
     uint32_t dates;
+    // Linked headings and texts cut off by an ellipsis.
+    uint32_t teasers;
+    uint32_t words;
+    uint32_t title_words;
+    uint32_t first_person_words;
+    // Words of notices and invitations, and words that surround posts and reviews.
+    uint32_t notice_words;
+    uint32_t post_words;
 } select_totals;
 
 // Boxes are numbered in document order. Box 0 is the document.
@@ -37,6 +45,8 @@ typedef struct select_box {
     select_totals totals;
     uint8_t element;
     bool is_inline;
+    // Its children are left out of the outline.
+    bool is_opaque;
     bool is_in_link;
     // Set on the link itself.
     bool links_to_fragment;
@@ -52,10 +62,11 @@ typedef struct select_text {
     uint32_t stops;
     uint32_t symbols;
     uint32_t currencies;
-    // Words that the page's title or description has too.
+    // Words that the page's title has too, and pairs of words that its description has.
     uint32_t title_words;
-    uint32_t description_words;
+    uint32_t description_pairs;
     uint32_t hash;
+    uint32_t last_word_hash;
     // The last character that is not white space. Full-width punctuation is mapped to ASCII.
     uint8_t last;
     bool ends_in_ellipsis;
@@ -79,11 +90,13 @@ typedef struct select_block {
     uint64_t inline_hints;
 } select_block;
 
+// What a page declares itself to be, in Open Graph or JSON-LD.
 typedef enum select_page_kind {
-    PAGE_UNSTATED,
-    PAGE_WEBSITE,
-    PAGE_PRODUCT,
     PAGE_ARTICLE,
+    PAGE_PRODUCT,
+    PAGE_COLLECTION,
+    PAGE_DISCUSSION,
+    PAGE_KIND_COUNT,
 } select_page_kind;
 
 typedef struct select_outline {
@@ -95,8 +108,7 @@ typedef struct select_outline {
     uint32_t box_count;
     uint32_t block_count;
     uint32_t title_words;
-    // From `og:type`.
-    select_page_kind kind;
+    bool kinds[PAGE_KIND_COUNT];
 } select_outline;
 
 // Returns 0, or -ENOMEM with nothing to free.

@@ -64,10 +64,13 @@ static bool is_spaced_letter(uint32_t code) {
 static void count_word(select_vocabulary *vocabulary, select_source source, uint64_t key, select_text *text) {
     uint64_t hash = key * UINT64_C(0x9e3779b97f4a7c15);
     uint8_t *sources = &vocabulary->sources[hash >> (64 - SELECT_WORD_SET_BITS)];
-    if (source != SOURCE_BODY) *sources |= (uint8_t)source;
+    uint32_t pair_hash = (text->last_word_hash * 31 + (uint32_t)(hash >> 32)) * 0x9e3779b1u;
+    uint8_t *pair_sources = &vocabulary->sources[pair_hash >> (32 - SELECT_WORD_SET_BITS)];
+    if (source != SOURCE_BODY) *(source == SOURCE_TITLE ? sources : pair_sources) |= (uint8_t)source;
+    text->last_word_hash = (uint32_t)(hash >> 32);
     text->words++;
     text->title_words += (*sources & SOURCE_TITLE) != 0;
-    text->description_words += (*sources & SOURCE_DESCRIPTION) != 0;
+    text->description_pairs += (*pair_sources & SOURCE_DESCRIPTION) != 0;
     text->hash = text->hash * 31 + (uint32_t)(hash >> 32);
     uint32_t slot = select_word_slot(&vocabulary->topics, key);
     uint8_t *count = &text->topics[vocabulary->topics.values[slot]];

@@ -4,7 +4,7 @@
 
 #include "select_outline.h"
 
-enum { SELECT_WORD_SET_BITS = 13 };
+enum { SELECT_WORD_SET_BITS = 14 };
 
 typedef enum select_source { SOURCE_BODY = 0, SOURCE_TITLE = 1, SOURCE_DESCRIPTION = 2 } select_source;
 

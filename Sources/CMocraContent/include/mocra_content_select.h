@@ -4,7 +4,12 @@
 
 #include "mocra_html_tree.h"
 
-// Sets `keep[node]` to 1 for each node of the main content and for its ancestors, and to 0 for all others.
+// The value in `keep` of an element that is marked as hidden but has main content, so a writer must not skip
+// it. Pages hide tabs, collapsed sections and streamed parts until a script shows them.
+enum { MOCRA_CONTENT_KEEP_HIDDEN = 2 };
+
+// Sets `keep[node]` to a value other than 0 for each node of the main content and for its ancestors, and to 0
+// for all others. For a page without main content, all of it is 0.
 // `keep` has `tree->count` bytes. Runs in linear time. Returns 0 or -ENOMEM.
 int mocra_content_select(const mocra_html_tree *tree, uint8_t *keep);
 

@@ -1,0 +1,135 @@
+// Makes the first choice of blocks: the likely ones, or on a plain page all outside the site's frame.
+#include <errno.h>
+#include <stdlib.h>
+
+#include "select_choice.h"
+
+// Sizes, in letters.
+enum { SMALL_PAGE_MAX = 500, NOTICE_MAX = 300, INDEX_PROSE_MAX = 100 };
+
+// Blocks with the same markup tend to have the same role, so each is drawn towards the mean of its kind.
+static int blend_alike(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    const select_block_layout *blocks = choice->layout->blocks;
+    float *probabilities = choice->probabilities;
+    float *masses = calloc(outline->block_count, sizeof *masses);
+    if (masses == NULL) return -ENOMEM;
+    for (uint32_t block = 0; block < outline->block_count; block++)
+        masses[blocks[block].first_alike] += probabilities[block] * (float)outline->blocks[block].text.size;
+    for (uint32_t block = 0; block < outline->block_count; block++) {
+        uint32_t first = blocks[block].first_alike;
+        probabilities[block] += (masses[first] / (float)blocks[first].alike_size - probabilities[block]) / 4;
+    }
+    free(masses);
+    return 0;
+}
+
+// A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold is a
+// little lower, because losing content is worse than keeping some clutter.
+static void choose_likely(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    float sizes[UINT8_MAX + 1] = {0}, masses[UINT8_MAX + 1] = {0}, page_mass = 0;
+    for (uint32_t block = 0; block < outline->block_count; block++) {
+        float size = (float)outline->blocks[block].text.size, probability = choice->probabilities[block];
+        sizes[select_ratio(probability, 1)] += size;
+        masses[select_ratio(probability, 1)] += size * probability;
+        page_mass += size * probability;
+    }
+    float size = 0, mass = 0, half_best = 0.1f;
+    for (unsigned bin = UINT8_MAX; bin > 0; bin--) {
+        size += sizes[bin];
+        mass += masses[bin];
+        if (mass > half_best * (size + page_mass)) half_best = mass / (size + page_mass);
+    }
+    for (uint32_t block = 0; block < outline->block_count; block++)
+        choice->chosen[block] = choice->probabilities[block] > 0.93f * half_best;
+}
+
+static bool is_frame(const select_choice *choice, const select_box *box, bool is_in_main) {
+    const select_totals *totals = &box->totals;
+    uint64_t tags = box->hints & MOCRA_FRAME_TAGS, names = box->hints & MOCRA_FRAME_NAMES;
+    // Documentation marks notes and footnotes as asides.
+    if (is_in_main && (box->hints & MOCRA_HINT(TECHNICAL)) != 0) tags &= ~MOCRA_HINT(ASIDE);
+    if (!is_in_main) names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
+    // A class name on a box with the headline or most of the prose describes the layout.
+    bool is_wrapper = (select_box_has(box, choice->layout->headline) && totals->link_size < totals->size) ||
+                      totals->prose_size > choice->outline->boxes[0].totals.prose_size / 2 + 200;
+    return tags != 0 || (names != 0 && !is_wrapper);
+}
+
+static void find_frame(select_choice *choice) {
+    for (uint32_t index = 1; index < choice->outline->box_count; index++) {
+        const select_box *box = &choice->outline->boxes[index];
+        select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
+        bool is_main = (box->hints & MOCRA_HINT(MAIN)) != 0;
+        state->is_in_main = is_main || parent->is_in_main;
+        state->is_frame = !is_main && (parent->is_frame || is_frame(choice, box, parent->is_in_main));
+    }
+}
+
+// "Loading", or a request to enable JavaScript.
+static bool is_placeholder(const select_choice *choice, const select_block *block) {
+    const select_text *text = &block->text;
+    if (select_strengths(choice->layout, block->box)[HINT_NOSCRIPT] != 0)
+        return text->size < NOTICE_MAX && choice->outline->boxes[0].totals.prose_size < 2 * NOTICE_MAX;
+    return text->topics[TOPIC_ERROR] * 3u >= text->words && text->words > 0 && text->words < 12 &&
+           choice->outline->block_count <= 3;
+}
+
+static bool is_candidate(const select_choice *choice, const select_block *block, bool has_main) {
+    const select_box_state *state = &choice->states[block->box];
+    return !state->is_frame && state->is_in_main == has_main && !is_placeholder(choice, block);
+}
+
+// The model knows pages of some size and with prose. On a small page, on an index of links, and where the
+// model finds nothing outside the frame, the content is all that lies outside the frame.
+static void choose_on_plain_page(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    bool has_main = false;
+    for (uint32_t index = 0; index < outline->block_count; index++)
+        has_main |= choice->states[outline->blocks[index].box].is_in_main;
+    uint32_t size = 0, link_size = 0, chosen_blocks = 0, prose_inside = 0, prose_outside = 0;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        uint32_t prose = choice->chosen[index] && select_is_prose(block) ? block->text.size : 0;
+        if (!is_candidate(choice, block, has_main)) {
+            prose_outside += prose;
+            continue;
+        }
+        size += block->text.size;
+        link_size += block->link_size;
+        chosen_blocks += choice->chosen[index];
+        prose_inside += prose;
+    }
+    bool is_index = link_size > size - size / 5 && prose_inside < INDEX_PROSE_MAX;
+    bool is_plain = outline->boxes[0].totals.size <= SMALL_PAGE_MAX || is_index || chosen_blocks == 0;
+    // A `nav` that is never closed can enclose the content.
+    if (!is_plain || prose_outside > NOTICE_MAX) return;
+    for (uint32_t index = 0; index < outline->block_count; index++)
+        choice->chosen[index] = is_candidate(choice, &outline->blocks[index], has_main);
+}
+
+int mocra_select_choose(const select_layout *layout, float *probabilities, uint8_t *keep) {
+    const select_outline *outline = layout->outline;
+    select_choice choice = {
+        .layout = layout,
+        .outline = outline,
+        .probabilities = probabilities,
+        .chosen = calloc(outline->block_count, sizeof *choice.chosen),
+        .states = calloc(outline->box_count, sizeof *choice.states),
+        .chosen_before = calloc((size_t)outline->block_count + 1, sizeof *choice.chosen_before),
+    };
+    bool is_allocated = choice.chosen != NULL && choice.states != NULL && choice.chosen_before != NULL;
+    int result = is_allocated ? blend_alike(&choice) : -ENOMEM;
+    if (result == 0) {
+        choose_likely(&choice);
+        find_frame(&choice);
+        choose_on_plain_page(&choice);
+        mocra_select_complete(&choice);
+        result = mocra_select_mark(&choice, keep);
+    }
+    free(choice.chosen);
+    free(choice.states);
+    free(choice.chosen_before);
+    return result;
+}

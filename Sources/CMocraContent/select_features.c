@@ -1,0 +1,226 @@
+// See select_features.h. The features describe a block's text, its neighbours, its ancestors and the page.
+#include "select_features.h"
+
+#include <assert.h>
+
+// Where a block's next feature goes.
+typedef struct feature_row {
+    select_batch *batch;
+    unsigned feature;
+    unsigned lane;
+} feature_row;
+
+static void put(feature_row *row, unsigned value) {
+    row->batch->values[row->feature++][row->lane] = value < UINT8_MAX ? (uint8_t)value : UINT8_MAX;
+}
+
+static void put_count(feature_row *row, uint32_t value) {
+    put(row, select_logarithm(value));
+}
+
+static void put_ratio(feature_row *row, float part, float whole) {
+    put(row, select_ratio(part, whole));
+}
+
+// Above 128 if `position` is after `origin`, on a logarithmic scale.
+static void put_offset(feature_row *row, uint32_t position, uint32_t origin) {
+    put(row, position >= origin ? 128u + select_logarithm(position - origin) / 2
+                                : 128u - select_logarithm(origin - position) / 2);
+}
+
+// Orders tags roughly from layout to running text, so that one threshold separates related ones.
+static unsigned tag_rank(uint8_t element) {
+    static const uint8_t ranks[MOCRA_HTML_ELEMENTS_END] = {
+        [MOCRA_HTML_BUTTON] = 1, [MOCRA_HTML_FORM] = 2,     [MOCRA_HTML_FIGCAPTION] = 3,
+        [MOCRA_HTML_DIV] = 4,    [MOCRA_HTML_SECTION] = 5,  [MOCRA_HTML_ARTICLE] = 6,
+        [MOCRA_HTML_UL] = 7,     [MOCRA_HTML_OL] = 8,       [MOCRA_HTML_LI] = 9,
+        [MOCRA_HTML_DT] = 10,    [MOCRA_HTML_DD] = 10,      [MOCRA_HTML_DL] = 10,
+        [MOCRA_HTML_TD] = 11,    [MOCRA_HTML_TH] = 11,      [MOCRA_HTML_TR] = 11,
+        [MOCRA_HTML_TBODY] = 11, [MOCRA_HTML_P] = 12,       [MOCRA_HTML_BLOCKQUOTE] = 13,
+        [MOCRA_HTML_PRE] = 14,   [MOCRA_HTML_SUMMARY] = 15, [MOCRA_HTML_H6] = 16,
+        [MOCRA_HTML_H5] = 16,    [MOCRA_HTML_H4] = 17,      [MOCRA_HTML_H3] = 18,
+        [MOCRA_HTML_H2] = 19,    [MOCRA_HTML_H1] = 20,
+    };
+    return ranks[element];
+}
+
+static unsigned ending_rank(const select_text *text) {
+    if (text->ends_in_ellipsis) return 0;
+    switch (text->last) {
+    case 'a':
+        return 2;
+    case ':':
+        return 3;
+    case '?':
+        return 4;
+    case '!':
+        return 5;
+    case '"':
+    case '.':
+        return 6;
+    default:
+        return 1;
+    }
+}
+
+static void put_text(feature_row *row, const select_outline *outline, const select_block *block) {
+    const select_text *text = &block->text;
+    put_count(row, text->size);
+    put_ratio(row, text->size, 16.0f * text->words);
+    put_ratio(row, text->capitalized_words, text->words);
+    put_ratio(row, text->digits, text->size);
+    put_ratio(row, text->symbols, text->words);
+    put(row, text->commas);
+    put(row, text->stops);
+    put(row, text->currencies);
+    put(row, ending_rank(text));
+    put_ratio(row, text->title_words, text->words);
+    put_ratio(row, text->title_words, outline->title_words);
+    put_ratio(row, text->description_pairs, text->words);
+    for (unsigned topic = 0; topic < TOPIC_COUNT; topic++)
+        put_ratio(row, 2.0f * text->topics[topic], text->words + 1);
+    put_ratio(row, block->link_size, text->size);
+    put(row, block->links);
+    put(row, block->fragment_links);
+    put(row, block->host_links);
+    put_ratio(row, block->emphasis_size, text->size);
+    put(row, block->breaks);
+    put(row, block->images_before);
+    put(row, tag_rank(outline->boxes[block->container].element));
+    put(row, (block->inline_hints & (MOCRA_HINT(BYLINE) | MOCRA_HINT(AUTHOR))) != 0);
+    put(row, (block->inline_hints & MOCRA_HINT(CODE)) != 0);
+}
+
+static void put_box(feature_row *row, const select_layout *layout, uint32_t index, uint32_t block) {
+    const select_box *box = &layout->outline->boxes[index];
+    const select_totals *totals = &box->totals, *page = &layout->outline->boxes[0].totals;
+    put_count(row, totals->size);
+    put_count(row, totals->size / totals->blocks);
+    put_ratio(row, totals->link_size, totals->size);
+    put_ratio(row, totals->prose_size, totals->size);
+    put_ratio(row, totals->prose_size, page->prose_size);
+    put_ratio(row, totals->images, totals->blocks);
+    put_ratio(row, totals->controls, totals->blocks);
+    put_ratio(row, totals->headings, totals->blocks);
+    put_ratio(row, totals->prices, totals->blocks);
+    put_ratio(row, totals->dates, totals->blocks);
+    put_ratio(row, block - box->first_block, totals->blocks - 1);
+    put_count(row, layout->boxes[index].twins);
+}
+
+static void put_wording(feature_row *row, const select_totals *totals) {
+    put_ratio(row, totals->teasers, totals->blocks);
+    put_ratio(row, totals->title_words, totals->words + 5);
+    put_ratio(row, 8.0f * totals->first_person_words, totals->words + 5);
+    put_ratio(row, 8.0f * totals->notice_words, totals->words + 5);
+    put_ratio(row, totals->post_words, totals->blocks);
+}
+
+static void put_ancestors(feature_row *row, const select_layout *layout, uint32_t block) {
+    const select_box *boxes = layout->outline->boxes;
+    uint32_t own = layout->outline->blocks[block].box, box = own;
+    const select_box_layout *place = &layout->boxes[own];
+    put_count(row, place->twins);
+    put(row, place->depth);
+    for (unsigned level = 0; level < 3; level++) {
+        if (level > 0 || boxes[box].totals.blocks == 1) box = boxes[box].outer;
+        put_box(row, layout, box, block);
+        if (level == 0) put_wording(row, &boxes[box].totals);
+        put(row, tag_rank(boxes[box].element));
+        put_ratio(row, layout->boxes[box].near_prose, layout->boxes[layout->core].near_prose);
+    }
+    put_box(row, layout, place->item, block);
+    put_box(row, layout, place->regions[0], block);
+    put_box(row, layout, place->regions[1], block);
+    put_wording(row, &boxes[place->item].totals);
+    put_wording(row, &boxes[place->regions[0]].totals);
+    put_wording(row, &boxes[place->regions[1]].totals);
+    const select_totals *page = &boxes[0].totals;
+    put_ratio(row, boxes[place->with_headline].totals.size, page->size);
+    put_ratio(row, boxes[place->with_headline].totals.prose_size, page->prose_size);
+    put(row, place->depth - layout->boxes[place->with_headline].depth);
+    put_ratio(row, boxes[layout->core].totals.size, boxes[place->with_core].totals.size);
+    put(row, layout->boxes[layout->core].depth - layout->boxes[place->with_core].depth);
+    put(row, place->depth - layout->boxes[place->with_core].depth);
+    put(row, place->depth - layout->boxes[place->regions[2]].depth);
+}
+
+static void put_sequence(feature_row *row, const select_layout *layout, uint32_t index) {
+    const select_outline *outline = layout->outline;
+    const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
+    const select_block_layout *end = &blocks[outline->block_count];
+    static const select_block absent;
+    for (int step = -2; step <= 2; step++) {
+        if (step == 0) continue;
+        uint32_t at = index + (uint32_t)step;
+        const select_block *other = at < outline->block_count ? &outline->blocks[at] : &absent;
+        put_count(row, other->text.size);
+        put_ratio(row, other->link_size, other->text.size);
+        if (step * step == 1) put(row, tag_rank(outline->boxes[other->container].element));
+    }
+    put_ratio(row, own->size_before, end->size_before);
+    put_ratio(row, own->prose_before, end->prose_before);
+    put_count(row, end->size_before - own[1].size_before);
+    const select_block_layout *headline =
+        &blocks[layout->headline == MOCRA_SELECT_NONE ? 0 : layout->headline];
+    put_offset(row, own->size_before, headline->size_before);
+    put_offset(row, own->prose_before, headline->prose_before);
+    put_offset(row, own->size_before, blocks[outline->boxes[layout->core].first_block].size_before);
+    const select_block_layout *alike = &blocks[own->first_alike];
+    put_count(row, alike->alike_count);
+    put_count(row, alike->alike_size / alike->alike_count);
+    put_ratio(row, alike->alike_size, end->size_before);
+    put_ratio(row, alike->alike_link_size, alike->alike_size);
+    put_count(row, index - own->first_alike);
+    put(row, blocks[own->first_copy].copy_count);
+    put_count(row, index - own->first_copy);
+    const select_block *heading =
+        own->heading == MOCRA_SELECT_NONE ? &absent : &outline->blocks[own->heading];
+    const uint8_t *topics = heading->text.topics;
+    put_count(row, index - own->heading);
+    put(row, tag_rank(outline->boxes[heading->container].element));
+    put_count(row, heading->text.size);
+    put_ratio(row, heading->link_size, heading->text.size);
+    put_ratio(row, heading->text.title_words, heading->text.words);
+    put_ratio(row, topics[TOPIC_RELATED], heading->text.words);
+    put_ratio(row, topics[TOPIC_COMMENT], heading->text.words);
+    put_ratio(row, topics[TOPIC_REVIEW], heading->text.words);
+    put_ratio(row, topics[TOPIC_DETAILS], heading->text.words);
+    put_ratio(row,
+              topics[TOPIC_SUBSCRIBE] + topics[TOPIC_SHARE] + topics[TOPIC_LEGAL] + topics[TOPIC_CREDIT] +
+                  topics[TOPIC_ACCOUNT],
+              heading->text.words);
+}
+
+// Coarse steps keep the model from recognizing single pages.
+static void put_page(feature_row *row, const select_layout *layout) {
+    static const select_hint hints[] = {HINT_MAIN,   HINT_ARTICLE, HINT_COMMENT, HINT_REPLY,
+                                        HINT_THREAD, HINT_PRODUCT, HINT_STORY,   HINT_AUTHOR};
+    const select_totals *page = &layout->outline->boxes[0].totals;
+    for (size_t index = 0; index < sizeof hints / sizeof *hints; index++)
+        put(row, (select_ratio(layout->hint_sizes[hints[index]], page->size) + 28) / 32);
+    for (unsigned kind = 0; kind < PAGE_KIND_COUNT; kind++) put(row, layout->outline->kinds[kind]);
+    put(row, layout->headline != MOCRA_SELECT_NONE);
+    put(row, select_logarithm(page->prose_size) / 8);
+    put(row, select_logarithm(page->prices) / 8);
+    put(row, select_logarithm(page->dates) / 8);
+    put(row, select_ratio(page->prose_size, page->size) / 32);
+    put(row, select_ratio(layout->boxes[layout->core].near_prose, page->prose_size) / 32);
+}
+
+unsigned mocra_select_describe(const select_layout *layout, uint32_t start, select_batch *batch) {
+    const select_outline *outline = layout->outline;
+    unsigned lane = 0;
+    for (; lane < SELECT_LANES && start + lane < outline->block_count; lane++) {
+        feature_row row = {.batch = batch, .lane = lane};
+        const select_block *block = &outline->blocks[start + lane];
+        const uint8_t *strengths = select_strengths(layout, block->box);
+        for (unsigned hint = 0; hint < HINT_COUNT; hint++) put(&row, strengths[hint]);
+        put_text(&row, outline, block);
+        put_ancestors(&row, layout, start + lane);
+        put_sequence(&row, layout, start + lane);
+        put_page(&row, layout);
+        assert(row.feature == SELECT_FEATURES);
+    }
+    return lane;
+}

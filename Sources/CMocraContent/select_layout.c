@@ -1,0 +1,170 @@
+// See select_layout.h.
+#include "select_layout.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PROBES_MAX = 8 };
+
+typedef struct entry {
+    uint32_t key;
+    uint32_t value;
+} entry;
+
+typedef struct table {
+    entry *entries;
+    unsigned bits;
+} table;
+
+// The value of a key, which starts at 0. Keys that collide too often share one, which bounds the time.
+static uint32_t *value_of(table *table, uint32_t key) {
+    key = key * 0x9e3779b1u | 1;
+    uint32_t mask = (UINT32_C(1) << table->bits) - 1, slot = key >> (32 - table->bits);
+    for (unsigned probe = 0; probe < PROBES_MAX; probe++, slot = (slot + 1) & mask) {
+        if (table->entries[slot].key == 0) table->entries[slot].key = key;
+        if (table->entries[slot].key == key) break;
+    }
+    return &table->entries[slot].value;
+}
+
+static uint32_t combine(uint32_t hash, uint32_t value) {
+    hash = (hash ^ value) * 0x85ebca6bu;
+    return hash ^ hash >> 15;
+}
+
+static uint32_t *twins_of(table *table, const select_box *box) {
+    return value_of(table, combine(combine(1, box->parent), box->signature));
+}
+
+static uint32_t first_with(table *table, uint32_t key, uint32_t block) {
+    uint32_t *first = value_of(table, key);
+    if (*first == 0) *first = block + 1;
+    return *first - 1;
+}
+
+static void relate_blocks(select_layout *layout, table *table) {
+    const select_outline *outline = layout->outline;
+    select_block_layout *blocks = layout->blocks;
+    uint32_t heading = MOCRA_SELECT_NONE;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        uint32_t path = 2;
+        for (uint32_t box = block->container, level = 0; level < 3; level++, box = outline->boxes[box].parent)
+            path = combine(path, outline->boxes[box].signature);
+        blocks[index].first_alike = first_with(table, path, index);
+        select_block_layout *alike = &blocks[blocks[index].first_alike];
+        alike->alike_count++;
+        alike->alike_size += block->text.size;
+        alike->alike_link_size += block->link_size;
+        blocks[index].first_copy = first_with(table, combine(3, block->text.hash), index);
+        blocks[blocks[index].first_copy].copy_count++;
+        if (select_is_heading(outline->boxes[block->container].element)) heading = index;
+        blocks[index].heading = heading;
+        uint32_t prose = select_is_prose(block) ? block->text.size : 0;
+        blocks[index + 1].size_before = blocks[index].size_before + block->text.size;
+        blocks[index + 1].prose_before = blocks[index].prose_before + prose;
+        uint32_t outer = outline->boxes[block->box].outer;
+        if (outline->boxes[block->box].totals.blocks > 1) outer = block->box;
+        layout->boxes[outer].near_prose += prose;
+        if (outer != 0) layout->boxes[outline->boxes[outer].outer].near_prose += prose / 2;
+    }
+}
+
+static uint32_t find_headline(const select_outline *outline) {
+    uint32_t best = MOCRA_SELECT_NONE;
+    float best_score = 0.45f;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        const select_text *text = &block->text;
+        uint8_t element = outline->boxes[block->container].element;
+        if (text->words == 0) continue;
+        uint32_t shared = text->title_words < outline->title_words ? text->title_words : outline->title_words;
+        float score = 2.0f * (float)shared / (float)(text->words + outline->title_words);
+        score += element == MOCRA_HTML_H1 ? 0.55f : select_is_heading(element) ? 0.1f : -0.1f;
+        if (block->link_size > 0) score -= 0.1f;
+        if (score <= best_score) continue;
+        best = index;
+        best_score = score;
+    }
+    return best;
+}
+
+static void relate_boxes(select_layout *layout, table *table) {
+    static const float region_shares[SELECT_REGIONS] = {0.03f, 0.15f, 0.5f};
+    const select_outline *outline = layout->outline;
+    const select_box *boxes = outline->boxes;
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        if (boxes[index].totals.blocks > 0) ++*twins_of(table, &boxes[index]);
+        if (layout->boxes[index].near_prose > layout->boxes[layout->core].near_prose) layout->core = index;
+    }
+    const select_totals *page = &boxes[0].totals;
+    const select_box *core = &boxes[layout->core];
+    uint32_t scopes = 1;
+    for (uint32_t index = 1; index < outline->box_count; index++) {
+        const select_box *box = &boxes[index];
+        select_box_layout *own = &layout->boxes[index];
+        uint32_t near_prose = own->near_prose;
+        *own = layout->boxes[box->parent];
+        if (box->totals.blocks == 0) continue;
+        own->near_prose = near_prose;
+        if (box->totals.blocks < boxes[box->parent].totals.blocks) {
+            own->twins = *twins_of(table, box);
+            own->depth++;
+            if (own->twins > 1 && box->totals.blocks > 1) own->item = index;
+        }
+        for (unsigned region = 0; region < SELECT_REGIONS; region++)
+            if (box->totals.blocks > 1 &&
+                (float)box->totals.size >= region_shares[region] * (float)page->size)
+                own->regions[region] = index;
+        if (select_box_has(box, layout->headline)) own->with_headline = index;
+        if (select_box_has(box, core->first_block) && box->totals.blocks >= core->totals.blocks)
+            own->with_core = index;
+        if (box->hints == 0) continue;
+        layout->scopes[scopes] = layout->scopes[own->scope];
+        own->scope = scopes++;
+        unsigned below = select_logarithm(page->size) - select_logarithm(box->totals.size);
+        for (uint64_t hints = box->hints; hints != 0; hints &= hints - 1) {
+            int hint = __builtin_ctzll(hints);
+            uint8_t *strength = &layout->scopes[own->scope].strengths[hint];
+            if (*strength == 0) layout->hint_sizes[hint] += box->totals.size;
+            *strength = (uint8_t)(2 + 4 * (below < 50 ? below : 50));
+        }
+    }
+}
+
+int mocra_select_layout_init(select_layout *layout, const select_outline *outline) {
+    size_t scopes = 1, keys = 2 * (size_t)outline->block_count;
+    for (uint32_t index = 0; index < outline->box_count; index++) {
+        const select_box *box = &outline->boxes[index];
+        keys += box->totals.blocks > 0;
+        scopes += box->totals.blocks > 0 && box->hints != 0;
+    }
+    table table = {.bits = 8};
+    while ((size_t)1 << table.bits < keys + keys / 2 && table.bits < 31) table.bits++;
+    table.entries = calloc((size_t)1 << table.bits, sizeof *table.entries);
+    *layout = (select_layout){
+        .outline = outline,
+        .boxes = calloc(outline->box_count, sizeof *layout->boxes),
+        .blocks = calloc((size_t)outline->block_count + 1, sizeof *layout->blocks),
+        .scopes = malloc(scopes * sizeof *layout->scopes),
+        .headline = find_headline(outline),
+    };
+    bool is_allocated =
+        table.entries != NULL && layout->boxes != NULL && layout->blocks != NULL && layout->scopes != NULL;
+    if (is_allocated) {
+        layout->scopes[0] = (select_scope){0};
+        relate_blocks(layout, &table);
+        relate_boxes(layout, &table);
+    } else {
+        mocra_select_layout_free(layout);
+    }
+    free(table.entries);
+    return is_allocated ? 0 : -ENOMEM;
+}
+
+void mocra_select_layout_free(select_layout *layout) {
+    free(layout->boxes);
+    free(layout->blocks);
+    free(layout->scopes);
+}

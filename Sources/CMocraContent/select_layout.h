@@ -1,0 +1,84 @@
+// How the boxes and blocks of an outline relate: repetition, enclosing regions and the place of the headline.
+#ifndef MOCRA_SELECT_LAYOUT_H
+#define MOCRA_SELECT_LAYOUT_H
+
+#include "select_outline.h"
+
+enum { SELECT_REGIONS = 3 };
+
+// For each hint, how specific the nearest box that has it is: 0 without such a box, 2 if the box is the whole
+// page, and more the smaller it is. That tells a sidebar from a wrapper named "with-sidebar".
+typedef struct select_scope {
+    uint8_t strengths[HINT_COUNT];
+} select_scope;
+
+// "Nearest" means the box itself or else its closest ancestor, and is the document if none qualifies.
+typedef struct select_box_layout {
+    uint32_t scope;
+    // The number of siblings that look the same, including the box. A wrapper passes its number down.
+    uint32_t twins;
+    // The nearest box of several blocks that has twins, such as a post or a product card.
+    uint32_t item;
+    // The nearest boxes with at least 3, 15 and 50 % of the page's text.
+    uint32_t regions[SELECT_REGIONS];
+    // The nearest boxes that have the headline and the core.
+    uint32_t with_headline;
+    uint32_t with_core;
+    // The size of the prose one level below the box, and half of that two levels below.
+    uint32_t near_prose;
+    // The number of `outer` steps to the document.
+    uint32_t depth;
+} select_box_layout;
+
+typedef struct select_block_layout {
+    // The sizes of all earlier blocks.
+    uint32_t size_before;
+    uint32_t prose_before;
+    // The first block with the same markup around it, and the first with the same words.
+    uint32_t first_alike;
+    uint32_t first_copy;
+    // Valid in those first blocks: sums over the blocks that refer to them.
+    uint32_t alike_count;
+    uint32_t alike_size;
+    uint32_t alike_link_size;
+    uint32_t copy_count;
+    // The last heading up to this block, or MOCRA_SELECT_NONE.
+    uint32_t heading;
+} select_block_layout;
+
+typedef struct select_layout {
+    const select_outline *outline;
+    select_box_layout *boxes;
+    // One more than the outline has, for the sums over all blocks.
+    select_block_layout *blocks;
+    select_scope *scopes;
+    // The block most like the page's title, or MOCRA_SELECT_NONE.
+    uint32_t headline;
+    // The box with the most prose near it.
+    uint32_t core;
+    // For each hint, the size of the text in boxes that have it.
+    uint32_t hint_sizes[HINT_COUNT];
+} select_layout;
+
+// The outline has at least one block. Returns 0, or -ENOMEM with nothing to free.
+int mocra_select_layout_init(select_layout *layout, const select_outline *outline);
+
+void mocra_select_layout_free(select_layout *layout);
+
+static inline const uint8_t *select_strengths(const select_layout *layout, uint32_t box) {
+    return layout->scopes[layout->boxes[box].scope].strengths;
+}
+
+// Eight steps for each doubling.
+static inline uint8_t select_logarithm(uint32_t value) {
+    uint64_t shifted = ((uint64_t)value + 1) << 3;
+    unsigned exponent = 60 - (unsigned)__builtin_clzll(shifted);
+    return exponent > 31 ? UINT8_MAX : (uint8_t)(exponent << 3 | (shifted >> exponent & 7));
+}
+
+// A fraction from 0 to 255.
+static inline uint8_t select_ratio(float part, float whole) {
+    return part <= 0 ? 0 : part >= whole ? UINT8_MAX : (uint8_t)(UINT8_MAX * part / whole);
+}
+
+#endif
