@@ -90,7 +90,8 @@ extension CrawlPlan {
     }
 
     private static func index(state: String?) throws -> SiteIndex {
-        SiteIndex(path: try (state ?? TemporaryDirectory.path()) + indexName)
+        // A backup copies a directory named `store` consistently, and this one after the crawl's own.
+        SiteIndex(path: try (state ?? TemporaryDirectory.path()) + indexName + "/store")
     }
 }
 

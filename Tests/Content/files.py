@@ -193,6 +193,22 @@ def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
     assert (items["/page"]["error"], items["/cut"]["error"]) == ("timeout_total", "reset"), items
 
 
+def test_downloads_obey_the_network_policies(lab: Lab) -> None:
+    def refuse_once() -> Iterable[bytes]:
+        site.pages["/"] = Reply("file", BINARY)
+        return []
+
+    site = Site(lab, {"/": Reply(refuse_once, status=503, headers={"Retry-After": "1"}, length=0)})
+    run(lab, "crawl", site.url, "--save", "files", "--robots", "ignore", "--no-state", code=1)
+    assert not site.requests, "a private address was fetched"
+    items, summary = crawl(lab, site, "--save", "files")
+    assert saved(lab, items.values()) == {site.url + "/": b"file"} and summary["retries"] == 1
+    site.requests.clear()
+    proxy = Site(lab, {site.url + "/": Reply("proxied", BINARY)})
+    items, _ = crawl(lab, site, "--save", "files", "--proxy", proxy.url)
+    assert saved(lab, items.values()) == {site.url + "/": b"proxied"} and not site.requests
+
+
 def test_a_full_disk_stops_the_crawl(lab: Lab) -> None:
     def limit_file_size() -> None:
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)

@@ -69,7 +69,15 @@ def test_every_problem_has_all_referrers(lab: Lab) -> None:
 
 def test_unverified_links_do_not_fail(lab: Lab) -> None:
     site = Site(lab, {"/": links("/ok", "/busy"), "/ok": Reply(), "/busy": Reply(status=429)})
-    assert run(lab, "crawl", site.url, *CHECK).stdout.endswith("2 URLs, 0 broken, 1 unverified\n")
+    assert run(lab, "crawl", site.url, *CHECK).stdout.endswith("3 URLs, 0 broken, 1 unverified\n")
+
+
+def test_seeds_and_sitemap_entries_are_checked(lab: Lab) -> None:
+    site = Site(lab, {"/": Reply("<p>Home")})
+    site.pages["/sitemap.xml"] = Reply(f"<urlset><url><loc>{site.url}/old</loc></url></urlset>", "text/xml")
+    done = run(lab, "crawl", site.url, f"{site.url}/gone", *CHECK, "--sitemap", "--json", code=3)
+    broken = problems(json.loads(done.stdout)["links"], "broken", site)
+    assert broken == {"link /gone": ["(seed)"], "link /old": ["/sitemap.xml"]}, broken
 
 
 def test_links_beyond_the_scope_are_checked_only(lab: Lab) -> None:
@@ -84,7 +92,7 @@ def test_links_beyond_the_scope_are_checked_only(lab: Lab) -> None:
     assert not {"/never", "/guide/never", "/logout"} & set(site.paths)
 
 
-def test_referrers_survive_a_kill(lab: Lab) -> None:
+def test_referrers_survive_a_kill_and_a_backup(lab: Lab) -> None:
     released = threading.Event()
 
     def late() -> Iterable[bytes]:
@@ -97,7 +105,9 @@ def test_referrers_survive_a_kill(lab: Lab) -> None:
     process.kill()
     process.wait()
     released.set()
-    report = json.loads(run(lab, "crawl", "--resume", "state", "--json", code=3).stdout)["links"]
+    run(lab, "backup", "snapshot", "--data-dir", "state", "--output", "backup.tar.zst")
+    run(lab, "restore", "backup.tar.zst", "--data-dir", "restored")
+    report = json.loads(run(lab, "crawl", "--resume", "restored", "--json", code=3).stdout)["links"]
     assert problems(report, "broken", site) == {
         "link /gone": ["/", "/a", "/late"],
         "anchor /a#missing": ["/late"],

@@ -39,6 +39,8 @@ public struct ParseContext: Sendable {
     var fieldWatch: FieldWatch?
     /// False only in a step whose `StepRules` reach beyond the scope.
     var isInScope = true
+    /// Whether the step's requests will be fetched, which they are not in a replay or a test of one page.
+    var isCrawling = false
 
     /// State shared with other runs, and in a cluster with other nodes.
     public var cache: SharedCache { moduleCache.shared }

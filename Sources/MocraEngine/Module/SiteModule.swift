@@ -98,13 +98,14 @@ struct SitePage: Node {
     var features: SiteFeatures?
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
-        starts.map { Request($0) } + (usesSitemaps ? SiteRobots.requests(for: starts) : [])
+        try await features?.links?.recordSeeds(starts)
+        return starts.map { Request($0) } + (usesSitemaps ? SiteRobots.requests(for: starts) : [])
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         if let links = features?.links {
-            try await links.recordResult(of: response, isInScope: context.isInScope)
+            try await links.recordResult(of: response, context)
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
         if usesSitemaps, SiteSitemap.mayBeSitemap(response) {
@@ -170,7 +171,7 @@ struct SitePage: Node {
     }
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
-        try await features?.links?.recordResult(of: response, isInScope: context.isInScope)
+        try await features?.links?.recordResult(of: response, context)
         if let target = response.redirectTarget {
             // A redirect's own page is a line of courtesy that nobody sees.
             return .items([SiteItem(response, title: nil, location: target.href)])
@@ -185,7 +186,8 @@ struct SitePage: Node {
     func handleFailure(
         _ failure: FetchFailure, of request: Request, _ context: ParseContext
     ) async throws -> NodeOutput {
-        try await features?.links?.record(.failed(failure.kind, message: failure.message), for: request.url)
+        try await features?.links?.record(
+            .failed(failure.kind, message: failure.message), for: request.url, context)
         return .items([SiteItem(failure, of: request, context)])
     }
 }

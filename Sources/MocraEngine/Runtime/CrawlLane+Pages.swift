@@ -564,7 +564,7 @@ extension CrawlLane {
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
-            isInScope: isInScope(id))
+            isInScope: isInScope(id), isCrawling: true)
     }
 
     /// Retry-After counts with 429 and 503 alone.

@@ -11,6 +11,9 @@ package struct LinkRecorder: Sendable {
     static let references = StoreTable.log
     static let results = StoreTable.tasks
 
+    /// Stands for the referring page of a seed URL.
+    private static let seedReferrer = "(seed)"
+
     let index: SiteIndex
     private let canonicalization: URLCanonicalization
 
@@ -22,7 +25,7 @@ package struct LinkRecorder: Sendable {
         let page = response.url.href
         var batch = StoreBatch()
         func add(_ target: String, fragment: Substring = "", kind: String) {
-            batch.put(Self.references, Array("\(target)\0\(fragment)\0\(page)".utf8), Array(kind.utf8))
+            batch.put(Self.references, Self.key(target, fragment: fragment, on: page), Array(kind.utf8))
         }
         for link in response.scan.links {
             add(canonical(link.url), fragment: link.url.fragment ?? "", kind: "link")
@@ -36,7 +39,16 @@ package struct LinkRecorder: Sendable {
         if !batch.isEmpty { try await write(batch) }
     }
 
-    func recordResult(of response: borrowing Response, isInScope: Bool) async throws(OutputFailure) {
+    /// Makes seeds part of the report, even those that are never fetched.
+    func recordSeeds(_ urls: [WebURL]) async throws(OutputFailure) {
+        var batch = StoreBatch()
+        for url in urls {
+            batch.put(Self.references, Self.key(canonical(url), on: Self.seedReferrer), Array("link".utf8))
+        }
+        try await write(batch)
+    }
+
+    func recordResult(of response: borrowing Response, _ context: ParseContext) async throws(OutputFailure) {
         let result: LinkResult
         if let failure = response.failure {
             result = .failed(failure.kind, message: failure.message)
@@ -46,19 +58,31 @@ package struct LinkRecorder: Sendable {
             let document = response.document
             let names = document.css("[id]::attr(id)").texts + document.css("a[name]::attr(name)").texts
             // Scripts may add anchors. On the crawled site, that is for its owner to judge.
-            let mayHaveMore = response.isTruncated || !isInScope && !document.css("script").isEmpty
+            let mayHaveMore = response.isTruncated || !context.isInScope && !document.css("script").isEmpty
             let isComplete = response.takeExtractionFault() == nil && !mayHaveMore
             result = .page(anchors: Set(names.map(LinkResult.hash)), isComplete: isComplete)
         } else {
             result = .status(response.status)
         }
-        try await record(result, for: response.url)
+        try await record(result, for: response.url, context)
     }
 
-    func record(_ result: LinkResult, for url: WebURL) async throws(OutputFailure) {
-        var batch = StoreBatch()
-        batch.put(Self.results, Array(url.href.utf8), result.row)
-        try await write(batch)
+    /// Also records where the URL came from if no page has, as for an entry of a sitemap or a seed list.
+    func record(_ result: LinkResult, for url: WebURL, _ context: ParseContext) async throws(OutputFailure) {
+        let origin = Self.key(
+            (context.redirectChain.first ?? url).href, on: context.parent?.href ?? Self.seedReferrer)
+        try await index.use { store throws(StoreError) in
+            var batch = StoreBatch()
+            batch.put(Self.results, Array(url.href.utf8), result.row)
+            if try store.value(Self.references, origin) == nil {
+                batch.put(Self.references, origin, Array("link".utf8))
+            }
+            try store.write(batch, durably: false)
+        }
+    }
+
+    private static func key(_ target: String, fragment: Substring = "", on page: String) -> [UInt8] {
+        Array("\(target)\0\(fragment)\0\(page)".utf8)
     }
 
     private func write(_ batch: StoreBatch) async throws(OutputFailure) {

@@ -58,7 +58,7 @@ struct SiteAsset: Node {
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
         output.needsReview = !response.isHTML
-        try await features.links?.recordResult(of: response, isInScope: context.isInScope)
+        try await features.links?.recordResult(of: response, context)
         if response.isHTML, context.isInScope {
             // The URL now counts as seen, so no link would bring it to the page step.
             var request = Request(response.url)
