@@ -2,7 +2,7 @@
 #include "metadata_date.h"
 #include "metadata_facts.h"
 
-enum { LANGUAGE_BYTES_MAX = 35 };
+enum { LANGUAGE_BYTES_MAX = 35, DATE_BYTES_MAX = 100 };
 
 static const struct meta_name {
     const char *name;
@@ -77,7 +77,8 @@ static bool clean(const metadata_facts *facts, metadata_fact fact, metadata_text
         return mocra_metadata_clean_author(value);
     case FACT_PUBLISHED:
     case FACT_MODIFIED:
-        return mocra_metadata_find_date(span, mocra_metadata_is_month_first(facts), value);
+        return span.length <= DATE_BYTES_MAX &&
+               mocra_metadata_find_date(span, mocra_metadata_is_month_first(facts), value);
     case FACT_LANGUAGE:
         return clean_language(value);
     case FACT_CANONICAL:

@@ -31,7 +31,7 @@ static inline uint8_t span_lower(uint8_t byte) {
     return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
 }
 
-// Here and below, `word` is in lower case.
+// Here and below, `word` is in lower case and not empty.
 static inline bool span_starts(byte_span span, const char *word) {
     for (size_t at = 0; word[at] != '\0'; at++)
         if (at == span.length || span_lower(span.data[at]) != (uint8_t)word[at]) return false;
@@ -43,8 +43,12 @@ static inline bool span_is(byte_span span, const char *word) {
 }
 
 static inline bool span_contains(byte_span span, const char *word) {
-    for (size_t at = 0; at < span.length; at++)
-        if (span_starts(span_from(span, at), word)) return true;
+    size_t length = strlen(word);
+    for (size_t at = 0; at + length <= span.length; at++) {
+        // The first and last bytes rule out nearly every position with one branch.
+        int differs = ((span.data[at] ^ word[0]) | (span.data[at + length - 1] ^ word[length - 1])) & 0xdf;
+        if (differs == 0 && span_starts(span_from(span, at), word)) return true;
+    }
     return false;
 }
 

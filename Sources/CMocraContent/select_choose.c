@@ -72,13 +72,14 @@ static bool is_placeholder(const select_choice *choice, const select_block *bloc
     const select_text *text = &block->text;
     if (select_strengths(choice->layout, block->box)[HINT_NOSCRIPT] != 0)
         return text->size < NOTICE_MAX && choice->outline->boxes[0].totals.prose_size < 2 * NOTICE_MAX;
-    return text->topics[TOPIC_ERROR] * 3u >= text->words && text->words > 0 && text->words < 12 &&
-           choice->outline->block_count <= 3;
+    unsigned needed = text->words == 1 || text->ends_in_ellipsis ? 1 : 2;
+    return text->topics[TOPIC_SCRIPTING] >= needed && text->words < 25 && choice->outline->block_count <= 3;
 }
 
 static bool is_candidate(const select_choice *choice, const select_block *block, bool has_main) {
     const select_box_state *state = &choice->states[block->box];
-    return !state->is_frame && state->is_in_main == has_main && !is_placeholder(choice, block);
+    return !state->is_frame && state->is_in_main == has_main && !is_placeholder(choice, block) &&
+           select_strengths(choice->layout, block->box)[HINT_HIDDEN] == 0;
 }
 
 // The model knows pages of some size and with prose. On a small page, on an index of links, and where the

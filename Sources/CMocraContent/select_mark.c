@@ -12,6 +12,9 @@ static const uint64_t DECORATION = MOCRA_HINT(NAV) | MOCRA_HINT(MENU) | MOCRA_HI
                                    MOCRA_HINT(CONTROL) | MOCRA_HINT(DIALOG) | MOCRA_HINT(AUTHOR) |
                                    MOCRA_HINT(FOOTER);
 
+// Less hidden text than this is a message or label for another state of the page, and stays hidden.
+enum { HIDDEN_SIZE_MIN = 100 };
+
 typedef struct marker {
     const select_choice *choice;
     const select_outline *outline;
@@ -73,7 +76,8 @@ static void mark_elements(const marker *marker) {
         if (marker->is_amid_content[index] && box->totals.blocks == 0 &&
             (!box->is_opaque || is_formula(tree, box)))
             keep_with_ancestors(marker, node);
-        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) > 0)
+        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 &&
+            select_chosen_size(marker->choice, box) >= HIDDEN_SIZE_MIN)
             marker->keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
         node = box->is_opaque ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
     }

@@ -169,7 +169,7 @@ static void sum_up(select_outline *outline) {
             .title_words = text->title_words,
             .first_person_words = text->topics[TOPIC_FIRST_PERSON],
             .notice_words = text->topics[TOPIC_LEGAL] + text->topics[TOPIC_SUBSCRIBE] +
-                            text->topics[TOPIC_ERROR] + text->topics[TOPIC_SHOP],
+                            text->topics[TOPIC_SCRIPTING] + text->topics[TOPIC_SHOP],
             .post_words = text->size < 60 ? text->topics[TOPIC_COMMENT] + text->topics[TOPIC_REVIEW] : 0,
         };
         add_totals(&boxes[block->box].totals, &totals);

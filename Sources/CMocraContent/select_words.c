@@ -79,7 +79,7 @@ static const char *const topic_words[] = {
          "举报"),
     [TOPIC_DETAILS] = ("description specifications features details faq faqs frequently conclusion "
                        "references example overview ingredients"),
-    [TOPIC_ERROR] = "javascript browser loading error sorry please enable",
+    [TOPIC_SCRIPTING] = "javascript browser loading enable enabled disabled",
 };
 
 static void load(select_dictionary *dictionary, const char *const *lists, size_t count) {

@@ -96,7 +96,7 @@ typedef enum select_topic {
     TOPIC_CREDIT,
     TOPIC_ACTION,
     TOPIC_DETAILS,
-    TOPIC_ERROR,
+    TOPIC_SCRIPTING,
     TOPIC_COUNT,
 } select_topic;
 
