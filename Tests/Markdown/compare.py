@@ -67,7 +67,9 @@ def link_target(base: str, reference: str | None) -> str | None:
     """The absolute URL, or None for scripts, inline data and local files."""
     if reference is None:
         return None
-    url = urlsplit(urljoin(base, reference.strip()))
+    # The URL Standard reads a backslash before the query as a slash.
+    reference = re.sub(r"^[^?#]*", lambda path: path[0].replace("\\", "/"), reference.strip())
+    url = urlsplit(urljoin(base, reference))
     if url.scheme in ("javascript", "data", "file"):
         return None
     return unquote(url._replace(netloc=url.netloc.lower(), path=url.path or "/").geturl())
