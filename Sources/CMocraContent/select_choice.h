@@ -18,7 +18,7 @@ typedef struct select_box_state {
     bool is_in_main;
     // In a box that is nearly all content, with nothing like an insert on the way down.
     bool is_in_body;
-    // In the main landmark of a technical document, which is mostly content.
+    // In the main landmark of a technical document, whose prose is mostly content.
     bool is_in_document;
     // These describe the descendants.
     bool has_table;

@@ -23,9 +23,10 @@ static void find_bodies(select_choice *choice) {
         state->is_in_body = (box->totals.blocks > 2 && has_chosen_share(choice, box, 0.85f)) ||
                             (parent->is_in_body && ((box->hints & INSERTS) == 0 || box->is_inline));
         state->is_in_document =
-            parent->is_in_document || ((box->hints & MOCRA_HINT(MAIN)) != 0 &&
-                                       select_strengths(choice->layout, index)[HINT_TECHNICAL] != 0 &&
-                                       has_chosen_share(choice, box, 0.5f));
+            parent->is_in_document ||
+            ((box->hints & MOCRA_HINT(MAIN)) != 0 &&
+             select_strengths(choice->layout, index)[HINT_TECHNICAL] != 0 &&
+             select_chosen_size(choice, box) > box->totals.prose_size - box->totals.prose_size / 3);
     }
 }
 

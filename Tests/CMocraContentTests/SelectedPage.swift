@@ -8,6 +8,8 @@ struct SelectedPage {
     private(set) var markdown = ""
     /// By the name of the field. Missing fields are left out.
     private(set) var metadata: [String: String] = [:]
+    /// The number of hidden elements that the selection asks a writer to show.
+    private(set) var revealed = 0
 
     init(_ html: String, url: String = "https://example.org/page") {
         self.init(bytes: Array(html.utf8), url: url)
@@ -15,7 +17,7 @@ struct SelectedPage {
 
     init(bytes html: [UInt8], url: String = "https://example.org/page") {
         let guarded = GuardedBytes(capacity: html.count + 1)
-        (markdown, metadata) = unsafe guarded.with(html, .beforeGuard) { data, count in
+        (markdown, metadata, revealed) = unsafe guarded.with(html, .beforeGuard) { data, count in
             var tree = unsafe mocra_html_tree()
             let parsed = unsafe mocra_html_tree_init(&tree, data, count, false)
             precondition(parsed == 0, "no memory for a page")
@@ -23,7 +25,8 @@ struct SelectedPage {
             var keep = unsafe [UInt8](repeating: 0xff, count: Int(tree.count))
             let selected = unsafe mocra_content_select(&tree, &keep)
             precondition(selected == 0, "no memory for the selection")
-            return unsafe (Self.markdown(&tree, keep), Self.metadata(&tree, keep, url))
+            let revealed = keep.count { $0 == MOCRA_CONTENT_KEEP_HIDDEN }
+            return unsafe (Self.markdown(&tree, keep), Self.metadata(&tree, keep, url), revealed)
         }
     }
 

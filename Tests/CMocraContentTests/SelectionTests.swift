@@ -159,6 +159,12 @@ private func expect(
         #expect(SelectedPage(html).markdown == markdown)
     }
 
+    @Test func contentThatAScriptWouldShowIsRevealed() {
+        let article = "<article><h1>Tides</h1>\(paragraphs(0..<5))<p hidden>Saved</p></article>"
+        #expect(SelectedPage(site("Tides", "<div hidden>\(article)</div>")).revealed == 1)
+        #expect(SelectedPage(site("Tides", article)).revealed == 0)
+    }
+
     @Test func anIndexKeepsItsLinks() {
         let links = (1...200).map { "<li><a href=/\($0)>Chapter \($0)</a>" }.joined()
         expect(site("Index", "<h1>Index</h1><ul>\(links)</ul>"), keeps: ["[Chapter 1]", "[Chapter 200]"])
