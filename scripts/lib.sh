@@ -175,12 +175,14 @@ content_tests() { process_test Content/content.py && process_test Content/links.
 file_tests() { process_test Content/files.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
+scraping_tests() { process_test Scraping/quick.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests
     step "clusters and task queues" side_by_side cluster_tests queue_tests
     step "sharded crawls" side_by_side shard_tests module_tests
     step "content, files and link checks" side_by_side content_tests file_tests
+    step "scrapers" scraping_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

@@ -95,7 +95,9 @@ extension CrawlCommand {
                 postgresql://user:password@host/database. For a broker, a file with USER:PASSWORD.
                 """, valueName: "file"))
         var outputSecret: String?
-        @Flag(help: "For -o URL, send one JSON array per request instead of JSON Lines.")
+        @Flag(
+            help: "Write a JSON array instead of JSON Lines: to -o FILE.json, -o -, or per request to -o URL."
+        )
         var outputArray = false
     }
 

@@ -52,9 +52,30 @@ package struct CrawlOutputs {
                     ? "--output-secret requires -o URL or -o postgres:TABLE"
                     : "--output-secret applies to one server: use only one -o server")
         }
-        if plan.outputArray == true, !servers.contains(where: { $0.sink.type == "http" }) {
-            throw Ending(Ending.wrongUse, "--output-array requires -o URL")
+        if plan.outputArray == true,
+            !outputs.contains(where: { $0.sink.type == "http" || SinkDestination($0.path).namesJSONFile })
+        {
+            throw Ending(Ending.wrongUse, "--output-array requires -o FILE.json, -o - or -o URL")
         }
+    }
+
+    /// Extensions of formats that no sink writes.
+    private static let otherFormats: Set<String> = [
+        "xlsx", "xls", "ods", "tsv", "xml", "html", "htm", "yaml", "yml", "toml", "md", "pdf", "parquet",
+        "avro",
+        "arrow", "feather", "orc", "sqlite", "sqlite3", "db", "sql", "pickle", "pkl", "msgpack", "zip", "tar",
+        "bz2", "xz", "7z", "har", "wacz",
+    ]
+
+    /// The warning for a file whose name promises a format other than JSON Lines.
+    private func formatWarning(for path: String) -> String? {
+        let suffix = SinkDestination(path).fileExtension
+        if suffix == "json", plan.outputArray != true {
+            return "\(path) gets JSON Lines, one item per line; add --output-array for one JSON array"
+        }
+        guard Self.otherFormats.contains(suffix) else { return nil }
+        return
+            "\(path) gets JSON Lines, because mocra does not write .\(suffix); use .jsonl, .csv or .warc.gz"
     }
 
     /// Whether one gets answers instead of items.
@@ -108,6 +129,9 @@ package struct CrawlOutputs {
                 Terminal.printError("mocra: " + ($0 ?? "the sink is accepting items again"))
             }
             let sink = try configured.open(context)
+            if configured.type == "jsonl", let warning = formatWarning(for: path) {
+                Terminal.printError("mocra: warning: \(warning)")
+            }
             // `mocra replay` has neither --set nor an engine to apply the key.
             if let table = sink as? CSVSink, plan.set == nil, let settings = try? plan.settings() {
                 table.escapesFormulas = settings.csv.escapeFormulas

@@ -28,7 +28,7 @@ final class ProgressReport: Sendable {
     init(_ engine: Engine, _ options: RunOptions, _ form: Form) {
         isLive = form == .live
         task = Task {
-            var previous: RunProgress?
+            var recent: [RunProgress] = []
             var pauseBefore: IntakePause?
             var machine = ForecastMachine(
                 pagesMax: engine.configuration.frontier.maxPages, maxTimeMs: options.maxTimeMs)
@@ -45,6 +45,7 @@ final class ProgressReport: Sendable {
                 if form == .faults { continue }
                 let progress = await engine.progress()
                 let forecast = machine.observed(progress)
+                let previous = Self.rateBase(for: progress, &recent)
                 if form == .live {
                     Terminal.showLive(
                         ProgressLine.terminal(
@@ -53,9 +54,20 @@ final class ProgressReport: Sendable {
                     Terminal.printError(
                         ProgressLine.plain(progress, previous: previous, forecast: forecast))
                 }
-                previous = progress
             }
         }
+    }
+
+    /// The snapshot to measure the rate from: at least 4 s and 4 pages ago, but no more than a minute.
+    private static func rateBase(for progress: RunProgress, _ recent: inout [RunProgress]) -> RunProgress? {
+        while recent.count > 1 {
+            let ageMs = progress.elapsedMs - recent[1].elapsedMs
+            let pages = progress.counters.pages - recent[1].counters.pages
+            guard ageMs >= 4_000 && pages >= 4 || ageMs >= 60_000 else { break }
+            recent.removeFirst()
+        }
+        defer { recent.append(progress) }
+        return recent.first
     }
 
     /// A line of its own when a pause begins, and when it ends, so that both can be found afterwards.

@@ -50,6 +50,9 @@ extension Engine {
         for stop in context.errorWatch.heldStops.reversed() {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
+        // A shard sees only some of the run's pages.
+        summary.progress.counters.warnings.add(
+            contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: context.part == nil ? 1 : 100))
         if progress.seedsUnread > 0 {
             summary.progress.counters.warnings.add(
                 .seedsUnread(

@@ -142,7 +142,8 @@ extension Engine {
         var system = SystemRandomNumberGenerator()
         let names = SinkNames(beside: store, below: options.dataRoot)
         let opening = try RunOpening(
-            store, modules, newRun: options.run ?? RunIdentifier(using: &system), names)
+            store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
+            separatesWork: options.part?.separatesWork ?? true)
         let frontier = FrontierStore(
             opening, maxDepth: configuration.frontier.maxDepth,
             ordersByDepth: configuration.frontier.strategy == .breadth)
@@ -197,6 +198,16 @@ extension Engine {
             await writer.stop()
             throw error
         }
+    }
+
+    /// A resumed run keeps the rules that it began with.
+    func urlRules(_ modules: [CompiledModule], _ sessions: RunSessions, _ state: RunState?) -> URLRules {
+        URLRules(
+            canonicalization: configuration.frontier.canonicalization,
+            seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
+            review: PageReview(configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false),
+            ownership: RequestOwnership(
+                modules, hasSession: sessions.hasSession, isEnabled: state?.opening.separatesWork ?? true))
     }
 
     /// How much later than its last sign a process may have asked a host. Units: milliseconds.

@@ -434,24 +434,24 @@ public final class Engine: Sendable {
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         let itemSinks = RunArchive.others(sinks)
+        let storage: RunStorage =
+            state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
+            ?? .inMemory(WorkflowKeeper())
+        let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
+        let sessions = RunSessions(modules, cookies: cookies, marks: marks)
         return RunContext(
             run: state?.opening.run ?? options.run ?? RunIdentifier(using: &system), modules: modules,
             steps: StepNumbering(modules, stored: state?.opening.modules), coordinator: coordinator,
-            storage: state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
-                ?? .inMemory(WorkflowKeeper()),
+            storage: storage,
             limits: RunLimits(
                 configuration, laneCount: laneCount, workersMax: workersMax, frontier: frontierLimits,
                 sharers: options.part?.node.sharers ?? 1),
             politeness: politeness,
-            urlRules: URLRules(
-                canonicalization: frontier.canonicalization,
-                seedScope: state == nil ? SeedScope(modules) : state?.seedScope,
-                review: PageReview(
-                    configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)),
-            sessions: RunSessions(modules, cookies: cookies),
+            urlRules: urlRules(modules, sessions, state), sessions: sessions,
             fetchRouter: fetchRouter, fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
-                events: bus, fieldWatch: FieldWatch(bus), isMetered: configuration.telemetry.metricsEnabled),
+                events: bus, fieldWatch: FieldWatch(bus), selectorWatch: SelectorWatch(marks),
+                isMetered: configuration.telemetry.metricsEnabled),
             answers: AnswerMachine(
                 errors: ErrorPolicyMachine(errorPolicy, budget: RunContext.retryBudget),
                 maxRedirects: download.maxRedirects),

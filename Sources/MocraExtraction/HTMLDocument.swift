@@ -35,7 +35,7 @@ internal import Synchronization
     private let state: Mutex<State>
     /// Made when XPath asks for it.
     let xpathTree = Mutex<XPathTree?>(nil)
-    private let queryEncoding: URLQueryEncoding
+    package let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
     package let isXML: Bool
 

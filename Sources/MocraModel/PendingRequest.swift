@@ -56,6 +56,9 @@ package struct PendingRequest: Sendable {
         request.isBare && redirectChain.isEmpty && fallsBackFor == 0 && lineage == .root
     }
 
+    /// Whether fetching it again later gives the same page. One that reads the server's session may not.
+    package var isRepeatable: Bool { request.work?.restart.isEmpty ?? true }
+
     /// Whether a person named this URL, or one that redirected here.
     package var isStart: Bool { parent == nil }
 }

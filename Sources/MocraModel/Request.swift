@@ -23,6 +23,7 @@ public struct Request: Sendable {
         var notBefore: WallClockInstant?
         var responseCache: CacheUse?
         var idempotencyKey: String?
+        var work: RequestWork?
     }
 
     private final class SharedDetails: Sendable {
@@ -120,6 +121,14 @@ public struct Request: Sendable {
         set { details.idempotencyKey = newValue?.isEmpty == true ? nil : newValue }
     }
 
+    package var work: RequestWork? {
+        get { shared?.value.work }
+        set { if newValue != shared?.value.work { details.work = newValue } }
+    }
+
+    /// Whether it is a GET request without headers, `meta` or other details.
+    package var isPlain: Bool { shared == nil }
+
     /// A GET request.
     public init(_ url: WebURL) {
         self.url = url
@@ -148,12 +157,12 @@ extension Request: ExpressibleByStringLiteral {
 extension Request {
     /// What tells the server of the key; nil where a second try does no harm.
     package var idempotencyField: HeaderField? {
-        guard let idempotencyKey, !["GET", "HEAD", "OPTIONS", "TRACE"].contains(method) else { return nil }
+        guard let idempotencyKey, !isSafe else { return nil }
         return HeaderField("Idempotency-Key", idempotencyKey)
     }
 
     /// What makes two requests the same one within a run: the key that it was given, or the URL for a GET,
-    /// method and body besides otherwise.
+    /// method and body besides otherwise, and the salt of its `work`.
     ///
     /// `namespace` keeps the modules of one engine apart, and is the same in every process. Complexity:
     /// O(length of URL and body).
@@ -166,6 +175,9 @@ extension Request {
             let other = URLFingerprint((Array(method.utf8) + [0] + body).span)
             fingerprint = URLFingerprint(
                 high: fingerprint.high ^ other.high, low: fingerprint.low &+ other.low)
+        }
+        if let salt = work?.salt, salt != 0, idempotencyKey == nil {
+            fingerprint = fingerprint.mixed(with: URLFingerprint(high: 0, low: salt))
         }
         return Self.identity(ofGet: fingerprint, namespace: namespace)
     }

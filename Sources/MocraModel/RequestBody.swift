@@ -69,14 +69,16 @@ public struct FormPart: Sendable, Hashable {
 package enum FormEncoding {
     package static var type: String { "application/x-www-form-urlencoded" }
 
-    /// `name=value&name=value`, in UTF-8.
+    /// `name=value&name=value`.
     ///
     /// Source: URL Standard, section 5.2.
-    package static func text(_ fields: [(key: String, value: String)]) -> String {
+    package static func text(
+        _ fields: [(key: String, value: String)], in encoding: URLQueryEncoding = .utf8
+    ) -> String {
         let digits = Array("0123456789ABCDEF".utf8)
         var text: [UInt8] = []
         func append(_ part: String) {
-            for byte in part.utf8 {
+            for byte in encoding.bytes(of: part) {
                 switch byte {
                 case 48...57, 65...90, 97...122, UInt8(ascii: "*"), UInt8(ascii: "-"), UInt8(ascii: "."),
                     UInt8(ascii: "_"):
@@ -98,7 +100,9 @@ package enum FormEncoding {
     /// The same parts have the same boundary, so that a request is known when it is asked for again.
     ///
     /// Source: HTML Standard, section 4.10.21.7.
-    static func multipart(_ parts: [FormPart]) -> (body: [UInt8], type: String) {
+    static func multipart(
+        _ parts: [FormPart], in encoding: URLQueryEncoding = .utf8
+    ) -> (body: [UInt8], type: String) {
         let contents = Array(parts.map(\.content).joined())
         var seed = URLFingerprint(contents.span)
         var boundary = Self.boundary(seed)
@@ -109,7 +113,7 @@ package enum FormEncoding {
         var body: [UInt8] = []
         for part in parts {
             body += "--".utf8 + boundary
-            body += "\r\nContent-Disposition: form-data; name=\"\(escaped(part.name))\"".utf8
+            body += encoding.bytes(of: "\r\nContent-Disposition: form-data; name=\"\(escaped(part.name))\"")
             if let filename = part.filename { body += "; filename=\"\(escaped(filename))\"".utf8 }
             if let type = part.contentType { body += "\r\nContent-Type: \(oneLine(type))".utf8 }
             body += "\r\n\r\n".utf8 + part.content + "\r\n".utf8

@@ -101,7 +101,8 @@ extension Response {
         return Redirects.target(of: location, from: url)
     }
 
-    /// Title, links and base of an HTML page. A `Refresh` header adds a link to a response of any type.
+    /// Title, links and base of an HTML page. A `Refresh` header and `Link: rel="next"` add a link to a
+    /// response of any type.
     ///
     /// Complexity: one pass over the body, the first time; then O(1).
     public var page: PageFacts { facts.value { scan.facts } }
@@ -111,6 +112,7 @@ extension Response {
         facts.scan {
             var scan = bodyScan
             if let target = refreshTarget { scan.links.prepend(PageLink(url: target, kind: .metaRefresh)) }
+            if let next = headerLink("next") { scan.links.prepend(PageLink(url: next, kind: .link)) }
             return scan
         }
     }

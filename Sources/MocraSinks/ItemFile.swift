@@ -23,6 +23,8 @@ final class ItemFile: Sendable {
         var rotateBytes: Int?
         /// Nil for lines.
         var columns: CSVColumns?
+        /// Each file is one JSON array. Its closing bracket follows the last commit, so a resume cuts it off.
+        var isArray = false
     }
 
     private struct State: ~Copyable {
@@ -80,7 +82,7 @@ final class ItemFile: Sendable {
         _ path: String, appending: Bool, _ options: Options
     ) throws(SinkError) -> JSONLinesFile {
         let isPacked = options.compression != .none
-        guard isPacked || options.columns != nil else {
+        guard isPacked || options.columns != nil || options.isArray else {
             return try JSONLinesFile(path: path, appending: appending)
         }
         // A frame is large enough for a write of its own, and safe from the failure of the next one.
@@ -110,6 +112,7 @@ final class ItemFile: Sendable {
             try dropOldFiles(&state)
             if isFull(state) { try beginNext(&state) }
             state.isCommitted = false
+            if options.isArray { return try put(Self.elements(lines, opening: isEmpty(state)), &state) }
             guard options.columns != nil else { return try put(lines, &state) }
             try beginTable(&state)
             try putRows(&state) { table throws(CSVTable.Fault) in try table.rows(lines) }
@@ -184,6 +187,7 @@ final class ItemFile: Sendable {
         do throws(SinkError) {
             try putRows(&state) { table throws(CSVTable.Fault) in try table.decide() }
             if state.file.length == 0 { try beginTable(&state) }
+            if options.isArray { try put(Array((isEmpty(state) ? "[]\n" : "\n]\n").utf8), &state) }
             // No bytes are no gzip file, though no items are an output like any other.
             if options.compression != .none, !state.content.isEmpty || state.file.length == 0 {
                 try pack(&state)
@@ -209,6 +213,18 @@ final class ItemFile: Sendable {
     }
 
     // MARK: Content
+
+    private func isEmpty(_ state: borrowing State) -> Bool { state.file.length == 0 && state.content.isEmpty }
+
+    /// JSON Lines as elements of an array, one per line.
+    private static func elements(_ lines: [UInt8], opening: Bool) -> [UInt8] {
+        var bytes: [UInt8] = []
+        for line in lines.split(separator: UInt8(ascii: "\n")) {
+            bytes += (opening && bytes.isEmpty ? "[\n" : ",\n").utf8
+            bytes += line
+        }
+        return bytes
+    }
 
     private func put(_ bytes: [UInt8], _ state: inout State) throws(SinkError) {
         guard options.compression != .none else { return try state.file.write(bytes) }

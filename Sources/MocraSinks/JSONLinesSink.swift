@@ -22,13 +22,24 @@ public final class JSONLinesSink: Sink {
     ///     `items-00001.jsonl`, `items-00002.jsonl` and so on for `items.jsonl`. Nil for one file.
     ///
     /// Errors: `SinkError.cannotOpen`.
-    public init(
+    public convenience init(
         path: String, appending: Bool = false, capacity: Int = 1_024, compression: OutputCompression? = nil,
         rotateBytes: Int? = nil
     ) throws(SinkError) {
+        try self.init(
+            path: path, appending: appending, capacity: capacity, compression: compression,
+            rotateBytes: rotateBytes, isArray: false)
+    }
+
+    /// - Parameter isArray: Whether each file is one JSON array instead.
+    package init(
+        path: String, appending: Bool, capacity: Int, compression: OutputCompression? = nil,
+        rotateBytes: Int?, isArray: Bool
+    ) throws(SinkError) {
         self.path = path
         let options = ItemFile.Options(
-            compression: compression ?? OutputCompression(path: path), rotateBytes: rotateBytes)
+            compression: compression ?? OutputCompression(path: path), rotateBytes: rotateBytes,
+            isArray: isArray)
         writer = ItemWriter(
             try ItemFile(path: path, appending: appending, options), capacity: capacity)
     }

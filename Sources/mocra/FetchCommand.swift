@@ -21,6 +21,8 @@ struct FetchCommand: AsyncParsableCommand {
         case headers, body, links, timing
     }
 
+    private static let bufferedBytesMax: Int = 10 << 20
+
     @Argument(help: ArgumentHelp("URL to fetch.", valueName: "url"))
     var url: String
     @Option(
@@ -87,15 +89,23 @@ struct FetchCommand: AsyncParsableCommand {
         configuration.http2 = !http1
         configuration.allowsLegacyTLSServers = true
         configuration.usesSearchDomains = true
-        let output: [UInt8]
-        do throws(FetchError) {
+        // The body is streamed unless another view needs all of it.
+        let isStreamed = show.isEmpty || show == [.body] || show == [.headers, .body]
+        configuration.maxResponseSizeBytes = isStreamed ? 1 << 40 : Self.bufferedBytesMax
+        // A download takes as long as it makes progress. The other timeouts still apply.
+        if isStreamed { configuration.timeoutMs = 86_400_000 }
+        do {
             let fetcher = try Fetcher(configuration)
-            output = try await fetch(request, with: fetcher)
+            do {
+                try await isStreamed ? stream(request, with: fetcher) : fetch(request, with: fetcher)
+            } catch {
+                await fetcher.shutdown()
+                throw error
+            }
             await fetcher.shutdown()
-        } catch {
+        } catch let error as FetchError {
             throw Ending(error.isWrongUse ? Ending.wrongUse : Ending.failed, Self.message(request.url, error))
         }
-        try StandardOutput.write(output)
     }
 
     private static func message(_ url: WebURL, _ error: FetchError) -> String {
@@ -104,26 +114,41 @@ struct FetchCommand: AsyncParsableCommand {
             ? error.message : "\(url.href): \(error.kind.rawValue): \(error.message)\(hint)"
     }
 
-    private func fetch(_ request: FetchRequest, with fetcher: Fetcher) async throws(FetchError) -> [UInt8] {
-        let response: FetchResponse
-        do {
-            response = try await fetcher.fetch(request)
-        } catch {
-            await fetcher.shutdown()
-            throw error
+    private func stream(_ request: FetchRequest, with fetcher: Fetcher) async throws {
+        var response = try await fetcher.stream(request)
+        try checkProtocol(isHTTP2: response.isHTTP2)
+        if show.first == .headers {
+            try StandardOutput.write(Array(Self.head(response.status, response.headers).utf8))
         }
-        guard response.isHTTP2 || !http2 else {
+        var bytes = 0
+        while let piece = try await response.next() {
+            bytes += piece.count
+            try StandardOutput.write(piece.copy())
+        }
+        if response.isTruncated() { throw Self.truncation(after: bytes, isAtLimit: false) }
+    }
+
+    private func checkProtocol(isHTTP2: Bool) throws(FetchError) {
+        guard isHTTP2 || !http2 else {
             throw FetchError(
                 kind: .protocol, code: "HTTP2_PROTOCOL",
                 message: "the response used HTTP/1.1, but --http2 requires HTTP/2", isRetryable: false)
         }
-        if response.isTruncated {
-            Terminal.printError(
-                "mocra: the body may be truncated after \(response.bodyBytes) bytes: it reached the size"
-                    + " limit, or the server did not mark its end")
-        }
+    }
+
+    private static func truncation(after bytes: Int, isAtLimit: Bool) -> Ending {
+        let reason =
+            isAtLimit
+            ? "it reached the size limit; without --show there is none"
+            : "the server did not mark its end, or it is compressed implausibly well"
+        return Ending(Ending.failed, "the body may be truncated after \(bytes) bytes: \(reason)")
+    }
+
+    private func fetch(_ request: FetchRequest, with fetcher: Fetcher) async throws {
+        let response = try await fetcher.fetch(request)
+        try checkProtocol(isHTTP2: response.isHTTP2)
         var output: [UInt8] = []
-        for view in show.isEmpty ? [.body] : show {
+        for view in show {
             switch view {
             case .headers: output += Self.headers(response).utf8
             case .body: output += response.bodyCopy()
@@ -131,7 +156,11 @@ struct FetchCommand: AsyncParsableCommand {
             case .timing: output += Self.timing(response).utf8
             }
         }
-        return output
+        try StandardOutput.write(output)
+        if response.isTruncated, show.contains(.body) || show.contains(.links) {
+            throw Self.truncation(
+                after: response.bodyBytes, isAtLimit: response.bodyBytes >= Self.bufferedBytesMax)
+        }
     }
 
     private func proxyRules() throws -> FetchProxyRules? {
@@ -171,9 +200,13 @@ struct FetchCommand: AsyncParsableCommand {
     // MARK: Views
 
     private static func headers(_ response: borrowing FetchResponse) -> String {
-        var text = "\(response.status)\n"
-        response.forEachHeader { name, value in text += "\(name): \(value)\n" }
-        return text
+        var fields: [HeaderField] = []
+        response.forEachHeader { name, value in fields.append(HeaderField(name, value)) }
+        return head(response.status, fields)
+    }
+
+    private static func head(_ status: Int, _ fields: [HeaderField]) -> String {
+        "\(status)\n" + fields.map { "\($0.name): \($0.value)\n" }.joined()
     }
 
     private static func links(_ response: borrowing FetchResponse, _ url: WebURL) -> String {

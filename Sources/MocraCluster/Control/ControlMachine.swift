@@ -252,6 +252,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         // A sharded run's hosts have their owners already.
         run.affinity = run.isSharded == true ? [] : keys.sorted()
         run.seedDomains = nil
+        run.commandVersion = raisedVersion
         return run
     }
 

@@ -32,6 +32,9 @@ package struct ControlRun: Codable, Sendable, Equatable {
 
     /// True if it is spread over the shards. Its owner then only coordinates it.
     package var isSharded: Bool?
+    /// The cluster's command version when the run was submitted, which fixes its request identities. Nil for
+    /// the initial version.
+    package var commandVersion: UInt8?
     package var phase = Phase.queued
     package var owner: MemberID?
     /// Identifies the latest grant. Reports with another epoch are ignored.

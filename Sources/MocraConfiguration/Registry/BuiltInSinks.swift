@@ -15,7 +15,8 @@ extension SinkType {
                 throw RegistryError("WARC files support only gzip: use .warc.gz")
             }
             return FileSinkFactory(
-                kind: kind, path: destination.text, isTemplate: false, rotateBytes: destination.rotateBytes)
+                kind: kind, path: destination.text, isTemplate: false, rotateBytes: destination.rotateBytes,
+                isArray: destination.sendsArray && destination.namesJSONFile)
         }
     }
 
@@ -90,6 +91,7 @@ struct FileSinkFactory: SinkFactory {
     /// Whether the path has placeholders, and its directories are created as needed.
     var isTemplate: Bool
     var rotateBytes: Int?
+    var isArray = false
 
     func makeSink(for context: SinkContext) throws -> any Sink {
         var path = path
@@ -104,7 +106,8 @@ struct FileSinkFactory: SinkFactory {
         if kind == .warc { return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes) }
         guard kind == .csv else {
             return try JSONLinesSink(
-                path: path, appending: appending, capacity: capacity, rotateBytes: rotateBytes)
+                path: path, appending: appending, capacity: capacity, rotateBytes: rotateBytes,
+                isArray: isArray)
         }
         return try CSVSink(
             path: path, columns: context.columns, appending: appending, capacity: capacity,

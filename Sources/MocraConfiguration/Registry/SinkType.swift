@@ -94,3 +94,15 @@ package struct SinkDestination: Sendable {
 
     package init(_ text: String) { self.text = text }
 }
+
+extension SinkDestination {
+    /// The file's extension in lower case, without that of its compression.
+    package var fileExtension: String {
+        let name = text.lowercased().dropLast(OutputCompression(path: text).suffix.count)
+        let parts = (name.split(separator: "/").last ?? "").split(separator: ".")
+        return parts.count > 1 ? String(parts[parts.count - 1]) : ""
+    }
+
+    /// Whether `sendsArray` applies to it as a file.
+    package var namesJSONFile: Bool { text == "-" || fileExtension == "json" }
+}

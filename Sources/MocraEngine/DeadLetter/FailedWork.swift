@@ -105,7 +105,7 @@ extension DeadLetter {
         request.method = sent.method
         request.headers = sent.headers
         request.body = sent.body
-        request.meta = try Self.meta(sent.meta)
+        request.storedMeta = try Self.meta(sent.meta)
         request.priority = Int(failed.priority)
         request.timeoutMs = sent.timeoutMs == 0 ? nil : Int(sent.timeoutMs)
         request.maxRetries = sent.attemptsMax == 0 ? nil : Int(sent.attemptsMax) - 1
@@ -152,7 +152,7 @@ extension FailedWork {
         message.method = request.method
         message.headers = request.headers
         message.body = request.body
-        message.meta = Self.encoded(request.meta)
+        message.meta = Self.encoded(request.storedMeta)
         message.depth = UInt32(clamping: depth)
         message.timeoutMs = UInt32(clamping: request.timeoutMs ?? 0)
         message.attemptsMax = request.maxRetries.map { UInt32(clamping: max($0, 0)) &+ 1 } ?? 0

@@ -244,7 +244,7 @@ extension PageExpression {
     }
 
     /// Nil for expressions that are not of HTML, and for parts that are not.
-    fileprivate func selection(in part: DeclaredPart, of page: borrowing Response) -> HTMLSelection? {
+    func selection(in part: DeclaredPart, of page: borrowing Response) -> HTMLSelection? {
         switch (self, part) {
         case (.css(let selector), .page): page.document.css(selector)
         case (.css(let selector), .element(let node)): node.css(selector)

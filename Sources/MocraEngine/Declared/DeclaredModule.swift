@@ -83,7 +83,8 @@ public struct DeclaredModule: Sendable {
             if let pagination = node.pagination {
                 parts.append("up to \(pagination.max ?? DeclaredPagination.defaultMax) pages")
             }
-            let next = node.follows.map(\.to.name) + node.edges.map(\.to.name)
+            let next =
+                node.follows.map(\.to.name) + node.submissions.map(\.to.name) + node.edges.map(\.to.name)
             var seen: Set<String> = []
             let leads = next.filter { seen.insert($0).inserted }
             if !leads.isEmpty { parts.append("→ " + leads.joined(separator: ", ")) }

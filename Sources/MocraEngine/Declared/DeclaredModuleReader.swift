@@ -45,6 +45,7 @@ struct DeclaredModuleReader {
         let headers = DeclaredRequest.members("headers", &table, secrets)
         DeclaredRequest.checkHeaders(headers, table)
         let starts = starts(&table)
+        var login = login(&table)
         let listed = table.list("nodes")
         let edges = table.list("edges")
         var options = ModuleOptions()
@@ -69,17 +70,22 @@ struct DeclaredModuleReader {
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
         nodes[0].starts = starts
         nodes[0].starts?.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
-        let (seeds, stepURLs) = (starts.urls + starts.sitemaps, Self.stepURLs(nodes))
+        let (seeds, stepURLs) = (
+            starts.urls + starts.sitemaps, Self.stepURLs(nodes) + (login.map { [$0.url] } ?? [])
+        )
         let origins = seeds + stepURLs
         for index in nodes.indices {
             nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
             let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
             nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
         }
+        login?.request = DeclaredRequest(headers: headers, trustedOrigins: Set(origins.map(\.origin)))
+        // A browser sends its cookies with a form.
+        if nodes.contains(where: { !$0.submissions.isEmpty }) { options.session = options.session ?? true }
         options.scope = CrawlScope(seeds: origins, allowing: hosts)
         options.media = .text
         let parts = ModuleParts(
-            name: name, version: version, options: options, headers: [],
+            name: name, version: version, options: options, headers: [], login: login,
             workflow: DeclaredGraph.workflow(nodes),
             taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))
         do {
@@ -92,6 +98,19 @@ struct DeclaredModuleReader {
             parts, isEnabled: isEnabled, cron: cron,
             digest: "\(ContentHash(of: Array(value.content.utf8).span))",
             nodes: nodes)
+    }
+
+    private func login(_ module: inout TableReader) -> DeclaredLogin? {
+        guard let value = module.value("login"), var table = module.table("login", value) else { return nil }
+        let url = table.url("url")
+        if table.value("url") == nil { table.fault("url", "missing: name the page with the login form") }
+        let form = table.declaredForm(secrets, defaultSelector: "input[type=password i]")
+        if form.values.contains(where: { !$0.value.inputs.isEmpty }) {
+            table.fault("values", "a login has no {{input.…}}")
+        }
+        let expired = table.cssSelector("expired").flatMap { try? PageExpression("css", $0) }
+        table.finish()
+        return url.map { DeclaredLogin(url: $0, form: form, expired: expired) }
     }
 
     /// Ways on which every item, or every page, would fail.
@@ -109,6 +128,15 @@ struct DeclaredModuleReader {
                         "edges",
                         "\(node.key) → \(nodes[to].key) forms a cycle: limit it with loop ="
                             + " { max = 3 } in \(nodes[to].key)")
+                }
+            }
+            for to in node.submissions.compactMap({ places[$0.to] }) {
+                let way = "\(node.key) → \(nodes[to].key)"
+                if to == from || graph.passage(from: from, to: to) == .back {
+                    table.fault("nodes", "\(way): submit forms a cycle; use paginate for a \"next\" button")
+                }
+                if nodes[to].wait != nil || nodes[to].join != nil {
+                    table.fault("nodes", "\(way): submit cannot lead to a step with wait or merge")
                 }
             }
             for to in node.follows.compactMap({ places[$0.to] }) {

@@ -14,6 +14,7 @@ struct DeclaredNode: Sendable {
     var fields: [DeclaredField] = []
     var follows: [DeclaredFollow] = []
     var pagination: DeclaredPagination?
+    var submissions: [DeclaredSubmission] = []
     var edges: [DeclaredEdge] = []
     /// Whether its items go to the sinks.
     var emits = true
@@ -25,9 +26,12 @@ struct DeclaredNode: Sendable {
     var wait: DeclaredWait?
     /// Whether pages need the item that they were asked for.
     var keepsInput = false
+    /// Whether what it makes of a page depends on that item. If not, items with equal requests share one.
+    var readsInput = false
 
     /// The key in a request's `meta` for the input.
     private static let inputKey = "declared_input"
+    private static let charsetKey = "declared_charset"
 
     // MARK: Requests
 
@@ -35,8 +39,26 @@ struct DeclaredNode: Sendable {
         to url: WebURL? = nil, _ input: DeclaredInput, page: String? = nil,
         as declared: DeclaredRequest? = nil
     ) throws -> Request {
-        var request = try (declared ?? request).request(to: url, input, page: page)
+        addressed(try (declared ?? request).request(to: url, input, page: page), input)
+    }
+
+    /// The request that submits a form to this step.
+    func request(submitting submission: Request, _ input: DeclaredInput, page: String) throws -> Request {
+        addressed(try request.request(submitting: submission, input, page: page), input)
+    }
+
+    /// The request for an item that came along an edge.
+    private func request(for input: DeclaredInput) throws -> Request {
+        var request = try request(input, page: input.page)
+        let hasOwnHeaders = self.request.headers.contains { !$0.value.inputs.isEmpty }
+        if !readsInput, !hasOwnHeaders, !request.isPlain { request.work = RequestWork() }
+        return request
+    }
+
+    private func addressed(_ request: Request, _ input: DeclaredInput) -> Request {
+        var request = request
         request.node = key
+        if pagination != nil, let charset = input.charset { request.meta[Self.charsetKey] = charset }
         if keepsInput, !input.fields.isEmpty {
             var writer = JSONWriter()
             writer.beginObject()
@@ -59,11 +81,12 @@ struct DeclaredNode: Sendable {
 
     /// What a request was made for; nothing where it does not matter.
     private func input(of page: borrowing Response) throws -> DeclaredInput {
-        guard let text = page.meta[Self.inputKey] else { return DeclaredInput() }
+        var input = DeclaredInput()
+        if let charset = page.meta[Self.charsetKey] { (input.charset, input.page) = (charset, page.url.href) }
+        guard let text = page.meta[Self.inputKey] else { return input }
         let root = try JSONDocument(text).root
-        return DeclaredInput(
-            fields: Dictionary(
-                zip(root.names, root.elements.map(DeclaredValue.init)), uniquingKeysWith: { $1 }))
+        input.fields = Dictionary(zip(root.names, root.elements.map(DeclaredValue.init))) { $1 }
+        return input
     }
 
     // MARK: Pages
@@ -76,40 +99,70 @@ struct DeclaredNode: Sendable {
         var budget = DeclaredBudget(page)
         let parts = each.map { $0.parts(of: page) } ?? [.page]
         let items = try items(parts, of: page, &output, &budget, context)
-        for follow in follows {
+        var matches: [(selector: String, isMatched: Bool)] = each == nil ? [] : [("each", !parts.isEmpty)]
+        defer { context.saw(matches, on: page.url) }
+        for (index, follow) in follows.enumerated() {
             guard let node = nodes[follow.to] else { continue }
-            for url in follow.urls(of: page) {
+            let urls = follow.urls(of: page)
+            matches.append(("follow[\(index)]", !urls.isEmpty))
+            for url in urls {
                 output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href))
             }
         }
+        var repeatedItems = 0
         if let pagination {
-            let input = try input(of: page)
-            let step = try pagination.step(
-                after: page, entries: entries(parts, items, of: page),
-                hasItems: fields.isEmpty ? !output.requests.isEmpty : !items.isEmpty, request, input)
+            var entries = entries(parts, items, of: page)
+            entries.hasItems = fields.isEmpty ? !output.requests.isEmpty : !items.isEmpty
+            let step = try pagination.step(after: page, entries: entries, self, try input(of: page))
             if var warning = step.warning {
                 (warning.subject, warning.example) = ("\(context.module)/\(key.name)", page.url.href)
                 output.warn(warning)
             }
-            if let next = step.next {
-                var request = try request(to: next.url, input, page: page.url.href, as: next.request)
-                // A list's pages lie beside one another.
-                request.isStep = false
-                request.meta.merge(step.history.meta) { $1 }
-                output.follow(request)
-            }
-            if step.isRepeat { return output }
+            if let isMatched = step.isMatched { matches.append(("paginate", isMatched)) }
+            output.follow(contentsOf: step.requests)
+            repeatedItems = step.repeatedItems
         }
-        for item in items {
+        let charset = !edges.isEmpty && page.isHTML ? page.document.queryEncoding : .utf8
+        for (ordinal, item) in items.enumerated().dropFirst(repeatedItems) {
             if emits, !fields.isEmpty { output.emit(item) }
-            try dispatch(item.input(page.url), nodes, &output, &budget)
+            guard !edges.isEmpty || !submissions.isEmpty else { continue }
+            var input = item.input(page.url)
+            if charset != .utf8 { input.charset = charset.name }
+            try dispatch(input, nodes, &output, &budget)
+            try submit(input, ordinal: ordinal, on: page, nodes, &output, &budget)
         }
         return output
     }
 
+    /// Submits the step's forms for one item. Each submission is that item's own work.
+    private func submit(
+        _ item: DeclaredInput, ordinal: Int, on page: borrowing Response, _ nodes: DeclaredNodes,
+        _ output: inout NodeOutput, _ budget: inout DeclaredBudget
+    ) throws {
+        for submission in submissions {
+            guard let node = nodes[submission.to] else { continue }
+            var input = item
+            input.fields.merge(try self.input(of: page).fields) { own, _ in own }
+            let values = submission.over.map { (input.fields[$0] ?? .null).elements }
+            for value in values ?? [.null] {
+                if let name = submission.over { input.fields[name] = value }
+                let form = try submission.form.request(
+                    on: page, input, trustedOrigins: request.trustedOrigins)
+                var request = try node.request(submitting: form, input, page: page.url.href)
+                try budget.spend(request.body.count)
+                if node.readsInput {
+                    let place = "\(page.url.href) \(page.request.work?.salt ?? 0) \(ordinal) \(value.text)"
+                    let salt = PaginationHistory.hash(Array(place.utf8) + page.request.body)
+                    request.work = RequestWork(salt: salt, (form.work?.traits ?? []).union(.proposed))
+                }
+                output.follow(request)
+            }
+        }
+    }
+
     /// Hashes of what a page lists, by which pagination recognises a repeated page.
     private func entries(_ parts: [DeclaredPart], _ items: [DeclaredItem], of page: borrowing Response)
-        -> (all: [UInt64], items: [UInt64])
+        -> DeclaredPagination.Entries
     {
         var bytesLeft = 8 * page.bodyBytes
         var hashes: [UInt64] = []
@@ -119,6 +172,7 @@ struct DeclaredNode: Sendable {
             bytesLeft -= cost
             if !content.isEmpty { hashes.append(PaginationHistory.hash(content)) }
         }
+        let rows = hashes
         if each == nil || fields.isEmpty {
             for follow in follows { hashes += follow.expression.urls(of: page).map(\.fingerprint.low) }
         }
@@ -134,8 +188,11 @@ struct DeclaredNode: Sendable {
             writer.endArray()
             hashes.append(PaginationHistory.hash(writer.bytes))
         }
-        guard isList else { return ([PaginationHistory.hash(Array(page.text().utf8))], []) }
-        return (hashes, each == nil || fields.isEmpty ? [] : Array(hashes.suffix(items.count)))
+        guard isList else {
+            return .init(all: [PaginationHistory.hash(Array(page.text().utf8))], isList: false)
+        }
+        let own = each == nil || fields.isEmpty ? [] : Array(hashes.suffix(items.count))
+        return .init(all: hashes, items: own, rows: rows.count == own.count ? zip(rows, own).map(^) : own)
     }
 
     /// The items of a page. Elements without a required field are left out; where all are, so that the page
@@ -151,8 +208,9 @@ struct DeclaredNode: Sendable {
         var missing: [String: Int] = [:]
         var left = 0
         var first: MissingRequiredFields?
+        var matched = [Bool](repeating: false, count: fields.count)
         for part in parts {
-            switch try item(part, of: page, input, &problems) {
+            switch try item(part, of: page, input, &problems, matched: &matched) {
             case .success(let item):
                 try budget.spend(item.bytes)
                 if !item.isEmpty { items.append(item) }
@@ -162,6 +220,9 @@ struct DeclaredNode: Sendable {
                 for name in error.names { missing[name, default: 0] += 1 }
             }
         }
+        // A missing required field has a report of its own.
+        let optional = zip(fields, matched).filter { !parts.isEmpty && !$0.0.isRequired }
+        context.saw(optional.map { ("field \($0.name)", $1) }, on: page.url)
         let required = fields.filter(\.isRequired).map(\.name)
         if let watch = context.fieldWatch, !required.isEmpty {
             // A page on which `each` finds nothing counts as an item that lacks everything.
@@ -184,14 +245,16 @@ struct DeclaredNode: Sendable {
 
     private func item(
         _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems
+        _ problems: inout FieldProblems, matched: inout [Bool]
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // One that asks the page for nothing is there whatever the page says.
         var item = DeclaredItem()
         item.isEmpty = fields.contains { if case .expression = $0.source { true } else { false } }
         var missing: [String] = []
-        for field in fields {
+        for (index, field) in fields.enumerated() {
             let found = try field.value(in: part, of: page, input, &problems)
+            if found != nil { matched[index] = true }
+            if case .template = field.source { matched[index] = true }
             let value = found ?? field.fallback
             if value == nil, field.isRequired { missing.append(field.name) }
             if found != nil, case .expression = field.source { item.isEmpty = false }
@@ -343,8 +406,8 @@ extension DeclaredNode {
             },
             generate: { input, _ in
                 switch input {
-                case let input as DeclaredInput: [try self.request(input, page: input.page)]
-                case let input as Joined<DeclaredInput>: [try self.request(Self.merged(input), page: nil)]
+                case let input as DeclaredInput: [try self.request(for: input)]
+                case let input as Joined<DeclaredInput>: [try self.request(for: Self.merged(input))]
                 default: throw Self.wrongInput(input)
                 }
             }, parse: parse)

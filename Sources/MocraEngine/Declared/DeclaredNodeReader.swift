@@ -58,6 +58,7 @@ struct DeclaredNodeReader {
         if let value = table.value("paginate") {
             node.pagination = pagination(value, table.path(of: "paginate"), node.request)
         }
+        node.submissions = table.list("submit").compactMap { submission($0, table.path(of: "submit"), keys) }
         node.emits = table.flag("emit") ?? true
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
@@ -70,11 +71,12 @@ struct DeclaredNodeReader {
             loop.finish()
         }
         table.finish()
-        node.keepsInput =
-            node.pagination != nil && node.request.needsInput
-            || node.fields.contains { field in
+        let own = Set(node.fields.map(\.name) + ["url"])
+        node.readsInput =
+            node.fields.contains { field in
                 if case .template(let template) = field.source { !template.inputs.isEmpty } else { false }
-            }
+            } || node.submissions.contains { !own.isSuperset(of: $0.form.values.flatMap(\.value.inputs)) }
+        node.keepsInput = node.readsInput || node.pagination != nil && node.request.needsInput
         return node
     }
 
@@ -178,6 +180,9 @@ struct DeclaredNodeReader {
         }
         request.headers = DeclaredRequest.members("headers", &table, secrets)
         DeclaredRequest.checkHeaders(request.headers, table)
+        request.encoding = table.read("encoding", "an encoding, such as \"utf-8\" or \"shift_jis\"") { kind in
+            if case .text(let text) = kind { URLQueryEncoding(label: text) } else { nil }
+        }
         request.query = DeclaredRequest.members("query", &table, secrets)
         if request.url?.hasSecret ?? false || request.query.contains(where: \.value.hasSecret) {
             table.fault("url", "URLs are shown in logs and items: send a secret in headers")
@@ -247,32 +252,23 @@ struct DeclaredNodeReader {
         }
     }
 
+    private func submission(_ value: FileValue, _ path: String, _ keys: [String]) -> DeclaredSubmission? {
+        guard var table = TableReader(value, path, faults) else { return nil }
+        let form = table.declaredForm(secrets, defaultSelector: "form")
+        let to = node("to", &table, keys)
+        if table.value("to") == nil { table.fault("to", "missing: name the step that reads the response") }
+        let over = table.text("over")
+        table.finish()
+        return to.map { DeclaredSubmission(form: form, to: NodeKey($0), over: over) }
+    }
+
     private func pagination(_ value: FileValue, _ path: String, _ request: DeclaredRequest)
         -> DeclaredPagination?
     {
         guard let value = expression(value, path), var table = TableReader(value, path, faults) else {
             return nil
         }
-        let number = table.text("page")
-        let expression = table.expression(namespaces, isNeeded: number == nil)
-        let parameter = table.text("parameter")
-        let max = table.count("max", 1...1_000_000)
-        let location: DeclaredPagination.Location? = table.choice("in")
-        if location != nil, number == nil, parameter == nil {
-            table.fault("in", "requires page or parameter")
-        }
-        if location == .body, request.body?.hasParameters != true {
-            table.fault("in", "\"body\" requires request.form or request.json")
-        }
-        table.finish()
-        if let number {
-            return DeclaredPagination(way: .number(parameter: number), max: max, location: location)
-        }
-        return expression.map { expression in
-            DeclaredPagination(
-                way: parameter.map { .cursor(expression, parameter: $0) } ?? .link(expression), max: max,
-                location: location)
-        }
+        return table.pagination(of: request, namespaces)
     }
 
     private enum MergeMode: String, CaseIterable { case all, any, count, end }
@@ -387,7 +383,9 @@ enum DeclaredGraph {
         while next < reached.count {
             let from = reached[next]
             next += 1
-            for key in nodes[from].edges.map(\.to) + nodes[from].follows.map(\.to) {
+            for key in nodes[from].edges.map(\.to) + nodes[from].follows.map(\.to)
+                + nodes[from].submissions.map(\.to)
+            {
                 guard let to = places[key], !behind(to, arrows).contains(from) else { continue }
                 let arrow = WorkflowArrow(from: from, to: to)
                 if !arrows.contains(arrow) { arrows.append(arrow) }

@@ -18,8 +18,19 @@ struct DeclaredRequest: Sendable {
     var headers: [Member] = []
     var query: [Member] = []
     var body: Body?
+    /// Of `query` and `form`. Nil: that of the page that the item came from, if it is on the same host.
+    var encoding: URLQueryEncoding?
     /// Who may see secrets and credentials.
     var trustedOrigins: Set<String> = []
+
+    /// The same request without its method and body.
+    var asGet: DeclaredRequest {
+        guard body != nil || method != nil else { return self }
+        var request = self
+        (request.method, request.body) = (nil, nil)
+        request.headers.removeAll { $0.name.lowercased().hasPrefix("content-") }
+        return request
+    }
 
     /// Whether it can be made only of an item.
     var needsInput: Bool {
@@ -43,9 +54,10 @@ struct DeclaredRequest: Sendable {
     ) throws(DeclaredError) -> Request {
         var target: WebURL
         if let link { target = link } else { target = try address(input, page) }
+        let encoding = encoding ?? input.encoding(for: target)
         // What a link, or the next page of a list, says itself counts.
         for (name, value) in query where target.parameter(name) == nil {
-            target = try target.setting(name, try value.text(input, page: page))
+            target = try target.setting(name, try value.text(input, page: page), in: encoding)
         }
         var request = Request(target)
         // Most links have nothing that depends on trust, and `origin` allocates.
@@ -63,7 +75,7 @@ struct DeclaredRequest: Sendable {
             guard isTrusted || !body.hasSecret else {
                 throw DeclaredError(message: "the body has a secret, which is not sent to \(target.origin)")
             }
-            let (bytes, type) = try body.bytes(input, page)
+            let (bytes, type) = try body.bytes(input, page, encoding)
             request.body = bytes
             if body.hasSecret { request.meta[Redirects.boundBodyKey] = "yes" }
             if let type, !headers.contains(where: { $0.name.lowercased() == "content-type" }) {
@@ -98,14 +110,14 @@ extension DeclaredRequest.Body {
     }
 
     fileprivate func bytes(
-        _ input: DeclaredInput, _ page: String?
+        _ input: DeclaredInput, _ page: String?, _ encoding: URLQueryEncoding
     ) throws(DeclaredError) -> ([UInt8], type: String?) {
         switch self {
         case .text(let text): return (Array(try text.text(input, page: page).utf8), nil)
         case .form(let members):
             var fields: [(String, String)] = []
             for (name, value) in members { fields.append((name, try value.text(input, page: page))) }
-            return (Array(FormEncoding.text(fields).utf8), FormEncoding.type)
+            return (Array(FormEncoding.text(fields, in: encoding).utf8), FormEncoding.type)
         case .json(let body):
             var writer = JSONWriter()
             try body.write(to: &writer, input, page)
@@ -156,14 +168,16 @@ indirect enum DeclaredBody: Sendable {
 
 extension WebURL {
     /// The URL with a parameter of its query set to this value, in the place of the first one of that name.
-    func setting(_ name: String, _ value: String) throws(DeclaredError) -> WebURL {
-        let pair = Self.pair(name, value)
-        let begin = Self.pair(name, "")
+    func setting(
+        _ name: String, _ value: String, in encoding: URLQueryEncoding = .utf8
+    ) throws(DeclaredError) -> WebURL {
+        let escaped = DeclaredTemplate.escaped(value, in: encoding)
         var parameters = (query ?? "").split(separator: "&").map(String.init)
-        if let known = parameters.firstIndex(where: { $0.hasPrefix(begin) }) {
-            parameters[known] = pair
+        let known = queryParameters
+        if let index = known.firstIndex(where: { $0.name.formDecoded == name }) {
+            parameters[index] = "\(known[index].name)=\(escaped)"
         } else {
-            parameters.append(pair)
+            parameters.append("\(DeclaredTemplate.escaped(name))=\(escaped)")
         }
         do {
             return try withQuery(parameters.joined(separator: "&"))
@@ -171,14 +185,12 @@ extension WebURL {
             throw DeclaredError(message: "the URL with \(name.debugDescription) set: \(error)")
         }
     }
+}
 
-    /// What the first parameter of that name says; nil where there is none.
-    func parameter(_ name: String) -> Substring? {
-        let begin = Self.pair(name, "")
-        return (query ?? "").split(separator: "&").first { $0.hasPrefix(begin) }?.dropFirst(begin.count)
-    }
-
-    fileprivate static func pair(_ name: String, _ value: String) -> String {
-        "\(DeclaredTemplate.escaped(name))=\(DeclaredTemplate.escaped(value))"
+extension DeclaredInput {
+    /// The encoding in which a form on the item's page would be sent to this URL.
+    fileprivate func encoding(for url: WebURL) -> URLQueryEncoding {
+        guard let charset, let page, (try? WebURL(page))?.host == url.host else { return .utf8 }
+        return URLQueryEncoding(label: charset) ?? .utf8
     }
 }

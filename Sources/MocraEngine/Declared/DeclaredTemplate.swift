@@ -2,6 +2,7 @@
 // Must not know what becomes of the text.
 
 import FoundationEssentials
+import MocraFastPath
 
 /// A text whose gaps are filled when it is used.
 ///
@@ -116,10 +117,10 @@ struct DeclaredTemplate: Sendable {
     }
 
     /// The text as a part of a URL: all but letters, digits and `-._~` is escaped (RFC 3986 §2.3).
-    static func escaped(_ text: String) -> String {
+    static func escaped(_ text: String, in encoding: URLQueryEncoding = .utf8) -> String {
         let digits = Array("0123456789ABCDEF".utf8)
         var escaped: [UInt8] = []
-        for byte in text.utf8 {
+        for byte in encoding.bytes(of: text) {
             switch byte {
             case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
                 UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "-"), UInt8(ascii: "."),

@@ -127,4 +127,6 @@ struct DeclaredInput: Codable, Sendable, Equatable {
     var fields: [String: DeclaredValue] = [:]
     /// The page that the item is from.
     var page: String?
+    /// The encoding of that page, unless it is UTF-8.
+    var charset: String?
 }

@@ -32,6 +32,7 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var isLink = false
     /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
     var isUnscoped = false
+    var sessionUse = SessionUse.shared
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, scope: CrawlScope,

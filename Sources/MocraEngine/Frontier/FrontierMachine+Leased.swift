@@ -87,9 +87,20 @@ extension FrontierMachine {
         case .module: table[id].moduleRetries += 1
         }
         unlease(id)
+        postpone(id, until: notBefore)
+        reschedule(table[id].host)
+    }
+
+    /// Queues a request for later. No other may overtake one that continues a session.
+    mutating func postpone(_ id: RequestID, until instant: LoopInstant) {
         let entry = table[id]
-        hosts[entry.host].enqueue(record(id), origin: entry.origin, notBefore: notBefore)
-        reschedule(entry.host)
+        hosts[entry.host].enqueue(record(id), origin: entry.origin, notBefore: instant)
+        if entry.sessionUse == .continuation { hosts[entry.host].politeness.block(until: instant) }
+    }
+
+    /// Records a URL as done without counting it, unless it is known.
+    mutating func markSeen(_ identity: URLFingerprint) {
+        if seen[identity] == nil { seen[identity] = Seen.settled }
     }
 
     /// A leased request goes back to its queue as if it had not been leased.
@@ -146,6 +157,7 @@ extension FrontierMachine {
         precondition(
             table[id].isLeased && table[id].startedAt == nil, "a request was put back while it is fetched")
         table[id].isLeased = false
+        releaseSession(id)
         workingSet.released(table[id].host)
         ledger.leased -= 1
         ledger.queued += 1
@@ -155,7 +167,15 @@ extension FrontierMachine {
         precondition(
             table[id].isLeased && table[id].startedAt == nil, "a request was settled while it is fetched")
         ledger.leased -= 1
+        releaseSession(id)
         return settle(id)
+    }
+
+    private mutating func releaseSession(_ id: RequestID) {
+        guard table[id].holdsSession else { return }
+        let host = table[id].host
+        (table[id].holdsSession, hosts[host].session.isTaken) = (false, false)
+        reschedule(host)
     }
 
     /// Takes a request out, leaving its mark in the seen-set.

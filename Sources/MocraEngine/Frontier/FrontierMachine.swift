@@ -263,7 +263,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             if hosts[host].isDropped { workingSet.expedite(host) }
         }
         if let notBefore {
-            hosts[host].enqueue(record(id), origin: origin, notBefore: notBefore)
+            postpone(id, until: notBefore)
         } else {
             hosts[host].enqueue(record(id), origin: origin)
         }
@@ -324,6 +324,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 }
                 table[id].starts += 1
                 table[id].startedAt = now
+                if hosts[host].session.isExclusive(table[id].sessionUse) {
+                    (table[id].holdsSession, hosts[host].session.isTaken) = (true, true)
+                }
                 lease(id)
                 return .fetch(id)
             case .skip(let id, let reason):
@@ -359,7 +362,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             lease(id)
             return .setAside(id)
         }
-        hosts[host].enqueue(record(id), origin: table[id].origin, notBefore: until)
+        postpone(id, until: until)
         if seenElsewhere { sentAway.append(table[id].payload) }
         return .wait(until: until)
     }

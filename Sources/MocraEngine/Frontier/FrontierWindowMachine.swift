@@ -137,6 +137,14 @@ struct FrontierWindowMachine: Sendable {
         return isTaken
     }
 
+    /// As `found`, for a URL that must be its host's next fetch. A full window takes it too.
+    mutating func foundUrgent(_ key: FrontierKey) -> Bool {
+        guard windows[key.host]?.count ?? 0 > 0 else { return found(key) }
+        guard held.insert(key.sequence).inserted else { return false }
+        windows[key.host]?.count += 1
+        return true
+    }
+
     /// The window of a host that had none; nil if the host has to wait.
     private mutating func newWindow(for key: FrontierKey) -> Window? {
         if !hasWaitingHosts, canWarmHost {

@@ -35,6 +35,7 @@ struct HostMachine: Sendable {
     var isDropped = false
     /// Its stored state has not arrived yet, so nothing may be fetched.
     var isLoading = false
+    var session = SessionTurn()
 
     init(
         name: String, politeness: HostPoliteness, budget: HostBudget, guardsTraps: Bool = false
@@ -138,7 +139,9 @@ struct HostMachine: Sendable {
             _ = origins[origin].queue.removeFirst()
             return .skip(id, .trap)
         }
-        guard politeness.allowsStart(at: now) else { return nil }
+        guard politeness.allowsStart(at: now),
+            session.allowsStart(entry.sessionUse, active: politeness.active)
+        else { return nil }
         _ = origins[origin].queue.removeFirst()
         politeness.started(at: now)
         if entry.starts == 0 { budget.began(at: now) }
@@ -220,9 +223,14 @@ struct HostMachine: Sendable {
         }
         let best = bestOrigin(table)
         if let best, endsWithoutFetch(best) { return LoopInstant(nanoseconds: 0) }
-        guard !politeness.isFull else { return nil }
+        guard !politeness.isFull, !session.isTaken else { return nil }
         var workAt: LoopInstant?
-        if best != nil {
+        if let best {
+            if politeness.active > 0, let first = origins[best].queue.first,
+                session.isExclusive(table[first.id].sessionUse)
+            {
+                return nil
+            }
             workAt = LoopInstant(nanoseconds: 0)
         } else {
             while let first = delayed.first, !table.contains(first.record.id) { _ = delayed.removeFirst() }

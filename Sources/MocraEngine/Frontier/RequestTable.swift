@@ -35,6 +35,9 @@ struct RequestEntry<Payload: Sendable>: Sendable {
     var startedAt: LoopInstant?
     /// Whether the running fetch's request has left.
     var hasLeft = false
+    let sessionUse: SessionUse
+    /// Whether it has taken its host's `SessionTurn`.
+    var holdsSession = false
 
     /// Whether the trap guard wants to know what the page says.
     var isTextWanted = false
@@ -46,6 +49,7 @@ struct RequestEntry<Payload: Sendable>: Sendable {
         identity = candidate.identity
         depth = candidate.depth
         priority = candidate.priority
+        sessionUse = candidate.sessionUse
         self.host = host
         self.origin = origin
         starts = tries.starts

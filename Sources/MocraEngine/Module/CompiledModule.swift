@@ -124,6 +124,8 @@ package struct CompiledModule: Sendable {
     let hasFollowers: Bool
     /// Keeps its URLs apart from those of other modules: made of the name alone, so that stores keep it.
     let namespace: UInt64
+    /// By step, so that each fetches a URL once. The first step, and all of a site crawl, use `namespace`.
+    let stepNamespaces: [UInt64]
     /// Nil where nothing stands between the module and the crawl.
     private(set) var middleware: MiddlewareChain?
     /// A hash of the module's name and the step's key, by step.
@@ -171,6 +173,9 @@ package struct CompiledModule: Sendable {
         let options = module.options
         name = module.name
         namespace = Self.namespace(of: module.name)
+        stepNamespaces = nodes.enumerated().map { index, node in
+            Self.namespace(of: module.name, step: index == 0 || options.listsPages ? nil : node.key.name)
+        }
         version = module.version
         scope = options.scope ?? .any
         if let timeout = options.timeout {
@@ -301,7 +306,9 @@ package struct CompiledModule: Sendable {
         return (page.request.dontFilter ? page.lineage : .root).applied(to: identity)
     }
 
-    static func namespace(of name: String) -> UInt64 { URLFingerprint(Array(name.utf8).span).high }
+    static func namespace(of name: String, step: String? = nil) -> UInt64 {
+        URLFingerprint(Array((step.map { "\(name)/\($0)" } ?? name).utf8).span).high
+    }
 
     /// The position of a node; nil when the module has none of that key.
     func nodeIndex(_ key: NodeKey) -> Int? { nodeIndices[key] }

@@ -37,6 +37,8 @@ public struct ParseContext: Sendable {
     let moduleCache: ModuleCache
     /// Counts missing fields; nil for a page that was counted, and outside of a run.
     var fieldWatch: FieldWatch?
+    /// Nil outside of a run.
+    var selectorWatch: SelectorWatch?
     /// False only in a step whose `StepRules` reach beyond the scope.
     var isInScope = true
     /// Whether the step's requests will be fetched, which they are not in a replay or a test of one page.
@@ -44,4 +46,9 @@ public struct ParseContext: Sendable {
 
     /// State shared with other runs, and in a cluster with other nodes.
     public var cache: SharedCache { moduleCache.shared }
+
+    /// Records which of the step's selectors matched on a page.
+    func saw(_ results: [(selector: String, isMatched: Bool)], on url: WebURL) {
+        selectorWatch?.saw(results, on: url, module: module, step: node.name)
+    }
 }

@@ -67,6 +67,13 @@ public struct NodeOutput: Sendable {
         return output
     }
 
+    /// With these in place of `listedRequests`.
+    func replacing(requests: [Request], keepsLinks: Bool) -> NodeOutput {
+        var output = self
+        (output.listedRequests, output.links) = (requests, keepsLinks ? links : nil)
+        return output
+    }
+
     // MARK: Building
 
     /// Adds an item that writes itself.

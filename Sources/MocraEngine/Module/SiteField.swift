@@ -97,6 +97,15 @@ enum SiteFieldValue: Sendable {
     case all(String, [String])
     case json(String, Written)
 
+    var isFound: Bool {
+        switch self {
+        case .first(_, let text): text != nil
+        case .all(_, let texts): !texts.isEmpty
+        case .json(_, .one): true
+        case .json(_, .array(let values)): !values.isEmpty
+        }
+    }
+
     func write(to writer: inout JSONWriter) {
         switch self {
         case .first(let name, let text): writer.field(name, text)

@@ -130,6 +130,9 @@ struct SitePage: Node {
             output.skip(for: .dropped)
         } else {
             let (fields, fault) = found(in: response)
+            context.saw(
+                zip(self.fields, fields).map { ("--select \($0.name)", $1.isFound) }, on: response.url)
+            if let fault { output.warn(.selectorFailed(response.url, reason: fault.message)) }
             output.emit(
                 SiteItem(
                     response, title: page.title, links: scan.links.count,

@@ -75,6 +75,7 @@ extension FrontierRow {
     private var hasDetails: Bool {
         request.method != "GET" || !request.headers.isEmpty || !request.body.isEmpty || !request.meta.isEmpty
             || request.priority != 0 || request.timeoutMs != nil || request.maxRetries != nil
+            || request.work != nil
     }
 
     func write(to writer: inout RowWriter) {
@@ -133,8 +134,9 @@ extension FrontierRow {
             writer.text(field.value)
         }
         writer.blob(request.body)
-        writer.number(request.meta.count)
-        for (name, value) in request.meta.sorted(by: { $0.key < $1.key }) {
+        let meta = request.storedMeta
+        writer.number(meta.count)
+        for (name, value) in meta.sorted(by: { $0.key < $1.key }) {
             writer.text(name)
             writer.text(value)
         }
@@ -226,10 +228,12 @@ extension FrontierRow {
             request.headers.append(HeaderField(name, value))
         }
         request.body = try reader.blob()
+        var meta: [String: String] = [:]
         for _ in 0..<(try parts(&reader)) {
             let name = try reader.text()
-            request.meta[name] = try reader.text()
+            meta[name] = try reader.text()
         }
+        request.storedMeta = meta
         request.priority = Int(try reader.signed())
         let timeout = try reader.count()
         request.timeoutMs = timeout > 0 ? timeout - 1 : nil

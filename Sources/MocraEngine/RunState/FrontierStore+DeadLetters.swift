@@ -16,10 +16,11 @@ extension FrontierStore {
         let pending = candidate.payload
         guard let names = modules.names(modules.number(module: pending.moduleIndex, node: pending.nodeIndex))
         else { preconditionFailure("a request of an unnamed step") }
-        var work = FailedWork(pending.request, module: names.module, node: names.node, run: run)
+        let restart = pending.request.restart
+        var work = FailedWork(restart ?? pending.request, module: names.module, node: names.node, run: run)
         work.depth = candidate.depth
         work.parent = pending.parent
-        work.redirectChain = pending.redirectChain
+        work.redirectChain = restart == nil ? pending.redirectChain : []
         work.trace = trace
         let reason =
             kind == .poison
@@ -226,9 +227,8 @@ extension FrontierStore {
     private func requeue(
         _ input: FailedInput, node: Int, _ lineage: Lineage, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
-        let namespace = CompiledModule.namespace(of: input.module)
         let parent = try input.parent.flatMap { parent throws(StoreError) in
-            try seenRow(Request(parent).identity(namespace: namespace), of: Request(parent))
+            try seenRows(of: parent, module: input.module).first?.row
         }
         var task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
         task.lineage = lineage
@@ -243,7 +243,7 @@ extension FrontierStore {
         try absent.requirePresent(hostKey: layout.hostKey(of: work.request.url), in: store.path)
         let identity =
             work.request.dontFilter
-            ? nil : work.request.identity(namespace: CompiledModule.namespace(of: work.module))
+            ? nil : try identity(of: work.request, module: work.module, step: work.node)
         let known = try identity.flatMap { identity throws(StoreError) in
             try seenRow(identity, of: work.request)
         }

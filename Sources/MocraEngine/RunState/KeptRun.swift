@@ -99,9 +99,18 @@ package final class KeptRun: Sendable {
         try opening.absent.requirePresent(hostKey: opening.layout.hostKey(of: url), in: store.path)
         var histories: [URLHistory] = []
         for module in opening.modules.moduleNames {
-            let identity = Request(url).identity(namespace: CompiledModule.namespace(of: module))
-            guard let row = try frontier.seenRow(identity, of: Request(url)) else { continue }
-            histories.append(try history(url, module, row))
+            var rows = try frontier.seenRows(of: url, module: module)
+            // A site crawl makes only plain requests.
+            if rows.isEmpty, module != SiteModule.name,
+                let row = try frontier.latestRow(of: url, module: module)
+            {
+                rows = [(nil, row)]
+            }
+            for (step, row) in rows {
+                var history = try history(url, module, row)
+                history.step = step
+                histories.append(history)
+            }
         }
         return histories
     }

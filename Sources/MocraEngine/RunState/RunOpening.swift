@@ -11,6 +11,10 @@ package struct RunOpening {
     package let isNew: Bool
     /// Version 0.1.0 began the run. It keeps that version's scope and URL normalisation.
     let hasLegacyDefaults: Bool
+    /// Whether steps and items have request identities of their own. A run keeps the rule that it began with.
+    let separatesWork: Bool
+    /// What `RunMarks` has stored.
+    let marks: Set<String>
     package let layout: KeyLayout
     let counts: StoredCounts
     /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
@@ -35,9 +39,11 @@ package struct RunOpening {
     /// Reads what the store has, and prepares what it lacks.
     ///
     /// - Parameter names: What sinks are called from now on; nil for looking.
+    /// - Parameter separatesWork: The rule for a new run.
     /// - Errors: `corrupt` for rows that cannot be read, or whose number is not the ledger's.
     package init(
-        _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil
+        _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil,
+        separatesWork: Bool = true
     )
         throws(StoreError)
     {
@@ -51,6 +57,8 @@ package struct RunOpening {
         run = known ?? newRun
         let defaults = try store.value(.meta, Self.defaultsKey)
         hasLegacyDefaults = known != nil && defaults == nil
+        self.separatesWork = known == nil ? separatesWork : defaults == [2]
+        marks = try RunMarks.stored(in: store)
         layout = try Self.layout(of: store) ?? .sharded
         if isNew {
             batch.put(.meta, Self.layoutKey, [1])
@@ -58,7 +66,7 @@ package struct RunOpening {
             writer.sortable(run.high)
             writer.sortable(run.low)
             batch.put(.meta, Self.runKey, writer.bytes)
-            batch.put(.meta, Self.defaultsKey, [1])
+            batch.put(.meta, Self.defaultsKey, [separatesWork ? 2 : 1])
         }
         var stored =
             try Self.row(store, StoredModules.key, "modules") { bytes throws(RowError) in

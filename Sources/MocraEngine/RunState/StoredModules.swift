@@ -99,6 +99,8 @@ struct ModuleNumbers: Sendable {
         return names
     }
 
+    func steps(of module: String) -> [String] { pairs.filter { $0.module == module }.map(\.node) }
+
     /// The names behind a number; nil for one that no store gave out.
     func names(_ number: Int) -> StoredModules.Pair? { pairs.indices.contains(number) ? pairs[number] : nil }
 

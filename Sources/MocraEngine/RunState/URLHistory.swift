@@ -23,11 +23,13 @@ package struct URLHistory: Sendable {
     package var fetches: [LogRow] = []
     /// Set where the log no longer has all of them: how many rows it has lost to their age.
     package var rowsDropped: Int?
+    /// Set if the URL is known to a step other than the module's first.
+    var step: String?
 
     /// For a person: several lines, the last one without a line feed.
     package func text() -> String {
         var lines = ["\(HumanText.printable(url.href)): \(fateText)"]
-        lines.append("  module \(module), depth \(depth)")
+        lines.append("  module \(module), \(step.map { "step \($0), " } ?? "")depth \(depth)")
         for (index, page) in referrers.pages.enumerated() {
             lines.append("  \(index == 0 ? "found on" : "which was found on") \(HumanText.printable(page))")
         }
@@ -68,6 +70,7 @@ extension URLHistory: JSONRepresentable {
         writer.beginObject()
         writer.field("url", url.href)
         writer.field("module", module)
+        if let step { writer.field("step", step) }
         writer.field("depth", depth)
         switch fate {
         case .queued(let notBefore, let tries):

@@ -60,6 +60,9 @@ struct CandidateBuilder {
                 node = index
             }
             var pending = pending(request, node: node, from: source)
+            if let input = source.input {
+                rules.ownership.assign(&pending.request, toInput: input, laps: source.laps)
+            }
             if request.dontFilter {
                 pending.lineage = lineages?.next(pending.request.identity(namespace: 0), at: index) ?? .root
             }
@@ -79,7 +82,7 @@ struct CandidateBuilder {
         _ links: PageLinks, from source: RequestSource, to result: inout FoundRequests,
         _ seen: inout some SeenFilter
     ) {
-        let namespace = modules[source.module].namespace
+        let namespace = rules.ownership.namespace(module: source.module, node: source.node)
         let hasFingerprints = rules.canonicalization == .default
         let isBaseFiltered = isFiltered(links.base)
         let isBaseInScope = isInScope(links.base, module: source.module)
@@ -132,7 +135,8 @@ struct CandidateBuilder {
 
     private func identity(of pending: PendingRequest) -> URLFingerprint? {
         guard !pending.request.dontFilter else { return nil }
-        return pending.request.identity(namespace: modules[pending.moduleIndex].namespace)
+        let namespace = rules.ownership.namespace(module: pending.moduleIndex, node: pending.nodeIndex)
+        return pending.request.identity(namespace: namespace)
     }
 
     private func isInScope(_ url: WebURL, module: Int) -> Bool {
@@ -155,12 +159,15 @@ struct CandidateBuilder {
         let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
         candidate.isLink = pending.parent != nil && !isList && reach != .itemFile
         candidate.isUnscoped = reach != .scope
+        if pending.request.has(.urgent) { candidate.priority = .max }
+        candidate.sessionUse = rules.ownership.sessionUse(of: pending)
         return candidate
     }
 
     /// Whether a link or a redirect leads to a streamed seed, which may not have been admitted yet.
     private func isStreamedSeed(_ pending: PendingRequest) -> Bool {
-        guard pending.parent != nil || !pending.redirectChain.isEmpty else { return false }
+        guard pending.parent != nil || !pending.redirectChain.isEmpty, (pending.request.work?.salt ?? 0) == 0
+        else { return false }
         return modules[pending.moduleIndex].scope.seedIndex?.contains(pending.request.url) == true
     }
 

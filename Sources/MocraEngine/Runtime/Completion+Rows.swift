@@ -25,6 +25,10 @@ extension DurableRun.Completion {
             candidate.payload.request, at: place, identity: candidate.identity,
             depth: candidate.depth,
             settlement, log: log, &batch)
+        if let alias, case let plain = Request(candidate.url), try frontier.seenRow(alias, of: plain) == nil {
+            let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
+            frontier.putSeen(alias, of: plain, row, &batch)
+        }
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 {

@@ -57,7 +57,9 @@ extension CrawlLane {
 
     /// False: the page is not this worker's any more.
     private func signIn(_ id: RequestID, _ module: Int) async -> Bool {
-        guard let login = context.modules[module].login else { preconditionFailure("no login to do") }
+        guard let login = context.sessions.login(for: frontier.entry(id).payload) else {
+            preconditionFailure("no login to do")
+        }
         let isInterrupted = Atomic(false)
         let client = LoginClient(moduleCache: context.cache) { [self] request in
             do {
@@ -116,7 +118,10 @@ extension CrawlLane {
         while true {
             let response = try await send(loginRequest: pending)
             guard let target = response.redirectTarget, pending.redirectChain.count < answers.maxRedirects
-            else { return response }
+            else {
+                if let field = LoginForm.passwordField(of: response) { note(field, on: response.url) }
+                return response
+            }
             pending = reviewer.redirect(
                 pending, sent: pending.request, status: response.status, to: target, &statistics)
         }
@@ -160,12 +165,17 @@ extension CrawlLane {
     /// Checks a response against the page's login or its pooled session. No module has both.
     func checkAccess(
         _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response, login: LoginTurn?,
-        at now: LoopInstant
+        isLoggedOut: Bool, at now: LoopInstant
     ) -> LoginCheck {
         let refusals = authRetries.isEmpty ? 0 : authRetries.removeValue(forKey: id) ?? 0
-        if let login { return check(login, id, record, response, refusals: refusals, at: now) }
-        let isRetried = retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now)
-        return isRetried ? .handled : .ordinary
+        if let login {
+            return check(login, id, record, response, isLoggedOut: isLoggedOut, refusals: refusals, at: now)
+        }
+        if retriedWithOtherSession(id, record, response.request, refusals: refusals, at: now) {
+            return .handled
+        }
+        if isLoggedOut { buryLoggedOut(id, record) }
+        return isLoggedOut ? .handled : .ordinary
     }
 
     /// Makes an undecided page a dead letter instead of done.
@@ -182,10 +192,11 @@ extension CrawlLane {
     /// - Parameter refusals: How often the page has been refused before.
     private func check(
         _ login: LoginTurn, _ id: RequestID, _ record: FetchRecord, _ response: borrowing Response,
-        refusals: Int, at now: LoopInstant
+        isLoggedOut: Bool, refusals: Int, at now: LoopInstant
     ) -> LoginCheck {
-        let module = frontier.entry(id).payload.moduleIndex
-        guard context.modules[module].login?.isNeeded(after: response) == true else {
+        let pending = frontier.entry(id).payload
+        let module = pending.moduleIndex
+        guard isLoggedOut || context.sessions.login(for: pending)?.isNeeded(after: response) == true else {
             if login.isOwn { context.sessions.logins.helped(module, true) }
             return .ordinary
         }
@@ -193,10 +204,13 @@ extension CrawlLane {
         if isLastAttempt { context.sessions.logins.helped(module, false) }
         let retries = !isLastAttempt && context.sessions.logins.refused(module, number: login.number, at: now)
         if !retries, record.error != nil { return login.isOwn ? .ordinary : .undecided }
-        if retries {
+        // A new session no longer has the search that the page belongs to.
+        if retries, pending.isRepeatable {
             authRetries[id] = refusals + 1
             // The page is not at fault, so this costs none of its retries.
             retry(id, record, at: now, afterMs: 0, after: .machine)
+        } else if isLoggedOut || retries {
+            buryLoggedOut(id, record)
         } else {
             bury(id, .parse, "the response is still logged out after login", record)
         }

@@ -28,7 +28,7 @@ extension CrawlLane {
             startedAt = .now()
         }
         var login: LoginTurn?
-        if module.login != nil {
+        if context.sessions.login(for: entry.payload) != nil, !entry.payload.request.has(.login) {
             guard let turn = await signedIn(id) else {
                 module.places?.leave()
                 return
@@ -41,7 +41,7 @@ extension CrawlLane {
         if entry.starts == 1 { statistics.meter.began(module: entry.payload.moduleIndex) }
         statistics.inFlight += 1
         let download: Download
-        let pending = context.sessions.acquire(for: entry.payload)
+        let pending = requestToSend(id)
         var request = requestBuilder.request(for: pending, isPaced: frontier.isPaced(id))
         module.middleware?.send(&request, module.nodes[entry.payload.nodeIndex].key)
         // The author's code, which may end the process.
@@ -51,9 +51,8 @@ extension CrawlLane {
                 module.places?.leave()
                 if let slot { commitPath.clearMark(slot) }
             }
-            download = try await fetch(
-                request, for: pending.request, of: pending.moduleIndex, saver: bodySaver(id),
-                requested: departure(of: id))
+            download = try await fetchPage(
+                request, for: pending, saver: bodySaver(id), requested: departure(of: id))
         } catch {
             _ = releaseSession(pending.request, module: pending.moduleIndex, status: nil)
             return await ended(id, FetchFailure(error), startedAt: startedAt)
@@ -141,7 +140,9 @@ extension CrawlLane {
         record.cookies = context.sessions.takeCookies(response, module: module)
         context.telemetry.events.tell(
             .response(eventPage(id), status: record.status, bytes: record.bytes, fetchMs: record.fetchMs))
-        let access = checkAccess(id, record, response, login: login, at: now)
+        let sign = sessionSign(id, response)
+        if await endsWithoutStep(id, sign, record, response.request) { return pump() }
+        let access = checkAccess(id, record, response, login: login, isLoggedOut: sign.isLoggedOut, at: now)
         if access == .handled { return }
         let retryAfterMs = Self.retryAfterMs(response.status, response.header("retry-after"))
         if let retryAfterMs {
@@ -168,6 +169,7 @@ extension CrawlLane {
                 commitPath.countResponse(record, in: &statistics.counters)
             }
             showTrapGuard(id, response)
+            if let warning = filters.read(response) { statistics.warn(warning) }
             await process(id, response, .parse, record, redirect: nil)
         case .status(isDeadLetter: true) where policy.keepsDeadLetters:
             record.message = "the server returned status \(record.status)"
@@ -179,10 +181,11 @@ extension CrawlLane {
             }
             await process(id, response, .handleStatus, record, redirect: nil)
         case .redirect(let target):
+            guard let next = redirect(id, response, to: target, sign) else {
+                retry(id, record, at: now, afterMs: 0, after: .machine)
+                break
+            }
             commitPath.countResponse(record, in: &statistics.counters)
-            let next = reviewer.redirect(
-                frontier.entry(id).payload, sent: response.request, status: response.status, to: target,
-                &statistics)
             await process(id, response, .handleStatus, record, redirect: next)
         case .fail(let failure, let isDeadLetter):
             statistics.warn(.tooManyRedirects(response.url, limit: answers.maxRedirects))
@@ -201,6 +204,26 @@ extension CrawlLane {
             skip(id, reason)
         }
         pump()
+    }
+
+    /// Ends a page that its step must not see: a login form in place of the wanted page, or a probe.
+    private func endsWithoutStep(
+        _ id: RequestID, _ sign: SessionSign, _ record: FetchRecord, _ sent: Request
+    ) async -> Bool {
+        var again: PendingRequest?
+        switch sign {
+        case .none, .loggedOut, .probe: return false
+        case .duplicate: break
+        case .reachedLogin: again = requestBeforeLogin(id)
+        }
+        _ = releaseSession(sent, module: frontier.entry(id).payload.moduleIndex, status: nil)
+        if case .reachedLogin = sign, again == nil {
+            buryLoggedOut(id, record)
+        } else {
+            commitPath.countResponse(record, in: &statistics.counters)
+            await deliver(NodeOutput(), id, record, redirect: again)
+        }
+        return true
     }
 
     /// Pauses a host that returns 403 for everything.
@@ -242,7 +265,7 @@ extension CrawlLane {
 
     /// Whether inputs were dropped since they would come again with this page. Where it fails they are lost
     /// with it, so it is a dead letter whatever the policy says.
-    private func isAskedForInputs(_ id: RequestID) -> Bool {
+    func isAskedForInputs(_ id: RequestID) -> Bool {
         policy.keepsDeadLetters && frontier.entry(id).payload.fallsBackFor > 0
     }
 
@@ -301,7 +324,7 @@ extension CrawlLane {
     }
 
     /// Tells the operator of a failure of which the policy says so.
-    private func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
+    func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
         statistics.note(url: url.href, kind: kind?.rawValue ?? "status", message)
     }
 
@@ -343,6 +366,15 @@ extension CrawlLane {
     /// Refuses a leased page.
     func skip(_ id: RequestID, _ reason: SkipReason) {
         let entry = frontier.entry(id)
+        if reason == .robots, entry.payload.request.has(.loginProbe), LoginForm.isLoginURL(entry.url) {
+            context.sessions.loginWatch.sawForm(at: entry.url, passwordName: nil, isLogin: true)
+            return buryLoggedOut(id, FetchRecord(at: .now()))
+        }
+        if entry.payload.request.has(.nextPage), reason != .budget {
+            statistics.warn(.nextPageFailed(entry.url, reason: reason.explanation))
+        } else if entry.payload.request.has([.urgent, .uncached]), reason != .budget {
+            statistics.warn(.redirectRefused(entry.url, reason: reason.explanation))
+        }
         if entry.payload.isStart { statistics.note(seed: entry.url, skipped: reason) }
         if reason == .trap { statistics.warn(.trap(entry.url, isPersistent: policy.isResumable)) }
         if isAskedForInputs(id) {
@@ -439,76 +471,6 @@ extension CrawlLane {
         pump()
     }
 
-    /// A module threw: the page is fetched once more, and then given up.
-    private func moduleFailed(_ id: RequestID, _ error: any Error, _ record: FetchRecord) async {
-        let pending = frontier.entry(id).payload
-        statistics.countModuleError(.parse, context.modules[pending.moduleIndex], node: pending.nodeIndex)
-        if context.archive != nil, await !isArchived(id) { return }
-        let decision = decideOnModule(id, .parse, at: .now())
-        let failure = FetchFailure(kind: .parse, message: "\(error)", isRetryable: false)
-        let record = FetchRecord(failure, of: record)
-        if decision.alert, decision.step != .end(.deadLetter) {
-            alert(frontier.entry(id).url, .parse, failure.message)
-        }
-        switch decision.step {
-        case .retry(let afterMs, _):
-            retry(id, record, at: .now(), afterMs: afterMs, after: .module)
-        case .end(.item) where !isAskedForInputs(id): await end(id, failure, record)
-        case .end, .wait: bury(id, .parse, "\(error)", record)
-        }
-    }
-
-    /// What the policy says of a page with which its module failed.
-    private func decideOnModule(_ id: RequestID, _ kind: ErrorKind, at now: LoopInstant)
-        -> ErrorPolicy.Decision
-    {
-        let entry = frontier.entry(id)
-        var facts = FailureFacts(kind)
-        facts.phase = .parse
-        facts.host = String(entry.url.host)
-        facts.retriesSoFar = entry.moduleRetries
-        facts.requestLimit = entry.payload.request.maxRetries
-        return answers.errors.failed(facts, random: random.next(), at: now)
-    }
-
-    /// Goes on with what a module has not given back in its time: again later, and then no more.
-    func takeBack(_ call: ModuleCall) {
-        let timeout = HumanText.duration(ms: context.limits.moduleTimeoutMs)
-        let message =
-            "it did not return within \(timeout): limit what it waits for, or raise crawler.module_locker_ttl"
-        switch call {
-        case .input(let input, _):
-            if isClosing { return }
-            inputFailed(input, .hang, message)
-        case .login(let id): loginFailed(id, message)
-        case .failure(let id, let record, _):
-            if isClosing { return frontier.putBack(id) }
-            bury(id, .hang, message, record)
-        case .page(let id, let record, _, _):
-            if isClosing { return frontier.putBack(id) }
-            let now = LoopInstant.now()
-            let decision = decideOnModule(id, .hang, at: now)
-            guard case .retry(let afterMs, _) = decision.step else { return bury(id, .hang, message, record) }
-            if decision.alert { alert(frontier.entry(id).url, .hang, message) }
-            let failure = FetchFailure(kind: .hang, message: message, isRetryable: false)
-            retry(id, FetchRecord(failure, of: record), at: now, afterMs: afterMs, after: .module)
-        }
-    }
-
-    func bury(_ id: RequestID, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord) {
-        let pending = frontier.entry(id).payload
-        let module = context.modules[pending.moduleIndex]
-        let message = "module \"\(module.name)\", step \"\(module.nodes[pending.nodeIndex].key)\": \(reason)"
-        context.telemetry.events.tell(.failure(eventPage(id), kind, message: message))
-        statistics.count(kind)
-        checkErrorLimits(kind, module: pending.moduleIndex)
-        statistics.note(url: pending.request.url.href, kind: kind.rawValue, message)
-        var record = record
-        record.error = kind
-        record.message = message
-        commitPath.fail(id, kind, record, on: self)
-    }
-
     /// Commits a page, once the archive has its response.
     private func deliver(
         _ output: NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?
@@ -521,7 +483,7 @@ extension CrawlLane {
 
     /// Waits until the archive has the page's response. If the write fails, the page stays queued and the run
     /// ends.
-    private func isArchived(_ id: RequestID) async -> Bool {
+    func isArchived(_ id: RequestID) async -> Bool {
         for receipt in archiver?.takeReceipts(of: id) ?? [] {
             guard let failure = await receipt.wait() else { continue }
             frontier.putBack(id)
@@ -564,7 +526,7 @@ extension CrawlLane {
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
-            isInScope: isInScope(id), isCrawling: true)
+            selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true)
     }
 
     /// Retry-After counts with 429 and 503 alone.

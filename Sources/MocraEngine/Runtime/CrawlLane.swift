@@ -30,6 +30,7 @@ import MocraFastPath
     var answers: AnswerMachine
     var statistics: LaneStatistics
     var blockedHosts = BlockedHostWatch()
+    var filters = FilterWatch()
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
     var archiver: PageArchiver?

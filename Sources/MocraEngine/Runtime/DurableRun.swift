@@ -31,6 +31,8 @@ final class DurableRun: Sendable {
         var found: [(candidate: Candidate, refusal: SkipReason?)] = []
         /// URLs beside these that its lane knew.
         var known = 0
+        /// Another identity of the page, which counts as done from now on unless it is known.
+        var alias: URLFingerprint?
         var tasks: [StoredTask] = []
         var parts: [JoinPart] = []
         /// For nodes that start once.

@@ -80,7 +80,8 @@ struct FetchRouter: Sendable {
         saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
-        let cache = page?.responseCache ?? module.flatMap { modules[$0].responseCache }
+        var cache = page?.responseCache ?? module.flatMap { modules[$0].responseCache }
+        if page?.has(.uncached) == true { cache = .never }
         guard let pool = proxies(of: module), request.proxy == .asConfigured else {
             return try await lane.fetch(request, cache: cache, savingWith: saver, requested: requested)
         }

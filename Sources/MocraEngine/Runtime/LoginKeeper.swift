@@ -33,6 +33,7 @@ final class LoginKeeper: Sendable {
         /// Logins in a row that did not open the page for which they were.
         var vainCount = 0
         var headers: [HeaderField] = []
+        var adopted: (any Login)?
     }
 
     private let entries: Mutex<[Entry]>
@@ -101,6 +102,17 @@ final class LoginKeeper: Sendable {
     func helped(_ module: Int, _ hasHelped: Bool) {
         entries.withLock { $0[module].vainCount = hasHelped ? 0 : $0[module].vainCount + 1 }
     }
+
+    /// A step has signed the module in, and `login` does so again.
+    func adopt(_ login: any Login, _ module: Int) {
+        entries.withLock { entries in
+            entries[module].adopted = login
+            if case .out = entries[module].step { entries[module].step = .signedIn }
+            entries[module].number += 1
+        }
+    }
+
+    func adopted(_ module: Int) -> (any Login)? { entries.withLock { $0[module].adopted } }
 
     func headers(_ module: Int) -> [HeaderField] { entries.withLock { $0[module].headers } }
 }

@@ -7,6 +7,7 @@ import MocraFastPath
 final class OutputReviewer: Sendable {
     private let modules: [CompiledModule]
     private let review: PageReview
+    private let ownership: RequestOwnership
     private let cookies: SessionCookies?
     private let seedScope: SeedScope?
     private let storage: RunStorage
@@ -15,6 +16,7 @@ final class OutputReviewer: Sendable {
     init(_ context: RunContext) {
         modules = context.modules
         review = context.urlRules.review
+        ownership = context.urlRules.ownership
         cookies = context.sessions.cookies
         seedScope = context.urlRules.seedScope
         storage = context.storage
@@ -31,6 +33,7 @@ final class OutputReviewer: Sendable {
         }
         let usesCookies = cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
+        ownership.pass(on: response, to: &output, step: modules[module].nodes[node].key)
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {
@@ -49,8 +52,18 @@ final class OutputReviewer: Sendable {
     func warning(for page: PendingRequest, _ record: FetchRecord, isRecorded: Bool) -> CrawlWarning? {
         guard let kind = record.error else { return nil }
         if let warning = SiteSitemap.warning(for: page.request, record) { return warning }
-        guard !isRecorded, kind != .http4xx, !modules[page.moduleIndex].listsPages else { return nil }
-        return .pagesFailed(page.request.url, kind)
+        let (request, isMissing) = (page.request, record.status == 404 || record.status == 410)
+        // A counter finds the end of a list by running past it.
+        if request.has(.guessed), isMissing { return nil }
+        guard !modules[page.moduleIndex].listsPages else { return nil }
+        if request.has(.nextPage) || page.parent.map({ ListURL.isPage(request.url, ofListAt: $0) }) == true {
+            guard request.has(.nextPage) || !isMissing else { return nil }
+            let reason = record.status > 0 ? "status \(record.status)" : kind.rawValue
+            return .nextPageFailed(request.url, reason: reason)
+        }
+        // A broken link loses nothing, but a request for an item loses that item.
+        guard !isRecorded, !isMissing || request.work != nil || !request.isSafe else { return nil }
+        return .pagesFailed(request.url, kind)
     }
 
     /// The request that a redirect leads to.

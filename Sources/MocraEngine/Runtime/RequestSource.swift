@@ -10,6 +10,8 @@ struct RequestSource {
     var stayDepth = 0
     var parent: WebURL?
     var laps: UInt16 = 0
+    /// Set if the requests are made for an item that came along an edge.
+    var input: Lineage?
 
     /// Of seed URLs.
     init(module: Int, node: Int) {
@@ -25,6 +27,7 @@ struct RequestSource {
     init(_ input: StepInput) {
         (module, node, laps) = (input.moduleIndex, input.nodeIndex, UInt16(clamping: input.laps))
         (depth, stayDepth, parent) = (input.depth, input.depth, input.parent)
+        if !(input.value is NoInput) { self.input = input.lineage }
     }
 }
 

@@ -85,12 +85,14 @@ struct URLRules: Sendable {
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     let review: PageReview
+    let ownership: RequestOwnership
 }
 
 /// Where a run reports what it does.
 struct RunTelemetry: Sendable {
     let events: EventBus
     let fieldWatch: FieldWatch
+    let selectorWatch: SelectorWatch
     /// Whether pages are timed and counted for metrics.
     let isMetered: Bool
 }

@@ -68,13 +68,18 @@ package final class RunPart: Sendable {
     package let run: String
     /// The engine starts no work, because it only has to deliver its items before the run ends.
     package let onlyDelivers: Bool
+    /// False if nodes of version 0.1.0 may own other shards. All shards must compute the same identities.
+    let separatesWork: Bool
     let store: any Store
     let node: Node
     private let live: Mutex<Live?> = Mutex(nil)
 
-    package init(run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool) {
+    package init(
+        run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
+        separatesWork: Bool = true
+    ) {
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
-        self.onlyDelivers = onlyDelivers
+        (self.onlyDelivers, self.separatesWork) = (onlyDelivers, separatesWork)
     }
 
     /// Nil until the engine has resumed the part's work.

@@ -132,7 +132,7 @@ struct StepRouter {
                 return routed.held.append(HeldInput(task, approval, since: .now()))
             }
             routed.tasks.append(task)
-        } else {
+        } else if pending.isRepeatable {
             input.origin = (pending, entry.depth, .now())
         }
         routed.inputs.append(input)

@@ -105,6 +105,47 @@ extension CrawlWarning {
             remedy: "crawl again later, or make such failures dead letters with policy.overrides")
     }
 
+    static func nextPageFailed(_ url: WebURL, reason: String) -> CrawlWarning {
+        CrawlWarning(
+            "pagination_failed", at: url,
+            cause: "pagination ended early because the next page could not be fetched: \(reason)",
+            remedy: "inspect it with mocra fetch; if the site limits requests, use a longer --delay")
+    }
+
+    static func redirectRefused(_ url: WebURL, reason: String) -> CrawlWarning {
+        CrawlWarning(
+            "redirect_refused", at: url, cause: "the results of forms were not fetched: \(reason)",
+            remedy: "if robots.txt forbids them and you have permission, use --robots ignore")
+    }
+
+    static func loginExpired(_ url: WebURL, isPersistent: Bool) -> CrawlWarning {
+        CrawlWarning(
+            "login_required", at: url,
+            cause: "pages were sent to the login form: the session has expired, or may not open them",
+            remedy: isPersistent
+                ? "run mocra dlq requeue --all, and resume with fresh cookies or the module's `login`"
+                : "crawl again with fresh cookies, or give the module a `login`")
+    }
+
+    static func loginRejected(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            "login_rejected", at: url, cause: "the site showed its login form again after the login",
+            remedy: "check the user name and password, and that options.session is true")
+    }
+
+    static func filterCombinations(_ url: WebURL, count: Int) -> CrawlWarning {
+        CrawlWarning(
+            code: "filter_combinations", subject: "\(url.host)\(url.path)", count: count, example: url.href,
+            cause: "combinations of query parameters multiply the URLs of this page without new content",
+            remedy: "--exclude the filter parameters")
+    }
+
+    static func selectorFailed(_ url: WebURL, reason: String) -> CrawlWarning {
+        CrawlWarning(
+            "selector_failed", at: url, cause: "a selector failed, so its field is empty: \(reason)",
+            remedy: "try it with mocra shell")
+    }
+
     static func redirectLoop(_ url: WebURL) -> CrawlWarning {
         CrawlWarning(
             "redirect_cycle", at: url, cause: "URLs redirect back to themselves",

@@ -29,7 +29,7 @@ package enum Base64 {
     }
 
     /// Nil for anything that `append` would not have written.
-    static func decode(_ text: String) -> [UInt8]? {
+    package static func decode(_ text: String) -> [UInt8]? {
         let text = Array(text.utf8)
         guard text.count % 4 == 0 else { return nil }
         var bytes: [UInt8] = []

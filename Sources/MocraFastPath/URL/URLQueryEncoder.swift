@@ -11,6 +11,7 @@ struct URLQueryEncoder {
     private let set = ASCIISet.specialQuery
     private var output: [UInt8] = []
     private var state = State.ascii
+    private var percentEncodes = true
 
     /// The character set that ISO-2022-JP's bytes are in at the moment.
     private enum State { case ascii, roman, jis0208 }
@@ -29,6 +30,17 @@ struct URLQueryEncoder {
             return Array(percentEncoded(text.utf8, .specialQuery).utf8)
         }
         encoder.output.reserveCapacity(3 * text.utf8.count)
+        for scalar in text.unicodeScalars { encoder.encode(scalar.value) }
+        encoder.finish()
+        return encoder.output
+    }
+
+    /// As `encode`, without percent-encoding.
+    static func bytes(of text: String, in encoding: URLQueryEncoding) -> [UInt8] {
+        guard var encoder = URLQueryEncoder(encoding.kind, URLQueryIndex.shared) else {
+            return Array(text.utf8)
+        }
+        encoder.percentEncodes = false
         for scalar in text.unicodeScalars { encoder.encode(scalar.value) }
         encoder.finish()
         return encoder.output
@@ -143,7 +155,7 @@ struct URLQueryEncoder {
     }
 
     private mutating func append(_ byte: UInt8) {
-        if set.containsOrIsNotASCII(byte) {
+        if percentEncodes, set.containsOrIsNotASCII(byte) {
             output += [UInt8(ascii: "%"), .upperHexDigit(byte >> 4), .upperHexDigit(byte & 0x0F)]
         } else {
             output.append(byte)
@@ -152,8 +164,6 @@ struct URLQueryEncoder {
 
     /// The reference is written past the encoder, so it is ASCII whatever its state (§6.1).
     private mutating func fail(_ scalar: UInt32) {
-        output += "%26%23".utf8
-        output += String(scalar).utf8
-        output += "%3B".utf8
+        output += (percentEncodes ? "%26%23\(scalar)%3B" : "&#\(scalar);").utf8
     }
 }

@@ -62,6 +62,9 @@ public struct URLQueryEncoding: Sendable, Hashable {
         }
     }
 
+    /// The text in this encoding. A character that it lacks becomes a numeric character reference.
+    package func bytes(of text: String) -> [UInt8] { URLQueryEncoder.bytes(of: text, in: self) }
+
     /// Whether ASCII may come out as other than itself, since its bytes switch between character sets.
     var isStateful: Bool { kind == .iso2022JP }
 }

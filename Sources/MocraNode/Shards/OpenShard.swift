@@ -148,7 +148,7 @@ actor OpenShard {
         }
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
-            onlyDelivers: part.closes)
+            onlyDelivers: part.closes, separatesWork: run.commandVersion != nil)
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))

@@ -86,9 +86,19 @@ enum CacheRules {
     /// Statuses that a fixed time holds for, whatever their fields say: pages, and that there are none.
     static let pages: Set<Int> = [200, 203, 204, 300, 301, 302, 303, 307, 308, 404, 410]
 
+    /// Marks a cached response that set a new cookie. A session needs its own, so it fetches the page again.
+    static let cookieMark: String = "mocra-set-cookie"
+
     /// The fields as they are kept: what a server gave to one session is not for the next.
-    static func kept(_ fields: [HeaderField]) -> [HeaderField] {
-        fields.filter { $0.name.lowercased() != "set-cookie" }
+    static func kept(_ fields: [HeaderField], for request: FetchRequest) -> [HeaderField] {
+        let sent = Set((value("cookie", request.headers) ?? "").split(separator: ";").map(\.trimmed))
+        var kept = fields.filter { $0.name.lowercased() != "set-cookie" }
+        let setsNewCookie = fields.contains { field in
+            field.name.lowercased() == "set-cookie"
+                && !sent.contains(field.value.prefix { $0 != ";" }.trimmed)
+        }
+        if setsNewCookie, value(cookieMark, kept) == nil { kept.append(HeaderField(cookieMark, "1")) }
+        return kept
     }
 
     /// The fields with which a server is asked whether an answer still holds (§4.3.1); none: it cannot be.

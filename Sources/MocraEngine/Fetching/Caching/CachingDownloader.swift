@@ -101,7 +101,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         let now = WallClockInstant.now()
         if download.status == 304, var kept {
             let updated = CacheRules.updated(kept.headers, by: headers)
-            kept.headers = CacheRules.kept(updated)
+            kept.headers = CacheRules.kept(updated, for: request)
             kept.storedAt = now
             kept.freshUntil = CacheRules.freshUntil(
                 status: kept.status, kept.headers, requestedAt: requestedAt, receivedAt: now)
@@ -119,7 +119,7 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         cache.keep(
             KeptAnswer(
                 freshUntil: freshUntil, storedAt: now, status: download.status,
-                varied: KeptAnswer.varied(headers, request), headers: CacheRules.kept(headers),
+                varied: KeptAnswer.varied(headers, request), headers: CacheRules.kept(headers, for: request),
                 body: download.withBody { unsafe $0.withUnsafeBytes { unsafe Array($0) } }), to: request)
         return download
     }

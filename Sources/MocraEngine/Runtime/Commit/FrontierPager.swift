@@ -8,6 +8,7 @@ struct FrontierPager {
     private let coordinator: RunCoordinator
     private let errorWatch: ErrorWatch
     private let politeness: RunPoliteness
+    private let ownership: RequestOwnership
     private var windows: FrontierWindowMachine
     /// What to read next, once no query is in flight.
     private var query = FrontierStore.Query()
@@ -22,6 +23,7 @@ struct FrontierPager {
         coordinator = context.coordinator
         errorWatch = context.errorWatch
         politeness = context.politeness
+        ownership = context.urlRules.ownership
         windows = FrontierWindowMachine(budget: context.limits.bufferedURLsMax)
     }
 
@@ -41,7 +43,7 @@ struct FrontierPager {
             if row.isMoved {
                 // It may be settled by now.
                 if windows.holds(row.key) { restore(row, &frontier) }
-            } else if windows.found(row.key) {
+            } else if row.isUrgent ? windows.foundUrgent(row.key) : windows.found(row.key) {
                 load(row, &frontier)
             }
         }
@@ -139,6 +141,7 @@ struct FrontierPager {
         }
         var candidate = row.candidate
         candidate.obeysRobots = politeness.obeysRobots(candidate.payload.moduleIndex)
+        candidate.sessionUse = ownership.sessionUse(of: candidate.payload)
         frontier.restore(candidate, tries: row.tries, notBefore: notBefore)
         if notBefore != nil, row.tries == RequestTries() { read(windows.waits(row.key), &frontier) }
     }

@@ -39,7 +39,11 @@ final class InMemoryCommitPath: CommitPath {
         let entry = lane.frontier.entry(page.id)
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
-        if let redirect = page.redirect { route([builder.candidate(redirect, depth: entry.depth)], on: lane) }
+        if let redirect = page.redirect {
+            route([builder.candidate(redirect, depth: entry.depth)], on: lane)
+        } else if let alias = context.urlRules.ownership.plainIdentity(of: entry.payload) {
+            lane.frontier.markSeen(alias)
+        }
         if !page.output.isFinished {
             let candidates = builder.candidates(
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)

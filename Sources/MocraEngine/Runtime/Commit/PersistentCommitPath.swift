@@ -134,7 +134,7 @@ final class PersistentCommitPath: CommitPath {
         if let redirect = page.redirect {
             candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
         }
-        if !routed.tasks.isEmpty {
+        if !routed.tasks.isEmpty, entry.payload.isRepeatable {
             let origin = FrontierStore.originRow(of: entry, durable.frontier.modules)
             for index in routed.tasks.indices { routed.tasks[index].origin = origin }
         }
@@ -144,6 +144,9 @@ final class PersistentCommitPath: CommitPath {
         completion.items.source = source
         completion.found = lane.frontier.withRefusals(candidates.found)
         completion.known = candidates.known
+        if page.redirect == nil {
+            completion.alias = context.urlRules.ownership.plainIdentity(of: entry.payload)
+        }
         completion.tasks = routed.tasks
         completion.parts = routed.parts
         completion.followers = routed.followers

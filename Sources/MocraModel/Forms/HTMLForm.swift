@@ -1,55 +1,7 @@
-// Forms of a page, filled in and sent as a browser without scripts does.
-// Must not know how a request is fetched.
-
 import MocraFastPath
 
-extension Response {
-    /// The request that sends a form of the page, with what stands in it: hidden fields, what is chosen, and
-    /// the name of its button.
-    ///
-    /// ```swift
-    /// output.follow(try page.form("#login", ["user": user, "password": password]))
-    /// ```
-    /// - Parameters:
-    ///   - selector: The first form that matches, or that has what matches in it.
-    ///   - values: In the place of what stands there; nil leaves a field out, as a box that is not ticked.
-    ///   - button: The one that is pressed, by a selector within the form; nil for its first one.
-    ///
-    /// Texts go in UTF-8, whatever the page is in. Files are left out: `Request(_:parts:)` sends them.
-    ///
-    /// Errors: `ExtractionError.missing` where there is no such form or button, `.value` for a form that
-    /// leads to no page, `.tooCostly` for one whose texts are some hundred times as long as the page.
-    ///
-    /// Source: HTML Standard, section 4.10.21.
-    public func form(
-        _ selector: String = "form", _ values: KeyValuePairs<String, String?> = [:], button: String? = nil
-    ) throws(ExtractionError) -> Request {
-        let form = try HTMLForm(document, selector)
-        let pressed = try form.button(button)
-        let fields = HTMLForm.fields(try form.entries(pressed), values)
-        let target = pressed?["formaction"] ?? form.node["action"] ?? ""
-        guard let action = target.isEmpty ? url : document.resolve(target) else {
-            throw .value(
-                selector, reason: "the form's action is not an http or https URL: \(target.debugDescription)")
-        }
-        let method = pressed?["formmethod"] ?? form.node["method"] ?? ""
-        if method.lowercased() != "post" {
-            do {
-                return Request(try action.withQuery(FormEncoding.text(fields)))
-            } catch {
-                throw .value(selector, reason: "\(error)")
-            }
-        }
-        let encoding = pressed?["formenctype"] ?? form.node["enctype"] ?? ""
-        if encoding.lowercased() == "multipart/form-data" {
-            return Request(action, parts: fields.map { FormPart($0.key, $0.value) })
-        }
-        return Request(action, post: Array(FormEncoding.text(fields).utf8), FormEncoding.type)
-    }
-}
-
 /// A form and what belongs to it.
-private struct HTMLForm {
+struct HTMLForm {
     typealias Field = (key: String, value: String)
 
     let node: HTMLNode
@@ -63,13 +15,43 @@ private struct HTMLForm {
         guard let first = found.nodes.first,
             let form = first.name == "form" ? first : document.css("form").first(where: first.isWithin)
         else { throw .missing(selector: selector) }
+        self.init(form, selector, FormOwners(document))
+    }
+
+    /// The form that a button or a postback link submits. Nil if there is none.
+    init?(submittedBy control: HTMLNode, _ selector: String) {
+        let owners = FormOwners(control.document)
+        var owner = owners.owner(of: control)
+        if owner == nil, Postback(control) != nil {
+            let state = control.document.css("input[name=__VIEWSTATE], input[name=__EVENTTARGET]")
+            owner = state.nodes.first.flatMap(owners.owner)
+        }
+        guard let owner else { return nil }
+        self.init(owner, selector, owners)
+    }
+
+    private init(_ form: HTMLNode, _ selector: String, _ owners: FormOwners) {
         node = form
         self.selector = selector
-        let owners = FormOwners(document)
-        let disabled = Self.disabled(document)
-        controls = document.css("input, select, textarea, button").filter { control in
+        let disabled = Self.disabled(form.document)
+        controls = form.document.css("input, select, textarea, button").filter { control in
             control["disabled"] == nil && !disabled.contains(control) && owners.owner(of: control) == form
         }
+    }
+
+    /// The first usable label of `accept-charset`, or else the page's encoding.
+    var encoding: URLQueryEncoding {
+        let labels = (node["accept-charset"] ?? "").split { $0.isWhitespace || $0 == "," }
+        return labels.lazy.compactMap { URLQueryEncoding(label: String($0)) }.first
+            ?? node.document.queryEncoding
+    }
+
+    /// The names of its password fields.
+    var passwordNames: [String] { controls.filter { Self.type($0) == "password" }.compactMap { $0["name"] } }
+
+    /// Whether clicking the element submits the form.
+    func isSubmitted(by control: HTMLNode) -> Bool {
+        Postback(control) != nil || Self.isButton(control) && controls.contains(control)
     }
 
     /// Controls that something around them disables.
@@ -84,14 +66,16 @@ private struct HTMLForm {
         .union(controls(in: "datalist"))
     }
 
-    /// The button that is pressed; nil where the form has none.
+    /// The button or postback link that is clicked; nil where the form has no button.
     func button(_ selector: String?) throws(ExtractionError) -> HTMLNode? {
         let buttons = controls.filter(Self.isButton)
         guard let selector else { return buttons.first }
         let chosen = node.document.css(selector)
         if let fault = chosen.fault { throw fault }
         let own = Set(buttons)
-        guard let button = chosen.first(where: own.contains) else { throw .missing(selector: selector) }
+        guard let button = chosen.first(where: { own.contains($0) || Postback($0) != nil }) else {
+            throw .missing(selector: selector)
+        }
         return button
     }
 
@@ -121,7 +105,7 @@ private struct HTMLForm {
             case (_, "checkbox"), (_, "radio"):
                 if control["checked"] != nil { entries.append((name, control["value"] ?? "on")) }
             case (_, "image"), (_, "reset"), (_, "button"), (_, "file"): break
-            case (_, "hidden") where name.lowercased() == "_charset_": entries.append((name, "UTF-8"))
+            case (_, "hidden") where name.lowercased() == "_charset_": entries.append((name, encoding.name))
             default: entries.append((name, control["value"] ?? ""))
             }
         }
@@ -129,7 +113,7 @@ private struct HTMLForm {
     }
 
     /// The entries with other values: those of one name stand where its first one stood, new ones at the end.
-    static func fields(_ entries: [Field], _ values: KeyValuePairs<String, String?>) -> [Field] {
+    static func fields(_ entries: [Field], _ values: [(key: String, value: String?)]) -> [Field] {
         let given = Dictionary(grouping: values, by: \.key).mapValues { $0.compactMap(\.value) }
         var placed: Set<String> = []
         var fields: [Field] = []
@@ -147,7 +131,7 @@ private struct HTMLForm {
         (control["type"] ?? (control.name == "button" ? "submit" : "text")).lowercased()
     }
 
-    private static func isButton(_ control: HTMLNode) -> Bool {
+    static func isButton(_ control: HTMLNode) -> Bool {
         let type = type(control)
         return switch control.name {
         case "button": type != "reset" && type != "button"

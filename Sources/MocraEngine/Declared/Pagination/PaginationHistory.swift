@@ -8,6 +8,10 @@ struct PaginationHistory {
     private static let itemsKey = "declared_items"
     private static let identicalKey = "declared_identical"
     private static let positionKey = "declared_position"
+    private static let rowsKey = "declared_rows"
+    private static let modeKey = "declared_mode"
+    /// Rows from the end of the previous page by which an overlap is recognised.
+    private static let tailRows = 3
     /// The history keeps this many hashes from the start of the list, and as many from its end: past the
     /// last page, sites serve the first or the last one again.
     private static let hashesMax = 64
@@ -20,6 +24,16 @@ struct PaginationHistory {
     var bodyPosition: String?
     /// Consecutive pages with exactly the items of the page before, whatever else their rows contain.
     private(set) var identicalPages: Int
+    /// Whether the counter has turned out to be an offset.
+    var countsRows: Bool
+    /// Whether the list is fetched with GET although the step's request has a body.
+    var usesGet: Bool
+    /// Whether the request only tests if the list counts from 0.
+    var isProbe: Bool
+    /// Of the previous page.
+    private(set) var rowCount: Int
+    /// Hashes of the previous page's first row and of its last ones.
+    private var edgeRows: [UInt64]
     private var lastItems: String?
     private var seen: [UInt64]
 
@@ -29,6 +43,10 @@ struct PaginationHistory {
         identicalPages = meta[Self.identicalKey].flatMap { Int($0) } ?? 0
         lastItems = meta[Self.itemsKey]
         bodyPosition = meta[Self.positionKey]
+        let mode = meta[Self.modeKey] ?? ""
+        (countsRows, usesGet, isProbe) = (mode.contains("r"), mode.contains("g"), mode.contains("p"))
+        let rows = (meta[Self.rowsKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
+        (rowCount, edgeRows) = (Int(clamping: rows.first ?? 0), Array(rows.dropFirst()))
         seen = (meta[Self.seenKey] ?? "").split(separator: " ").compactMap { UInt64($0, radix: 36) }
     }
 
@@ -38,10 +56,36 @@ struct PaginationHistory {
         meta[Self.positionKey] = bodyPosition
         meta[Self.identicalKey] = "\(identicalPages)"
         meta[Self.itemsKey] = lastItems
+        meta[Self.modeKey] = (countsRows ? "r" : "") + (usesGet ? "g" : "") + (isProbe ? "p" : "")
+        meta[Self.rowsKey] = ([UInt64(rowCount)] + edgeRows).map { String($0, radix: 36) }.joined(
+            separator: " ")
         return meta
     }
 
     static func hash(_ bytes: [UInt8]) -> UInt64 { URLFingerprint(bytes.span).low }
+
+    /// How many rows at the start of a page were at the end of the previous one.
+    func overlap(with rows: [UInt64]) -> Int {
+        let tail = edgeRows.dropFirst()
+        guard let last = tail.last, let index = rows.firstIndex(of: last), index < rowCount else { return 0 }
+        return zip(rows[...index].reversed(), tail.reversed()).allSatisfy(==) ? index + 1 : 0
+    }
+
+    /// Whether a page has the previous one's first row, as lists with pinned entries do.
+    func startsLikePrevious(_ rows: [UInt64]) -> Bool { rows.first != nil && rows.first == edgeRows.first }
+
+    mutating func remember(rows: [UInt64]) {
+        (rowCount, edgeRows) = (rows.count, rows.prefix(1) + rows.suffix(Self.tailRows))
+    }
+
+    /// Whether a probe has returned the first page again, apart from changes in the meantime.
+    func repeatsFirstPage(_ entries: DeclaredPagination.Entries) -> Bool {
+        var history = self
+        history.compare(items: entries.items)
+        let (known, sample) = (Set(seen), entries.all.prefix(Self.hashesMax - 1))
+        return history.identicalPages > 0 || 2 * sample.count(where: known.contains) >= sample.count
+            || 2 * overlap(with: entries.rows) > entries.rows.count
+    }
 
     mutating func compare(items: [UInt64]) {
         let digest = items.isEmpty ? nil : String(items.reduce(0, &+), radix: 36)

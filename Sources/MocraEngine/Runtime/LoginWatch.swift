@@ -1,0 +1,123 @@
+import MocraFastPath
+import Synchronization
+
+/// Learns where a site sends visitors whose session has expired.
+///
+/// Only a page that has shown a login form counts as the login page. A URL that merely looks like one may
+/// renew the session and redirect back.
+///
+/// Isolation: any thread.
+final class LoginWatch: Sendable {
+    /// What a temporary redirect of a logged-in page leads to.
+    enum Target: Sendable, Equatable {
+        case login
+        /// Perhaps the login page. It must be fetched for this redirect, even if it was seen before.
+        case suspect
+        /// Another page has just been sent there too, and nothing is known about it yet.
+        case shared
+        /// No other page has been sent there.
+        case new
+        case ordinary
+    }
+
+    private struct State {
+        /// By origin and path.
+        var logins: Set<String> = []
+        /// Pages that had a login form when it was expected.
+        var forms: Set<String> = []
+        var passwordNames: Set<String> = []
+        /// Recent redirect targets: the first page that was sent there, or nil for an ordinary target.
+        var targets: [URLFingerprint: URLFingerprint?] = [:]
+    }
+
+    /// Of each collection in `State`.
+    private static let entriesMax: Int = 1_024
+
+    /// By module: whether it can have a session at all.
+    let isWatched: [Bool]
+    private let modules: [CompiledModule]
+    private let marks: RunMarks
+    private let state: Mutex<State> = Mutex(State())
+
+    init(_ modules: [CompiledModule], hasSession: [Bool], marks: RunMarks) {
+        (self.modules, self.marks) = (modules, marks)
+        isWatched = zip(modules, hasSession).map { module, hasSession in
+            Self.beginsSignedIn(module) || hasSession && !module.listsPages
+        }
+    }
+
+    // MARK: Sessions
+
+    /// Whether the page should have been served to a member.
+    func expectsLogin(_ page: PendingRequest) -> Bool {
+        let module = modules[page.moduleIndex]
+        let source = page.redirectChain.first ?? page.request.url
+        guard !page.request.has(.login), !LoginForm.isLoginURL(source), !LoginForm.isLogoutURL(source) else {
+            return false
+        }
+        if module.login != nil || module.listsPages { return true }
+        // A scraper's seed may lead to the form that it is about to submit.
+        return !page.isStart && (Self.beginsSignedIn(module) || marks.contains(mark(of: page)))
+    }
+
+    func isLogin(_ request: Request) -> Bool {
+        !request.isSafe && LoginForm.hasPassword(request, known: state.withLock { $0.passwordNames })
+    }
+
+    /// One of the module's steps has submitted a login.
+    func signedIn(by page: PendingRequest) { marks.insert(mark(of: page)) }
+
+    // MARK: Pages
+
+    /// - Parameter isLogin: Whether every redirect to the page means that the session has expired.
+    func sawForm(at url: WebURL, passwordName: String?, isLogin: Bool) {
+        state.withLock { state in
+            guard state.forms.count < Self.entriesMax else { return }
+            state.forms.insert(Self.key(url))
+            if isLogin { state.logins.insert(Self.key(url)) }
+            if let passwordName, state.passwordNames.count < Self.entriesMax {
+                state.passwordNames.insert(passwordName)
+            }
+        }
+    }
+
+    /// A redirect's target has turned out not to be a login page.
+    func sawOrdinary(_ url: WebURL) {
+        state.withLock { state in
+            if state.targets[url.fingerprint] != nil { state.targets[url.fingerprint] = .some(nil) }
+        }
+    }
+
+    func classify(_ target: WebURL, from source: WebURL) -> Target {
+        let isNamed = LoginForm.isLoginURL(target)
+        return state.withLock { state in
+            let key = Self.key(target)
+            if state.logins.contains(key) { return .login }
+            if isNamed || state.forms.contains(key) { return .suspect }
+            switch state.targets[target.fingerprint] {
+            case .some(nil): return .ordinary
+            case .some(let first?): return first == source.fingerprint ? .new : .shared
+            case nil:
+                if state.targets.count >= Self.entriesMax { state.targets.removeAll() }
+                state.targets[target.fingerprint] = source.fingerprint
+                return .new
+            }
+        }
+    }
+
+    private func mark(of page: PendingRequest) -> String {
+        "login/\(modules[page.moduleIndex].name)/\(page.request.session ?? "")"
+    }
+
+    private static func beginsSignedIn(_ module: CompiledModule) -> Bool {
+        module.login != nil || !module.cookies.isEmpty || module.headers.contains(where: \.isCookie)
+    }
+
+    /// A script such as `index.php` may serve the login form and everything else.
+    private static func key(_ url: WebURL) -> String {
+        let actions = url.queryParameters.filter { !$0.value.contains("/") && !$0.value.contains("%2") }
+        let isScript = url.path.contains(".") || url.path == "/"
+        let query = isScript ? actions.map { "\($0.name)=\($0.value)" }.joined(separator: "&") : ""
+        return "\(url.origin)\(url.path)?\(query)"
+    }
+}

@@ -1,0 +1,145 @@
+import MocraFastPath
+
+/// Decides which requests are work of their own, and which belong to the request before them.
+///
+/// A plain link is fetched once per step. Other requests get a `RequestWork`, whose salt keeps them apart
+/// from requests for the same URL.
+struct RequestOwnership: Sendable {
+    /// False for a run that began with the identities of version 0.1.0.
+    let isEnabled: Bool
+    private let modules: [CompiledModule]
+    private let hasSession: [Bool]
+
+    init(_ modules: [CompiledModule], hasSession: [Bool], isEnabled: Bool) {
+        (self.modules, self.hasSession, self.isEnabled) = (modules, hasSession, isEnabled)
+    }
+
+    // MARK: Identities
+
+    func namespace(module: Int, node: Int) -> UInt64 {
+        isEnabled ? modules[module].stepNamespaces[node] : modules[module].namespace
+    }
+
+    /// Makes a request that was generated for a step input its own work.
+    ///
+    /// A request without `meta` tells the step nothing about its input, so it stays a duplicate of an equal
+    /// one. Inside a loop, so does a request with equal `meta`, which bounds the work on a cyclic graph.
+    func assign(_ request: inout Request, toInput lineage: Lineage, laps: UInt16) {
+        guard !request.isPlain else { return }
+        // A declared step marks the requests whose items do not depend on the input.
+        guard isEnabled, request.work != RequestWork() else {
+            request.work = nil
+            return
+        }
+        let meta = request.meta.filter { $0.key != Redirects.boundBodyKey }
+        let details =
+            meta.map { "\($0)\0\($1)" }.sorted() + request.headers.map { "\($0.name)\0\($0.value)" }
+            + (request.session.map { [$0] } ?? [])
+        guard !details.isEmpty else { return }
+        var hash = URLFingerprint(Array(details.joined(separator: "\0").utf8).span)
+        if !meta.isEmpty, laps == 0 { hash = lineage.applied(to: hash) }
+        request.work = RequestWork(salt: hash.low, request.work?.traits ?? [])
+    }
+
+    /// The plain identity of a page that was fetched as part of another request. Recording it keeps a later
+    /// link from fetching the page a second time.
+    func plainIdentity(of page: PendingRequest) -> URLFingerprint? {
+        guard page.request.has(.uncached), page.request.method == "GET" else { return nil }
+        return Request(page.request.url)
+            .identity(namespace: namespace(module: page.moduleIndex, node: page.nodeIndex))
+    }
+
+    // MARK: Sessions
+
+    func sessionUse(of pending: PendingRequest) -> SessionUse {
+        guard isEnabled, usesSession(pending) else { return .shared }
+        let request = pending.request
+        if request.has(.holdsSession) { return .continuation }
+        if !request.isSafe { return .exclusive }
+        return request.url.query != nil || (request.work?.salt ?? 0) != 0 ? .search : .shared
+    }
+
+    /// Whether a redirect suggests that the server has put a search into the session.
+    static func dropsSearch(from source: WebURL, status: Int, to target: WebURL) -> Bool {
+        guard status != 301, status != 308, source.host == target.host else { return false }
+        let values = source.queryParameters.filter { !ListURL.isPaging($0.name) }.map(\.value)
+        let terms = source.query == nil ? source.path.split(separator: "/").suffix(1).map { $0 } : values
+        let kept = Set(target.queryParameters.map(\.value) + target.path.split(separator: "/"))
+        // A short value such as "1" may occur anywhere by chance.
+        let isKept = { (term: Substring) in
+            kept.contains(term) || term.count >= 3 && target.requestTarget.contains(term)
+        }
+        return terms.contains { !$0.isEmpty && !isKept($0) }
+    }
+
+    /// The request as its response will have it, with the work that its redirect inherits.
+    ///
+    /// - Parameter isExclusive: Whether it holds its host's `SessionTurn`.
+    func sent(_ pending: PendingRequest, isExclusive: Bool, isLogin: Bool) -> Request {
+        var request = pending.request
+        guard isEnabled, isExclusive || !request.isSafe else { return request }
+        if request.isSafe {
+            var work = request.work ?? RequestWork()
+            work.traits.insert(.uncached)
+            request.work = work
+        } else {
+            request.work = opening(pending, holdsSession: isExclusive, isLogin: isLogin)
+        }
+        return request
+    }
+
+    /// The work of the redirect and the list that follow a POST or a search.
+    func opening(_ pending: PendingRequest, holdsSession: Bool, isLogin: Bool = false) -> RequestWork {
+        var work = pending.request.work ?? RequestWork()
+        work.salt = modules[pending.moduleIndex].identity(of: pending).low
+        let isFirstPage = !work.traits.contains(.holdsSession)
+        work.traits.formUnion(holdsSession ? [.urgent, .uncached, .holdsSession] : [.urgent, .uncached])
+        if isLogin {
+            work.traits.insert(.login)
+        } else if holdsSession {
+            if isFirstPage { work.listSalt = work.salt }
+            work.restart = pending.request.restartBytes
+        }
+        return work
+    }
+
+    // MARK: Lists
+
+    /// Gives the next pages of a list the work of this page. Other requests lose what they copied from it.
+    func pass(on response: borrowing Response, to output: inout NodeOutput, step: NodeKey) {
+        let (page, url) = (response.request, response.url)
+        let holdsSession = page.has(.holdsSession) && !page.has(.login)
+        guard holdsSession || output.listedRequests.contains(where: { $0.work != nil }) else { return }
+        let requests = (holdsSession ? output.requests : output.listedRequests).map { request in
+            var request = request
+            var own = request.has(.proposed) ? request.work : nil
+            own?.traits.remove(.proposed)
+            let continuesList =
+                holdsSession && request.isSafe && request.node ?? step == step
+                && ListURL.isPage(request.url, ofListAt: url)
+            guard own?.traits.contains(.nextPage) == true || continuesList else {
+                request.work = isEnabled ? own : nil
+                return request
+            }
+            var work = RequestWork(salt: page.work?.listSalt ?? 0, own?.traits ?? .nextPage)
+            if isEnabled { work.salt &+= own?.salt ?? 0 }
+            if holdsSession {
+                work.traits.formUnion([.urgent, .uncached, .holdsSession])
+                work.restart = request.isSafe ? page.work?.restart ?? [] : []
+            }
+            if request.session == nil, let session = page.session { request.session = session }
+            request.work = work
+            return request
+        }
+        output = output.replacing(requests: requests, keepsLinks: !holdsSession)
+    }
+
+    private func usesSession(_ pending: PendingRequest) -> Bool {
+        guard !modules[pending.moduleIndex].listsPages else { return false }
+        return hasSession[pending.moduleIndex] || pending.request.headers.contains(where: \.isCookie)
+    }
+}
+
+extension HeaderField {
+    var isCookie: Bool { name.utf8.count == 6 && name.lowercased() == "cookie" }
+}

@@ -1,0 +1,102 @@
+// Forms of a page, filled in and sent as a browser without scripts does.
+// Must not know how a request is fetched.
+
+import MocraFastPath
+
+extension Response {
+    /// The request that sends a form of the page, with what stands in it: hidden fields, what is chosen, and
+    /// the name of its button.
+    ///
+    /// ```swift
+    /// output.follow(try page.form("#login", ["user": user, "password": password]))
+    /// ```
+    /// - Parameters:
+    ///   - selector: The first form that matches, or that has what matches in it.
+    ///   - values: In the place of what stands there; nil leaves a field out, as a box that is not ticked.
+    ///   - button: The one that is pressed, by a selector within the form; nil for its first one. It may
+    ///     also be an ASP.NET link that calls `__doPostBack`.
+    ///
+    /// Text is sent in the page's encoding, or the form's `accept-charset`. Files are left out:
+    /// `Request(_:parts:)` sends them.
+    ///
+    /// Errors: `ExtractionError.missing` where there is no such form or button, `.value` for a form that
+    /// leads to no page, `.tooCostly` for one whose texts are some hundred times as long as the page.
+    ///
+    /// Source: HTML Standard, section 4.10.21.
+    public func form(
+        _ selector: String = "form", _ values: KeyValuePairs<String, String?> = [:], button: String? = nil
+    ) throws(ExtractionError) -> Request {
+        try form(selector, values: Array(values), button: button)
+    }
+
+    package func form(
+        _ selector: String, values: [(key: String, value: String?)], button: String?
+    ) throws(ExtractionError) -> Request {
+        let form = try HTMLForm(document, selector)
+        return try submit(form, selector, values, clicking: try form.button(button))
+    }
+
+    /// The request that a click on a submit button or a postback link sends. Nil for any other element.
+    package func submission(by control: HTMLNode, selector: String) throws(ExtractionError) -> Request? {
+        guard let form = HTMLForm(submittedBy: control, selector), form.isSubmitted(by: control) else {
+            return nil
+        }
+        return try submit(form, selector, [], clicking: control)
+    }
+
+    private func submit(
+        _ form: HTMLForm, _ selector: String, _ values: [(key: String, value: String?)],
+        clicking control: HTMLNode?
+    ) throws(ExtractionError) -> Request {
+        let postback = control.flatMap(Postback.init)
+        // A submit button is sent under its own name, even if it also has a script.
+        let pressed = control.flatMap { postback == nil || HTMLForm.isButton($0) ? $0 : nil }
+        let event = pressed == nil ? postback?.fields ?? [] : []
+        let fields = HTMLForm.fields(try form.entries(pressed), event + values)
+        let target = postback?.action ?? pressed?["formaction"] ?? form.node["action"] ?? ""
+        guard let action = target.isEmpty ? url : document.resolve(target) else {
+            throw .value(
+                selector, reason: "the form's action is not an http or https URL: \(target.debugDescription)")
+        }
+        let encoding = form.encoding
+        let method = pressed?["formmethod"] ?? form.node["method"] ?? ""
+        if method.lowercased() != "post" {
+            do {
+                return Request(try action.withQuery(FormEncoding.text(fields, in: encoding)))
+            } catch {
+                throw .value(selector, reason: "\(error)")
+            }
+        }
+        let type = pressed?["formenctype"] ?? form.node["enctype"] ?? ""
+        var request = Self.post(fields, to: action, in: encoding, type: type.lowercased())
+        // CSRF checks look at both. Another origin learns only this page's origin, as in a browser.
+        let referrer = action.origin == url.origin ? url.href : url.origin + "/"
+        request.headers += [HeaderField("Origin", url.origin), HeaderField("Referer", referrer)]
+        let passwords = form.passwordNames
+        if fields.contains(where: { !$0.value.isEmpty && passwords.contains($0.key) }) {
+            request.work = RequestWork([.login, .proposed])
+        }
+        return request
+    }
+
+    private static func post(
+        _ fields: [HTMLForm.Field], to action: WebURL, in encoding: URLQueryEncoding, type: String
+    ) -> Request {
+        switch type {
+        case "multipart/form-data":
+            let parts = fields.map { field in
+                var part = FormPart(field.key, "")
+                part.content = encoding.bytes(of: field.value)
+                return part
+            }
+            let (body, type) = FormEncoding.multipart(parts, in: encoding)
+            return Request(action, post: body, type)
+        case "text/plain":
+            let lines = fields.map { "\($0.key)=\($0.value)\r\n" }
+            return Request(action, post: encoding.bytes(of: lines.joined()), type)
+        default:
+            return Request(
+                action, post: Array(FormEncoding.text(fields, in: encoding).utf8), FormEncoding.type)
+        }
+    }
+}

@@ -1,0 +1,81 @@
+import MocraFastPath
+
+/// How a request belongs to the work that led to it. Only the engine sets it, and plain links have none.
+package struct RequestWork: Sendable, Equatable {
+    package struct Traits: OptionSet, Sendable {
+        package let rawValue: UInt16
+
+        package init(rawValue: UInt16) { self.rawValue = rawValue }
+
+        /// It goes before the other requests of its host.
+        package static let urgent: Traits = Traits(rawValue: 1)
+        /// It depends on what the server's session holds, so no other request may come before it.
+        package static let holdsSession: Traits = Traits(rawValue: 2)
+        /// The response cache does not serve it.
+        package static let uncached: Traits = Traits(rawValue: 4)
+        /// It submits a password, or is the redirect after that.
+        package static let login: Traits = Traits(rawValue: 8)
+        /// It is the next page of a list.
+        package static let nextPage: Traits = Traits(rawValue: 16)
+        /// Its URL was guessed, so it may not exist.
+        package static let guessed: Traits = Traits(rawValue: 32)
+        /// It follows a redirect to find out whether that leads to a login form.
+        package static let loginProbe: Traits = Traits(rawValue: 64)
+        /// Its output is dropped, because another request fetches the same page for the step.
+        package static let duplicate: Traits = Traits(rawValue: 128)
+        /// A step has just made it. Without this, a step's request has only copied its page's work.
+        package static let proposed: Traits = Traits(rawValue: 256)
+    }
+
+    /// The key in stored `meta`. Versions without this type pass it along unread.
+    static let metaKey: String = "mocra_work"
+
+    /// Part of the request's identity, unless it is 0.
+    package var salt: UInt64 = 0
+    /// The salt of the following pages of its list.
+    package var listSalt: UInt64 = 0
+    package var traits: Traits = []
+    /// The encoded request to repeat in its place if it cannot be repeated on its own. Usually empty.
+    package var restart: [UInt8] = []
+
+    package init(salt: UInt64 = 0, _ traits: Traits = []) {
+        (self.salt, listSalt, self.traits) = (salt, salt, traits)
+    }
+
+    /// Nil for a text that `text` did not write.
+    init?(text: String) {
+        let parts = text.split(separator: " ", omittingEmptySubsequences: false)
+        guard parts.count == 4, let salt = UInt64(parts[0], radix: 36),
+            let listSalt = UInt64(parts[1], radix: 36), let traits = UInt16(parts[2]),
+            let restart = Base64.decode(String(parts[3]))
+        else { return nil }
+        (self.salt, self.listSalt, self.restart) = (salt, listSalt, restart)
+        self.traits = Traits(rawValue: traits)
+    }
+
+    var text: String {
+        let salts = "\(String(salt, radix: 36)) \(String(listSalt, radix: 36))"
+        return "\(salts) \(traits.rawValue) \(Base64.encode(restart))"
+    }
+}
+
+extension Request {
+    /// `meta` and `work` together, as rows and dead letters store them.
+    package var storedMeta: [String: String] {
+        get {
+            guard let work else { return meta }
+            return meta.merging([RequestWork.metaKey: work.text]) { $1 }
+        }
+        set {
+            var own = newValue
+            work = own.removeValue(forKey: RequestWork.metaKey).flatMap(RequestWork.init(text:))
+            meta = own
+        }
+    }
+
+    /// Whether its work has all of these traits.
+    package func has(_ traits: RequestWork.Traits) -> Bool { work?.traits.isSuperset(of: traits) ?? false }
+
+    /// Whether its method only reads.
+    package var isSafe: Bool { isPlain || ["GET", "HEAD", "OPTIONS", "TRACE"].contains(method) }
+}
