@@ -22,7 +22,7 @@ private struct Line: JSONRepresentable {
 }
 
 /// Six books by two authors. Each author's page links to both.
-private struct Books: Module {
+private struct SharedAuthors: Module {
     static let name = "books"
 
     struct List: Node {
@@ -92,7 +92,7 @@ private struct Searches: Spider {
 }
 
 /// Submits the login form wherever it meets one.
-private struct Forum: Spider {
+private struct FormSpider: Spider {
     static let name = "forum"
 
     var options: ModuleOptions { ModuleOptions(session: true) }
@@ -125,7 +125,7 @@ private struct Forum: Spider {
     }
 
     @Test func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
-        let result = try await crawl({ try $0.register(Books()) }) { _ in html("<a href=0></a><a href=1></a>")
+        let result = try await crawl({ try $0.register(SharedAuthors()) }) { _ in html("<a href=0></a><a href=1></a>")
         }
         let books = (0..<6).map { "\($0) /authors/\($0 % 2)" }
         #expect(result.lines == books + ["link /authors/0", "link /authors/1"])
@@ -151,7 +151,7 @@ private struct Forum: Spider {
 
     @Test func aSpidersLoginIsRepeatedAndUnmatchedSelectorsAreReported() async throws {
         let pagesLeft = Mutex(0)
-        let result = try await crawl({ try $0.register(Forum()) }) { request in
+        let result = try await crawl({ try $0.register(FormSpider()) }) { request in
             pagesLeft.withLock { pagesLeft in
                 if request.method == "POST" {
                     pagesLeft = 5
@@ -176,7 +176,7 @@ private struct Forum: Spider {
         batch.put(.meta, Array("defaults".utf8), [1])
         try store.write(batch, durably: true)
         let engine = try Engine(configuration: quickConfiguration())
-        try engine.register(Books())
+        try engine.register(SharedAuthors())
         let downloader = FunctionDownloader { _ throws(FetchError) in html("") }
         #expect(try await engine.run(RunOptions(), downloader: downloader, store: store).items == 2)
     }
