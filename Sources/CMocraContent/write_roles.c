@@ -1,4 +1,5 @@
 // The first pass: decides what each node is to a reader, and notes what it contains.
+#include "mocra_content_select.h"
 #include "write_page.h"
 
 // The siblings searched for the source of a rendered formula.
@@ -149,6 +150,8 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
     write_role role = role_of_element(page, node);
     if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
     uint8_t hints = mocra_write_hints(page, node);
+    if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN)
+        hints &= (uint8_t)~HINT_HIDDEN;
     // A root is written even if it is hidden, because the caller asked for it.
     if (node != page->options->root && is_left_out(pass, node, hints))
         return (write_facts){.role = ROLE_SKIP};
