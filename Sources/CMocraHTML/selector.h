@@ -113,7 +113,12 @@ struct mocra_html_selector {
     uint32_t chains_start;
     char *texts;
     uint32_t texts_length;
+    // Of its cached results; 0 if they depend on where a search starts.
+    uint64_t generation;
 };
+
+// A number that no other call returns, and not 0.
+uint64_t selector_new_generation(void);
 
 // Whether the search may go on after so much more work.
 static inline bool spend(mocra_html_search *search, uint64_t steps) {
@@ -138,9 +143,10 @@ static inline uint32_t next_within(mocra_html_search *search, uint32_t node, uin
 // Decodes an attribute value into memory that the next call reuses.
 const uint8_t *selector_decode(mocra_html_search *search, mocra_html_range value, size_t *length);
 
-// A cache for the current search, which may forget any entry. selector_remember returns `value`.
-bool selector_recall(mocra_html_search *search, const test *test, uint32_t node, uint32_t *value);
-uint32_t selector_remember(mocra_html_search *search, const test *test, uint32_t node, uint32_t value);
+// A cache of results by node and by `part`, a test or compound of the selector. It may forget any entry.
+// selector_remember returns `value`.
+bool selector_recall(mocra_html_search *search, const void *part, uint32_t node, uint32_t *value);
+uint32_t selector_remember(mocra_html_search *search, const void *part, uint32_t node, uint32_t value);
 
 bool selector_has_state(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
                         const test *test);

@@ -555,6 +555,10 @@ int mocra_html_selector_compile(const char *text, size_t length, mocra_html_sele
         mocra_html_selector_free(selector);
         return compiler.result;
     }
+    selector->generation = selector_new_generation();
+    for (uint32_t at = 0; at < selector->tests_count; at++)
+        if (selector->tests[at].kind == TEST_STATE && selector->tests[at].state == STATE_SCOPE)
+            selector->generation = 0;
     *out = selector;
     return 0;
 }

@@ -11,11 +11,14 @@ static const uint64_t STEPS_MAX = 50 * 1000 * 1000;
 // What a search knows of its tree
 
 void mocra_html_search_init(mocra_html_search *search, const mocra_html_tree *tree) {
-    *search = (mocra_html_search){.tree = tree, .steps_left = STEPS_MAX};
+    *search = (mocra_html_search){
+        .tree = tree, .steps_left = STEPS_MAX, .steps_reserve = 2 * STEPS_MAX + 500 * (uint64_t)tree->count};
 }
 
 void mocra_html_search_begin(mocra_html_search *search) {
-    search->steps_left = STEPS_MAX;
+    uint64_t total = search->steps_left + search->steps_reserve;
+    search->steps_left = total < STEPS_MAX ? total : STEPS_MAX;
+    search->steps_reserve = total - search->steps_left;
     search->is_failed = false;
 }
 
@@ -24,36 +27,6 @@ void mocra_html_search_free(mocra_html_search *search) {
     free(search->memos);
     free(search->scratch);
     *search = (mocra_html_search){0};
-}
-
-// A direct-mapped cache. Without it "table:has(th) td" would search the table once for each cell.
-enum { MEMOS_COUNT = 1024 };
-
-struct mocra_html_memo {
-    uint64_t generation;
-    const test *test;
-    uint32_t node;
-    uint32_t value;
-};
-
-static struct mocra_html_memo *memo_of(mocra_html_search *search, const test *test, uint32_t node) {
-    if (search->memos == NULL) search->memos = calloc(MEMOS_COUNT, sizeof(*search->memos));
-    if (search->memos == NULL) return NULL;
-    return &search->memos[(node + (uintptr_t)test / sizeof(*test) * 97) % MEMOS_COUNT];
-}
-
-bool selector_recall(mocra_html_search *search, const test *test, uint32_t node, uint32_t *value) {
-    const struct mocra_html_memo *memo = memo_of(search, test, node);
-    if (memo == NULL || memo->generation != search->generation || memo->test != test || memo->node != node)
-        return false;
-    *value = memo->value;
-    return true;
-}
-
-uint32_t selector_remember(mocra_html_search *search, const test *test, uint32_t node, uint32_t value) {
-    struct mocra_html_memo *memo = memo_of(search, test, node);
-    if (memo != NULL) *memo = (struct mocra_html_memo){search->generation, test, node, value};
-    return value;
 }
 
 const uint8_t *selector_decode(mocra_html_search *search, mocra_html_range value, size_t *length) {
@@ -254,11 +227,33 @@ static bool matches_any(mocra_html_search *search, const mocra_html_selector *se
 static bool is_compound(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
                         const compound *compound);
 
+static bool fits_right(mocra_html_search *search, const mocra_html_selector *selector, uint32_t anchor,
+                       uint32_t at, uint32_t last);
+
+// fits_right for "~". Every sibling that the search passes has the same result, so none searches again.
+static bool fits_later(mocra_html_search *search, const mocra_html_selector *selector, uint32_t anchor,
+                       uint32_t at, uint32_t last) {
+    const mocra_html_node *nodes = search->tree->nodes;
+    const compound *compound = &selector->compounds[at];
+    uint32_t found = false;
+    uint32_t node = anchor;
+    while (!found && node != 0 && spend(search, 1)) {
+        if (!nodes[node].is_text && selector_recall(search, compound, node, &found)) break;
+        node = nodes[node].next;
+        found = node != 0 && !nodes[node].is_text && is_compound(search, selector, node, compound) &&
+                (at == last || fits_right(search, selector, node, at - 1, last));
+    }
+    for (; anchor != node; anchor = nodes[anchor].next)
+        if (!nodes[anchor].is_text) selector_remember(search, compound, anchor, found);
+    return found;
+}
+
 // Matches a relative selector from left to right, from compound `at` down to compound `last`.
 static bool fits_right(mocra_html_search *search, const mocra_html_selector *selector, uint32_t anchor,
                        uint32_t at, uint32_t last) {
     const mocra_html_node *nodes = search->tree->nodes;
     combinator combinator = selector->compounds[at].combinator;
+    if (combinator == COMBINATOR_BEHIND) return fits_later(search, selector, anchor, at, last);
     bool is_below = combinator == COMBINATOR_WITHIN || combinator == COMBINATOR_CHILD;
     uint32_t node = is_below ? next_within(search, anchor, anchor) : nodes[anchor].next;
     while (node != 0 && spend(search, 1)) {
@@ -392,6 +387,27 @@ static bool is_compound(mocra_html_search *search, const mocra_html_selector *se
 // How far a failure reaches: what another neighbour cannot mend, another ancestor may.
 typedef enum outcome { MATCHES, FAILS_HERE, FAILS_WITH_NEIGHBOURS, FAILS } outcome;
 
+static outcome fits_left(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                         uint32_t compound, uint32_t end);
+
+// fits_left for "~". It stops at the nearest sibling with a cached result, which keeps a long list linear.
+static outcome fits_earlier(mocra_html_search *search, const mocra_html_selector *selector, uint32_t node,
+                            uint32_t at, uint32_t end) {
+    const compound *compound = &selector->compounds[at];
+    uint32_t result = FAILS_HERE;
+    uint32_t other = node;
+    while (result == FAILS_HERE && !selector_recall(search, compound, other, &result)) {
+        other = previous_element(search, other);
+        if (other == 0 || search->is_failed)
+            result = FAILS_WITH_NEIGHBOURS;
+        else if (is_compound(search, selector, other, compound + 1))
+            result = fits_left(search, selector, other, at + 1, end);
+    }
+    for (; node != other && !search->is_failed; node = previous_element(search, node))
+        selector_remember(search, compound, node, result);
+    return (outcome)result;
+}
+
 // Whether what is left of a compound fits around an element that is that compound. A loose combinator tries
 // the nearest element first. Where a failure further out does not depend on which one was chosen, the others
 // are not tried: so the work is bounded by ancestors and neighbours, not by their combinations.
@@ -400,6 +416,7 @@ static outcome fits_left(mocra_html_search *search, const mocra_html_selector *s
     const mocra_html_tree *tree = search->tree;
     if (compound + 1 == end) return MATCHES;
     combinator combinator = selector->compounds[compound].combinator;
+    if (combinator == COMBINATOR_BEHIND) return fits_earlier(search, selector, node, compound, end);
     bool is_above = combinator == COMBINATOR_WITHIN || combinator == COMBINATOR_CHILD;
     uint32_t other = node;
     while (true) {
@@ -409,18 +426,8 @@ static outcome fits_left(mocra_html_search *search, const mocra_html_selector *s
         if (is_compound(search, selector, other, &selector->compounds[compound + 1]))
             outcome = fits_left(search, selector, other, compound + 1, end);
         if (outcome == MATCHES || outcome == FAILS) return outcome;
-        switch (combinator) {
-        case COMBINATOR_CHILD:
-            return FAILS_WITH_NEIGHBOURS;
-        case COMBINATOR_NEXT:
-            return outcome;
-        case COMBINATOR_BEHIND:
-            if (outcome == FAILS_WITH_NEIGHBOURS) return outcome;
-            break;
-        case COMBINATOR_NONE:
-        case COMBINATOR_WITHIN:
-            break;
-        }
+        if (combinator == COMBINATOR_CHILD) return FAILS_WITH_NEIGHBOURS;
+        if (combinator == COMBINATOR_NEXT) return outcome;
     }
 }
 
@@ -501,7 +508,10 @@ bool mocra_html_search_next(mocra_html_search *search, const mocra_html_selector
     uint32_t at = match->node != 0 ? match->alternative + 1 : selector->chains_start;
     uint32_t end = mocra_html_tree_skip(tree, root, 0);
     if (end == 0) end = tree->count;
-    if (match->node == 0) search->generation++;
+    if (match->node == 0) {
+        search->generation = selector->generation != 0 ? selector->generation : selector_new_generation();
+        if (!spend(search, tree->is_ordered ? (end - root) / 2 : 1)) return false;
+    }
     search->scope = root;
     do {
         for (; at < selector->chains_count; at++)

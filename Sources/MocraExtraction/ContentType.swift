@@ -29,9 +29,15 @@ public struct ContentType: Sendable, Equatable {
         essence == "application/json" || essence == "text/json" || essence.hasSuffix("+json")
     }
 
+    /// True for NDJSON, JSON Lines and JSON text sequences.
+    package var isJSONLines: Bool {
+        ["ndjson", "jsonl", "jsonlines", "json-lines", "json-seq"].contains { essence.hasSuffix($0) }
+    }
+
     /// Whether a body is for people or programs to read, and no picture or archive.
     package var isText: Bool {
-        essence.hasPrefix("text/") || isHTML || isXML || isJSON || essence.hasSuffix("javascript")
+        essence.hasPrefix("text/") || isHTML || isXML || isJSON || isJSONLines
+            || essence.hasSuffix("javascript")
     }
 
     /// Whether a page is HTML written as XML.

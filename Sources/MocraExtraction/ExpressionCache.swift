@@ -27,6 +27,9 @@ package final class ExtractionFaults: Sendable {
     private let first = Mutex<ExtractionError?>(nil)
     private let noted = Mutex<[CrawlWarning]>([])
 
+    /// The regular expressions that have run on the response's body.
+    package let bodySearches = TextSearches()
+
     package init() {}
 
     /// Problems that do not fail the page. Each counts once per page.

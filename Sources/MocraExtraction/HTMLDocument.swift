@@ -31,10 +31,17 @@ internal import Synchronization
     /// The URL of the page, which relative links go by unless the page has a `base`.
     public let url: WebURL
     private let text: UnsafeMutableBufferPointer<UInt8>
-    private let tree: UnsafeMutablePointer<mocra_html_tree>
+    let tree: UnsafeMutablePointer<mocra_html_tree>
     private let state: Mutex<State>
     /// Made when XPath asks for it.
     let xpathTree = Mutex<XPathTree?>(nil)
+    let jsonBlocks = SearchMemory<HTMLNode.Place, JSONBlock>()
+    let scriptValues = SearchMemory<String, JSONSelection>()
+    let textSearches = TextSearches()
+    /// What `HTMLNode.meteredText` may still read.
+    let textBytesLeft: Atomic<Int>
+    /// The matches of selectors on the whole page, which would keep it alive if they were nodes.
+    private let selections = SearchMemory<String, [(number: UInt32, value: Range<UInt32>?)]>()
     package let queryEncoding: URLQueryEncoding
     let faults: ExtractionFaults
     package let isXML: Bool
@@ -84,7 +91,11 @@ internal import Synchronization
 
     /// A page that is text already.
     public convenience init(_ text: String, url: WebURL) {
-        unsafe self.init(Self.copy(text.utf8), url, .utf8, .html, ExtractionFaults())
+        self.init(text, url: url, faults: ExtractionFaults())
+    }
+
+    convenience init(_ text: String, url: WebURL, faults: ExtractionFaults) {
+        unsafe self.init(Self.copy(text.utf8), url, .utf8, .html, faults)
     }
 
     private static func copy(_ text: some Collection<UInt8>) -> UnsafeMutableBufferPointer<UInt8> {
@@ -98,6 +109,7 @@ internal import Synchronization
         _ syntax: MarkupSyntax, _ faults: ExtractionFaults
     ) {
         isXML = syntax == .xml
+        textBytesLeft = Atomic(64 << 20 + 64 * text.count)
         self.url = url
         self.faults = faults
         unsafe self.text = text
@@ -159,27 +171,36 @@ internal import Synchronization
         }
     }
 
+    package var root: HTMLNode { HTMLNode(document: self, number: 0) }
+
     func css(_ selector: HTMLSelector, within root: UInt32) -> HTMLSelection {
-        var nodes: [HTMLNode] = []
-        let isWhole = state.withLock { state in
-            unsafe mocra_html_search_begin(&state.search)
-            var match = mocra_html_match()
-            while unsafe mocra_html_search_next(&state.search, selector.compiled.pointer, root, &match) {
-                let value = match.value
-                let isAttribute = match.selects == MOCRA_HTML_SELECTS_ATTRIBUTE
-                nodes.append(
-                    HTMLNode(
-                        document: self, number: match.node,
-                        value: isAttribute ? value.start..<value.end : nil))
-            }
-            return unsafe !state.search.is_failed && !tree.pointee.is_cut
-        }
-        guard isWhole else {
+        let known = root == 0 ? selections[selector.compiled.text] : nil
+        guard let matches = known ?? search(selector, within: root) else {
             return HTMLSelection(selector.description, .tooCostly(selector: selector.description), faults)
         }
+        if root == 0, known == nil { selections[selector.compiled.text] = matches }
+        var nodes = matches.map { HTMLNode(document: self, number: $0.number, value: $0.value) }
+        if selector.selectsCells { nodes = HTMLNode.textsAndEmptyCells(in: nodes) }
         let found = HTMLSelection(selector: selector.description, nodes: nodes, faults: faults)
         guard isXML else { return found }
         return HTMLReading.retry(found, from: HTMLNode(document: self, number: root)) { $0.css(selector) }
+    }
+
+    /// Nil if the search ran into a limit.
+    private func search(_ selector: HTMLSelector, within root: UInt32) -> [(
+        number: UInt32, value: Range<UInt32>?
+    )]? {
+        state.withLock { state in
+            var matches: [(number: UInt32, value: Range<UInt32>?)] = []
+            unsafe mocra_html_search_begin(&state.search)
+            var match = mocra_html_match()
+            while unsafe mocra_html_search_next(&state.search, selector.compiled.pointer, root, &match) {
+                let isAttribute = match.selects == MOCRA_HTML_SELECTS_ATTRIBUTE
+                matches.append((match.node, isAttribute ? match.value.start..<match.value.end : nil))
+            }
+            let isCut = unsafe state.search.is_failed || tree.pointee.is_cut
+            return isCut ? nil : matches
+        }
     }
 
     /// Of an XML document. Complexity: a second parse, the first time.
@@ -190,11 +211,11 @@ internal import Synchronization
         return reading
     }
 
-    /// Whether any script of the page is JSON.
+    /// Whether any script of the page is JSON or has a literal.
     var hasJSONScript: Bool {
         if let known = state.withLock({ $0.hasJSONScript }) { return known }
-        let found = css("script").contains {
-            (try? EmbeddedJSON.document($0.writtenText, faults: faults)) != nil
+        let found = css("script").lazy.map(\.jsonBlock).contains {
+            (try? $0.document.get()) != nil || !$0.literals.isEmpty
         }
         state.withLock { $0.hasJSONScript = found }
         return found

@@ -18,20 +18,28 @@ extension HTMLSelection {
     /// What a JSONPath query finds in the text of each of these:
     /// `page.css("script[type='application/ld+json']").json("$.offers.price")`.
     ///
-    /// Common mistakes, such as a raw line break in a string, are repaired. A block that is still invalid is
-    /// skipped with a warning. The page fails only if it has no valid block.
+    /// Common mistakes, such as a raw line break in a string, are repaired. If no JSON block has a match, the
+    /// object and array literals in JavaScript are searched. A block that is neither is skipped with a
+    /// warning. The page fails only if it has no valid block.
     public func json(_ path: String) -> JSONSelection {
+        let query: JSONPath
+        do throws(ExtractionError) {
+            query = try JSONPath.known(path)
+        } catch {
+            return JSONSelection(path, error, faults)
+        }
         var found: [JSONNode] = []
+        var literals: [JSONDocument] = []
         var invalid: [(node: HTMLNode, error: ExtractionError)] = []
         for node in nodes {
-            do throws(ExtractionError) {
-                let query = try JSONPath.known(path)
-                found += try EmbeddedJSON.document(node.writtenText, faults: faults).json(query).nodes
-            } catch {
-                guard case .malformed = error else { return JSONSelection(path, error, faults) }
-                invalid.append((node, error))
+            let block = node.jsonBlock
+            literals += block.literals
+            switch block.document {
+            case .success(let document): found += document.json(query).nodes
+            case .failure(let error): if block.literals.isEmpty { invalid.append((node, error)) }
             }
         }
+        if found.isEmpty { found = literals.flatMap { $0.json(query).nodes } }
         if found.isEmpty, let fault { return JSONSelection(path, fault, faults) }
         if invalid.count == nodes.count, let (node, error) = invalid.first,
             node.script == nil || !node.document.hasJSONScript
@@ -39,13 +47,8 @@ extension HTMLSelection {
             return JSONSelection(path, error, faults)
         }
         // JavaScript that is selected together with JSON blocks is not worth a warning.
-        for (node, error) in invalid
-        where found.isEmpty || node.script.map({ $0["type"]?.contains("json") ?? false }) ?? true {
-            faults.warn(
-                CrawlWarning(
-                    code: "invalid_embedded_json", example: node.document.url.href,
-                    cause: "a block was skipped: \(error)",
-                    remedy: "narrow the selector, or read the block with a regular expression"))
+        for (node, error) in invalid where found.isEmpty || node.script?.isDeclaredJSON ?? true {
+            faults.warn(.skippedJSON(error, url: node.document.url.href))
         }
         return JSONSelection(path: path, nodes: found, faults: faults)
     }
@@ -58,6 +61,22 @@ extension HTMLNode {
     /// As above, with a compiled expression, which may bind namespace prefixes.
     public func xpath(_ expression: XPathExpression) -> HTMLSelection {
         document.xpath(expression, from: self)
+    }
+
+    /// With `wantsFirst`, the selection may lack all but its first node.
+    package func xpath(_ expression: XPathExpression, wantsFirst: Bool) -> HTMLSelection {
+        document.xpath(expression, from: self, wantsFirst: wantsFirst && !document.isXML)
+    }
+
+    fileprivate var isDeclaredJSON: Bool { self["type"]?.contains("json") ?? false }
+
+    /// Complexity: a large block is parsed once for all queries.
+    var jsonBlock: JSONBlock {
+        if computed == nil, let known = document.jsonBlocks[place] { return known }
+        let text = writtenText
+        let block = JSONBlock(text, mayBeScript: script?.isDeclaredJSON != true, faults: document.faults)
+        if computed == nil, text.utf8.count > 1 << 10 { document.jsonBlocks[place] = block }
+        return block
     }
 
     /// The script element that this node is, or is the text of.
@@ -94,7 +113,7 @@ extension HTMLDocument {
 
     /// What a regular expression finds in the source of the page.
     public func regex(_ pattern: String) -> TextMatches {
-        TextMatches(pattern, in: [source], faults: faults)
+        textSearches.matches(pattern, in: source, faults: faults)
     }
 
     func xpath(_ expression: String, from node: HTMLNode) -> HTMLSelection {
@@ -105,7 +124,9 @@ extension HTMLDocument {
         }
     }
 
-    fileprivate func xpath(_ expression: XPathExpression, from node: HTMLNode) -> HTMLSelection {
+    fileprivate func xpath(_ expression: XPathExpression, from node: HTMLNode, wantsFirst: Bool = false)
+        -> HTMLSelection
+    {
         let text = expression.description
         // A value has nothing in it.
         guard node.value == nil, node.computed == nil else {
@@ -115,7 +136,7 @@ extension HTMLDocument {
             let found = try xpathTree.withLock { tree throws(ExtractionError) in
                 let known = tree ?? XPathTree(self)
                 tree = known
-                return try known.evaluate(expression, from: node)
+                return try known.evaluate(expression, from: node, wantsFirst: wantsFirst)
             }
             let selection = HTMLSelection(selector: text, nodes: found ?? [], faults: faults)
             guard isXML else { return selection }

@@ -1,6 +1,7 @@
 // What a selector found: elements, texts or values of attributes. Must not know how it was found.
 internal import CMocraHTML
 public import MocraFastPath
+internal import Synchronization
 
 /// What a selector matched, in the order of the page.
 public struct HTMLSelection: Sequence, Sendable {
@@ -17,6 +18,10 @@ public struct HTMLSelection: Sequence, Sendable {
         self.nodes = nodes
         self.faults = faults
         self.fault = fault
+    }
+
+    package init(_ nodes: [HTMLNode], faults: ExtractionFaults) {
+        self.init(selector: "", nodes: nodes, faults: faults)
     }
 
     /// None, because of a fault, which is noted.
@@ -57,8 +62,9 @@ public struct HTMLSelection: Sequence, Sendable {
         return texts
     }
 
-    /// Where these lead to, absolute: texts and values of attributes as they are, of elements their `href` or
-    /// `src` (in XML also their `url` or text). Other schemes than http(s) are left out.
+    /// Where these lead to, absolute: texts and values of attributes as they are, of elements their `href`,
+    /// `src` or `srcset` (in XML also their `url` or text). A `srcset` gives its largest candidate. Other
+    /// schemes than http(s) are left out.
     public var urls: [WebURL] {
         guard let document = nodes.first?.document else { return [] }
         let base = document.baseURL
@@ -67,13 +73,7 @@ public struct HTMLSelection: Sequence, Sendable {
 
     /// The same as they are written.
     package var links: [String] {
-        nodes.compactMap { node in
-            let isElement =
-                node.value == nil && node.computed == nil && !node.document.node(node.number).is_text
-            let link = isElement ? node["href"] ?? node["src"] : node.text
-            guard node.document.isXML else { return link }
-            return (link ?? node["url"] ?? node.linkText).map(node.applyingXMLBase)
-        }
+        nodes.compactMap(\.link)
     }
 
     /// What the selector matches within each of these, without repeats.
@@ -104,7 +104,7 @@ public struct HTMLSelection: Sequence, Sendable {
 /// An element of a page, a text in it, or the value of an attribute. Two that are the same one are equal.
 public struct HTMLNode: Sendable, Hashable {
     /// What tells two of a page apart.
-    struct Place: Hashable {
+    struct Place: Hashable, Sendable {
         var number: UInt32
         var value: UInt32?
     }
@@ -133,6 +133,19 @@ public struct HTMLNode: Sendable, Hashable {
     /// Of a text or an attribute what it says, as it stands there. Of an element all text in it, without
     /// scripts and styles, white space collapsed: what a person reads.
     public var text: String { readText().text }
+
+    /// As `text`, within the page's limit for all that its fields read. Past it, the page has a fault.
+    package var meteredText: String {
+        guard document.textBytesLeft.load(ordering: .relaxed) >= 0 else {
+            document.faults.note(.tooCostly(selector: isElement ? name : parent?.name ?? "text"))
+            return ""
+        }
+        let (text, cost) = readText()
+        document.textBytesLeft.subtract(cost, ordering: .relaxed)
+        return text
+    }
+
+    package var isComputed: Bool { computed != nil }
 
     /// The text, and what it took: bytes that were read, which may be many more, and elements.
     package func readText() -> (text: String, cost: Int) {
@@ -206,13 +219,13 @@ public struct HTMLNode: Sendable, Hashable {
     }
 
     /// The text of an XML element such as `<link>` or `<loc>`, unless it is empty.
-    fileprivate var linkText: String? {
+    var linkText: String? {
         let text = writtenText[...].trimmed
         return text.isEmpty ? nil : String(text)
     }
 
     /// Resolves a link against the `xml:base` attributes around this node, if there are any.
-    fileprivate func applyingXMLBase(to link: String) -> String {
+    func applyingXMLBase(to link: String) -> String {
         var bases: [String] = []
         var at = number
         // The limit keeps the cost of a link constant on a page with huge tags.
@@ -252,7 +265,7 @@ public struct HTMLNode: Sendable, Hashable {
     }
 
     /// NULs in the text of a page stand for nothing (HTML Standard, section 13.2.6.4.7).
-    private func decodedText(_ node: mocra_html_node) -> String {
+    func decodedText(_ node: mocra_html_node) -> String {
         let form = mocra_html_form(UInt32(node.form))
         let text = document.decoded(node.content.start..<node.content.end, form)
         guard form == MOCRA_HTML_FORM_DATA, text.utf8.contains(0) else { return text }

@@ -8,12 +8,27 @@ internal import CMocraHTML
 public struct HTMLSelector: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
-    let compiled: CompiledSelector
+    private(set) var compiled: CompiledSelector
+    /// Whether it selects table cells beside texts, of which only the empty ones count.
+    private(set) var selectsCells = false
 
     /// Errors: `ExtractionError.selector`, with the place.
     public init(_ text: String) throws(ExtractionError) {
         description = text
         compiled = try CompiledSelector(text)
+    }
+
+    /// For lists: `td::text` then also selects each empty cell, which may have no text node.
+    var includingEmptyCells: HTMLSelector {
+        let text = description[...].trimmed
+        let elements = text.dropLast("::text".count)
+        guard text.hasSuffix("::text"), !elements.trimmed.isEmpty, !elements.contains(","),
+            let wider = try? CompiledSelector(
+                "\(text), \(elements):is(td, th), \(elements.trimmed):is(td, th)")
+        else { return self }
+        var selector = self
+        (selector.compiled, selector.selectsCells) = (wider, true)
+        return selector
     }
 
     private static let cache = ExpressionCache<HTMLSelector>()
@@ -26,8 +41,10 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
 /// Guard of `@unchecked Sendable`: never changed once it is made.
 @safe final class CompiledSelector: @unchecked Sendable {
     let pointer: OpaquePointer
+    let text: String
 
     init(_ text: String) throws(ExtractionError) {
+        self.text = text
         var fault = unsafe mocra_html_selector_fault()
         var selector: OpaquePointer?
         var text = text

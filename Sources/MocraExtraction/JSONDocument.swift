@@ -1,5 +1,6 @@
 // A text of JSON that can be asked for its values. Must not know how it was fetched.
 internal import CMocraJSON
+internal import Synchronization
 
 /// A text of JSON.
 ///
@@ -21,6 +22,11 @@ internal import CMocraJSON
     private let pointer: UnsafeMutablePointer<mocra_json_tree>
     let tree: JSONTree
     let faults: ExtractionFaults
+    /// The results of queries from the root that took many steps, which a module may repeat for every row.
+    private let selections = Mutex<[String: [UInt32]]>([:])
+
+    private static let selectionsMax = 64
+    private static let cachedStepsMin = 256
 
     /// Errors: `ExtractionError.malformed`, with the place.
     public convenience init(_ text: String) throws(ExtractionError) {
@@ -73,9 +79,16 @@ internal import CMocraJSON
     public var fault: ExtractionError? { faults.fault }
 
     func json(_ path: JSONPath, from root: UInt32) -> JSONSelection {
-        var search = JSONPathSearch(tree, root: root)
-        let found = search.nodes(path.query, from: root)
-        guard !search.isFailed else {
+        var found = root == 0 ? selections.withLock { $0[path.description] } : nil
+        if found == nil {
+            var search = JSONPathSearch(tree, root: root)
+            found = search.nodes(path.query, from: root)
+            if search.isFailed { found = nil }
+            if root == 0, search.stepsSpent >= Self.cachedStepsMin {
+                selections.withLock { if $0.count < Self.selectionsMax { $0[path.description] = found } }
+            }
+        }
+        guard let found else {
             return JSONSelection(path.description, .tooCostly(selector: path.description), faults)
         }
         return JSONSelection(
@@ -89,7 +102,7 @@ public struct JSONSelection: Sequence, Sendable {
     public let path: String
     package let nodes: [JSONNode]
     let fault: ExtractionError?
-    private let faults: ExtractionFaults
+    let faults: ExtractionFaults
 
     init(path: String, nodes: [JSONNode], faults: ExtractionFaults) {
         self.path = path

@@ -40,6 +40,8 @@ struct JSONPathQuery: Sendable {
     /// It begins at the value that a filter looks at, not at the whole document.
     var isRelative: Bool
     var segments: [JSONPathSegment]
+    /// Where it ends in the text, which identifies a query inside a filter.
+    var end: Int
 
     /// Whether it can find one value at most: names and indices alone.
     var isSingular: Bool {

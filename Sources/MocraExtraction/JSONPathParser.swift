@@ -71,7 +71,7 @@ struct JSONPathParser {
             guard peek == UInt8(ascii: "[") || peek == UInt8(ascii: ".") else {
                 // Spaces behind the last segment are not the query's.
                 at = end
-                return JSONPathQuery(isRelative: isRelative, segments: segments)
+                return JSONPathQuery(isRelative: isRelative, segments: segments, end: end)
             }
             segments.append(try segment())
         }

@@ -11,6 +11,9 @@ struct JSONPathSearch {
     private let root: UInt32
     private var stepsLeft: Int
     private var patterns: [[UInt8]: TextPattern?] = [:]
+    /// The results of the queries in filters that start at `$`, and so are the same for every value.
+    private var absoluteResults: [Int: [UInt32]] = [:]
+    private(set) var stepsSpent = 0
     /// Steps ran out: what was found is not all.
     private(set) var isFailed = false
 
@@ -49,6 +52,7 @@ struct JSONPathSearch {
 
     private mutating func spend(_ steps: Int) {
         stepsLeft -= steps
+        stepsSpent += steps
         if stepsLeft < 0 { isFailed = true }
     }
 
@@ -137,7 +141,7 @@ struct JSONPathSearch {
         case .not(let condition): return !holds(condition, current)
         case .exists(let query):
             if query.isSingular { return single(query, current) != nil }
-            return !nodes(query, from: current).isEmpty
+            return !inner(query, current).isEmpty
         case .comparison(let left, let comparison, let right):
             return compare(value(left, current), comparison, value(right, current))
         case .matches(let subject, let pattern, let isWhole):
@@ -169,9 +173,18 @@ struct JSONPathSearch {
         }
     }
 
+    /// What a query inside a filter finds.
+    private mutating func inner(_ query: JSONPathQuery, _ current: UInt32) -> [UInt32] {
+        if let known = absoluteResults[query.end] { return known }
+        let found = nodes(query, from: current)
+        if !query.isRelative { absoluteResults[query.end] = found }
+        return found
+    }
+
     /// Of a query for one value at most.
     private mutating func single(_ query: JSONPathQuery, _ current: UInt32) -> UInt32? {
-        var node = query.isRelative ? current : root
+        guard query.isRelative else { return inner(query, current).first }
+        var node = current
         for segment in query.segments {
             let next: UInt32? =
                 switch segment.selectors[0] {
@@ -204,9 +217,9 @@ struct JSONPathSearch {
         case .string(let text): return .string(text)
         case .query(let query): return single(query, current).map(Value.node) ?? .nothing
         case .length(let operand): return length(value(operand, current))
-        case .count(let query): return .number(Array("\(nodes(query, from: current).count)".utf8))
+        case .count(let query): return .number(Array("\(inner(query, current).count)".utf8))
         case .value(let query):
-            let found = nodes(query, from: current)
+            let found = inner(query, current)
             return found.count == 1 ? .node(found[0]) : .nothing
         }
     }

@@ -1,4 +1,5 @@
 // What a regular expression finds: matches with their groups. Must not know how they are found.
+internal import Synchronization
 
 /// The matches of a regular expression, in the order of the page.
 ///
@@ -14,8 +15,10 @@ public struct TextMatches: Sequence, Sendable {
     /// Nil when it is wrong, or when what it was to search is.
     private let compiled: CompiledPattern?
     private let sources: [[UInt8]]
-    private let faults: ExtractionFaults
+    let faults: ExtractionFaults
     private let fault: ExtractionError?
+    /// Earlier results by the number of matches that was wanted, if the search is shared.
+    fileprivate var results: SearchMemory<Int, Result<[TextMatch], ExtractionError>>?
 
     /// Offsets of matches that are kept of a text: 64 MiB.
     private static let offsetsMax = 16 << 20
@@ -72,7 +75,17 @@ public struct TextMatches: Sequence, Sendable {
     }
 
     private func find(max: Int, _ fault: inout ExtractionError?) -> [TextMatch] {
-        guard let compiled else { return [] }
+        switch results?.value(for: max, { search(max: max) }) ?? search(max: max) {
+        case .success(let matches): return matches
+        case .failure(let error):
+            fault = error
+            faults.note(error)
+            return []
+        }
+    }
+
+    private func search(max: Int) -> Result<[TextMatch], ExtractionError> {
+        guard let compiled else { return .success([]) }
         var matches: [TextMatch] = []
         for source in sources where matches.count < max {
             var search = TextSearch(compiled, source)
@@ -82,14 +95,27 @@ public struct TextMatches: Sequence, Sendable {
                 count += 1
             }
             guard !search.isFailed, offsets.count < Self.offsetsMax else {
-                let tooCostly = ExtractionError.tooCostly(selector: pattern)
-                fault = tooCostly
-                faults.note(tooCostly)
-                return []
+                return .failure(.tooCostly(selector: pattern))
             }
             let table = TextMatch.Table(text: source, offsets: offsets, pattern: compiled)
             matches += (0..<count).map { TextMatch(table: table, index: $0) }
         }
+        return .success(matches)
+    }
+}
+
+/// The searches of one page's source. Each pattern runs once, however many rows of a list ask for it.
+package final class TextSearches: Sendable {
+    private let source = Mutex<[UInt8]?>(nil)
+    private let results = SearchMemory<String, SearchMemory<Int, Result<[TextMatch], ExtractionError>>>()
+
+    package func matches(_ pattern: String, in text: @autoclosure () -> [UInt8], faults: ExtractionFaults)
+        -> TextMatches
+    {
+        let text = source.withLock { $0 } ?? text()
+        source.withLock { $0 = text }
+        var matches = TextMatches(pattern, in: [text], faults: faults)
+        matches.results = results.value(for: pattern) { SearchMemory() }
         return matches
     }
 }

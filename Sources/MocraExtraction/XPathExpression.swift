@@ -16,6 +16,8 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
     public let description: String
     let source: Source
     let names: XPathNames
+    /// Whether the result is the same from every node.
+    let isAbsolute: Bool
 
     private static let bytesMax = 1 << 14
 
@@ -32,7 +34,9 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
             throw .selector(text, offset: Self.bytesMax, reason: "the expression is too long")
         }
         // What it is compiled to cannot be shared by threads, so each page compiles it again.
-        if let error = unsafe ExtractionError(mocra_xml_check(text), in: text) { throw error }
+        let status = unsafe mocra_xml_check(text)
+        if let error = unsafe ExtractionError(status, in: text) { throw error }
+        isAbsolute = unsafe status.is_absolute
         names = try XPathNames(text)
     }
 

@@ -27,7 +27,9 @@ internal import MocraFastPath
     deinit { unsafe mocra_xml_tree_free(tree) }
 
     /// Nil if the document is XML and the expression makes sense only for its `HTMLReading`.
-    func evaluate(_ expression: XPathExpression, from node: HTMLNode) throws(ExtractionError) -> [HTMLNode]? {
+    func evaluate(_ expression: XPathExpression, from node: HTMLNode, wantsFirst: Bool)
+        throws(ExtractionError) -> [HTMLNode]?
+    {
         let document = node.document
         var text = expression.description
         guard !isCut else { throw .tooCostly(selector: text) }
@@ -37,7 +39,7 @@ internal import MocraFastPath
             for (prefix, uri) in resolution.bindings { unsafe mocra_xml_bind_prefix(tree, prefix, uri) }
             text = resolution.text
         }
-        let status = unsafe mocra_xml_evaluate(tree, text, node.number)
+        let status = unsafe mocra_xml_evaluate(tree, text, node.number, wantsFirst)
         if let error = unsafe ExtractionError(status, in: expression.description) { throw error }
         let count = unsafe status.results_count
         return (0..<count).map { result(at: $0, in: document) }

@@ -4,18 +4,24 @@ public import MocraFastPath
 package enum LinkHeader {
     /// The first target with this relation type, as written.
     package static func target(of relation: String, in field: String) -> String? {
+        links(in: field).first { link in
+            link.parameters["rel"]?.split(whereSeparator: \.isWhitespace).contains(relation[...]) ?? false
+        }?.target
+    }
+
+    /// Of a repeated parameter the first counts.
+    static func links(in field: String) -> [(target: String, parameters: [String: String])] {
+        var links: [(target: String, parameters: [String: String])] = []
         var rest = field.utf8[...]
         while let open = rest.firstIndex(of: UInt8(ascii: "<")),
             let close = rest[open...].firstIndex(of: UInt8(ascii: ">"))
         {
-            let target = rest[open..<close].dropFirst()
+            let target = String(decoding: rest[open..<close].dropFirst(), as: UTF8.self)
             rest = rest[close...].dropFirst()
-            let types = takeParameters(&rest).first { $0.name == "rel" }?.value ?? ""
-            if types.split(whereSeparator: \.isWhitespace).contains(relation[...]) {
-                return String(decoding: target, as: UTF8.self)
-            }
+            let pairs = takeParameters(&rest).map { ($0.name, String($0.value[...].trimmed)) }
+            links.append((target, Dictionary(pairs) { first, _ in first }))
         }
-        return nil
+        return links
     }
 
     /// Reads up to the comma that ends a link. Names and values are in lower case.

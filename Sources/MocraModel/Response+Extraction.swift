@@ -1,5 +1,6 @@
 // What a module asks a page with, beside CSS: XPath, JSONPath, regular expressions, its text.
 // Must not know how they are evaluated.
+public import MocraFastPath
 internal import Synchronization
 
 extension Response {
@@ -27,7 +28,8 @@ extension Response {
         try jsonDocument().root.decode(type)
     }
 
-    /// The body as JSON, whatever its media type is.
+    /// The body as JSON, whatever its media type is. JSONP and a guard such as `)]}'` are removed, and NDJSON
+    /// is an array of its lines.
     ///
     /// Errors: `ExtractionError.malformed`, with the place.
     ///
@@ -36,9 +38,14 @@ extension Response {
         if let known = facts.searched.withLock({ $0.json }) { return try known.get() }
         let faults = facts.faults
         let charset = contentType?.charset
+        let path = url.requestTarget.prefix { $0 != "?" }
+        let isLines =
+            contentType?.isJSONLines == true || path.hasSuffix(".jsonl") || path.hasSuffix(".ndjson")
         let fresh = withBody { body in
             unsafe HTMLText.with(body, charset: charset, isMarkup: false) { text, _ in
-                Result { () throws(ExtractionError) in try JSONDocument(unsafe text.span, faults: faults) }
+                Result { () throws(ExtractionError) in
+                    try JSONBody.document(unsafe text.span, isLines: isLines, faults: faults)
+                }
             }
         }
         facts.searched.withLock { $0.json = fresh }
@@ -49,15 +56,39 @@ extension Response {
     ///
     /// Errors: as for `css`.
     public func regex(_ pattern: String) -> TextMatches {
-        TextMatches(pattern, in: [utf8Text], faults: facts.faults)
+        let (faults, text) = (facts.faults, utf8Text)
+        return faults.bodySearches.matches(pattern, in: text, faults: faults)
+    }
+
+    /// The values that the page's scripts, or a JavaScript response, assign or pass to a name:
+    /// `page.js("__STATE__").json("$.items[*].id")`. See `HTMLDocument.js`.
+    public func js(_ name: String) -> JSONSelection {
+        // Servers also label scripts as HTML.
+        if isMarkup, startsWithTag || !css("script").isEmpty { return document.js(name) }
+        return JSONSelection(js: name, in: [text()], faults: facts.faults)
+    }
+
+    /// Parses HTML that the response holds as text, such as a JSON string. Its links resolve like the page's.
+    public func fragment(_ html: String) -> HTMLDocument {
+        HTMLDocument.fragment(html, base: isHTML ? document.baseURL : url, faults: facts.faults)
+    }
+
+    /// The URL that a link on the page leads to, honouring `<base>`. Nil unless it is http or https.
+    public func resolve(_ link: String) -> WebURL? {
+        isHTML ? document.resolve(link) : try? WebURL(link, base: url)
+    }
+
+    /// The values of all header fields with this name, in any case.
+    public func headers(_ name: String) -> [String] {
+        let name = name.lowercased()
+        var values: [String] = []
+        forEachHeader { if $0.lowercased() == name { values.append($1) } }
+        return values
     }
 
     /// The body as text, in the encoding that a byte order mark, Content-Type or the page itself names, and
     /// UTF-8 otherwise; ill-formed bytes are U+FFFD. Complexity: O(n).
     public func text() -> String { String(decoding: utf8Text, as: UTF8.self) }
-
-    /// Why a search of the page found nothing; nil while all is well.
-    package var searchFault: ExtractionError? { extractionFault }
 
     /// Why a search of the page found nothing, where nobody has dealt with that.
     package var extractionFault: ExtractionError? { facts.searched.withLock { $0.faults }?.fault }
@@ -90,17 +121,22 @@ extension Response {
         }
     }
 
-    package func regex(_ pattern: TextPattern) -> TextMatches {
-        TextMatches(pattern, in: [utf8Text], faults: facts.faults)
-    }
+    package func regex(_ pattern: TextPattern) -> TextMatches { regex(pattern.description) }
 
     /// Whether the body is JSON although its media type is another one, as with many servers.
     package var isUndeclaredJSON: Bool {
-        let first = withBody { body in
+        let isBracketed = firstByte == UInt8(ascii: "{") || firstByte == UInt8(ascii: "[")
+        guard isBracketed || contentType?.isText ?? true, !startsWithTag else { return false }
+        // What is wrong with it is of no interest.
+        return [.object, .array].contains((try? jsonDocument())?.root.kind)
+    }
+
+    private var startsWithTag: Bool { firstByte == UInt8(ascii: "<") }
+
+    private var firstByte: UInt8? {
+        withBody { body in
             unsafe body.withUnsafeBytes { bytes in unsafe bytes.first { !ASCII.isWhitespace($0) } }
         }
-        guard first == UInt8(ascii: "{") || first == UInt8(ascii: "[") else { return false }
-        return (try? jsonDocument()) != nil  // What is wrong with it is of no interest.
     }
 
     private var utf8Text: [UInt8] {

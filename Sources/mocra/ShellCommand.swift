@@ -11,10 +11,10 @@ struct ShellCommand: AsyncParsableCommand {
         abstract: "Try selectors on a page interactively.",
         discussion: """
             Fetches the page, then reads one command per line from the terminal or a pipe. `help` lists \
-            the commands, which also show links, headers and robots.txt rules.
+            the commands, which also suggest selectors and show HTML, links, headers and robots.txt rules.
 
             Example: mocra shell https://docs.example.org/
-            Example: echo 'css h1::text' | mocra shell https://docs.example.org/
+            Example: echo 'css:h1::text' | mocra shell https://docs.example.org/
             """)
 
     @Argument(help: ArgumentHelp("URL of the page.", valueName: "url"))
@@ -23,15 +23,6 @@ struct ShellCommand: AsyncParsableCommand {
         help: ArgumentHelp("User agent for robots.txt rules (default: mocra).", valueName: "name"))
     var userAgent = "mocra"
     @OptionGroup var options: PageOptions
-
-    private static let help = """
-        css SELECTOR     print the matches; the selector may end in ::text or ::attr(NAME)
-        xpath EXPRESSION, json PATH, regex PATTERN
-        title, text, links, headers, source
-        robots [URL]     check whether robots.txt allows this page or the URL
-        fetch URL        load another page; the URL may be relative
-        quit
-        """
 
     func run() async throws {
         let fetcher = try options.fetcher()
@@ -45,15 +36,14 @@ struct ShellCommand: AsyncParsableCommand {
     }
 
     private func run(_ fetcher: Fetcher) async throws {
-        let isInteractive = isatty(STDIN_FILENO) == 1
         var page = try await options.page(url, fetcher)
         // Whoever it redirected to gets none of its header fields.
         let home = try WebURL(url).origin
         Self.show(page)
         var isRight = true
-        while true {
-            if isInteractive { try StandardOutput.write(Array("> ".utf8)) }
-            guard let line = readLine() else { break }
+        var editor = LineEditor()
+        var query = ShellQuery()
+        while let line = try editor.next()?.drop(while: \.isWhitespace) {
             let words = line.split(separator: " ", maxSplits: 1, omittingEmptySubsequences: true)
             guard let word = words.first else { continue }
             let rest = words.count > 1 ? String(words[1]) : ""
@@ -64,14 +54,14 @@ struct ShellCommand: AsyncParsableCommand {
                     let target = try? WebURL(rest, base: page.url)
                     page = try await options.page(target?.href ?? rest, fetcher, home: home)
                     Self.show(page)
-                case "robots": print(try await robots(rest, page, fetcher, home))
+                case "robots": try Self.write([try await robots(rest, page, fetcher, home)])
                 default:
-                    guard let answer = try Self.answer(word, rest, page) else {
-                        Terminal.printError("unknown command; available commands:\n" + Self.help)
+                    guard let answer = try query.run(word, rest, line: line, on: page) else {
+                        Terminal.printError("unknown command; available commands:\n" + ShellQuery.help)
                         isRight = false
                         continue
                     }
-                    for line in answer { print(line) }
+                    try Self.write(answer)
                 }
             } catch {
                 Terminal.printError((error as? Ending)?.message ?? "\(error)")
@@ -79,7 +69,7 @@ struct ShellCommand: AsyncParsableCommand {
             }
         }
         // A script is to know.
-        if !isRight, !isInteractive { throw Ending(Ending.failed) }
+        if !isRight, !editor.isInteractive { throw Ending(Ending.failed) }
     }
 
     private static func show(_ page: FixturePage) {
@@ -87,26 +77,17 @@ struct ShellCommand: AsyncParsableCommand {
         Terminal.printError("\(page.url.href): \(page.status), \(type), \(page.body.count) bytes")
     }
 
-    /// The lines that answer a question; nil for one that there is not.
-    private static func answer(_ word: Substring, _ rest: String, _ page: FixturePage) throws -> [String]? {
-        let response = Response(page)
-        let found: [String]
-        switch word {
-        case "css": found = response.css(rest).texts
-        case "xpath": found = response.xpath(rest).texts
-        case "json": found = response.json(rest).texts
-        case "regex": found = response.regex(rest).texts
-        case "title": return [response.title ?? ""]
-        case "text": return [response.css("body").texts.first ?? response.text()]
-        case "source": return [response.text()]
-        case "links": return response.links().map(\.url.href)
-        case "headers": return page.headers.map { "\($0.name): \($0.value)" }
-        case "help": return [help]
-        default: return nil
+    /// A page must not send escape sequences to the terminal.
+    private static func write(_ lines: [String]) throws {
+        var text = lines.map { $0 + "\n" }.joined()
+        if isatty(STDOUT_FILENO) == 1 {
+            let scalars = text.unicodeScalars.lazy.filter { $0 != "\r" }.map { scalar in
+                scalar.properties.generalCategory == .control && scalar != "\n" && scalar != "\t"
+                    ? "\u{FFFD}" : scalar
+            }
+            text = String(String.UnicodeScalarView(scalars))
         }
-        if let fault = response.searchFault { throw Ending(Ending.failed, fault.description) }
-        if found.isEmpty { Terminal.printError("nothing matches") }
-        return found
+        try StandardOutput.write(Array(text.utf8))
     }
 
     private func robots(

@@ -1,6 +1,6 @@
-// CSS by our own engine beside the same questions in XPath, which libxml2 answers on a copy of the tree: each
-// difference is a fault of one of the two. MOCRA_SELECTOR_PAGES=10000 asks so many pages, whole ones but for
-// the few over 200 kB: libxml2's time grows with the square of them.
+// CSS beside the same questions in XPath, which another engine answers on a copy of the tree: each difference
+// is a fault of one of the two. MOCRA_SELECTOR_PAGES=10000 asks so many pages, whole ones but for the few
+// over 200 kB.
 import Foundation
 import MocraEngine
 import MocraFastPath

@@ -69,7 +69,7 @@ import Testing
     @Test(
         .timeLimit(.minutes(5)),
         arguments: [
-            (String(repeating: "<a>x</a>", count: 100_000), "//a[count(//a) = 1]"),
+            (String(repeating: "<a>x</a>", count: 100_000), "//a[count(preceding::a) = 1]"),
             (String(repeating: "<a>x</a>", count: 100_000), "//a[following::a = 'y']"),
             (
                 "<p><b" + (0..<20_000).map { " a\($0)" }.joined() + ">"

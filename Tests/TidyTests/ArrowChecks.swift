@@ -160,7 +160,10 @@ enum ArrowChecks {
         ("xxhash", ["Sources/System/CXXHash/shim.h"]),
         ("libpsl", ["Sources/System/CPSL/shim.h"]),
         ("pcre2", ["Sources/System/CPCRE2/shim.h"]),
-        ("libxml/", ["Sources/CMocraXML/xpath.c", "perf/peers/libxml_links.c"]),
+        (
+            "libxml/",
+            ["Sources/CMocraXML/xpath.c", "Sources/CMocraXML/expression.h", "perf/peers/libxml_links.c"]
+        ),
         ("libpq", ["Sources/System/CLibPQ/shim.h"]),
         ("archive", ["Sources/System/CLibArchive/shim.h"]),
     ]

@@ -36,15 +36,19 @@ typedef struct mocra_html_search {
     // By node, once something asks for it: its place among its parent's elements, from the first and from the
     // last, and the same among those of its name.
     uint32_t *places[4];
-    // Cached results of expensive tests, valid for one generation: one search with one selector.
+    // A hash table with the results of expensive tests, each valid for one generation: all searches with one
+    // selector, or a single search if the selector has :scope.
     struct mocra_html_memo *memos;
+    size_t memos_count;
+    size_t memos_capacity;
     uint64_t generation;
     // What :scope matches.
     uint32_t scope;
     uint8_t *scratch;
     size_t scratch_bytes;
-    // Elements that may still be looked at: with "a ~ b" a page can ask for the square of its length.
+    // The work that is left for this search, and what later searches of the tree may add to it.
     uint64_t steps_left;
+    uint64_t steps_reserve;
     // Steps or memory ran out: what was asked since may be wrong.
     bool is_failed;
 } mocra_html_search;
@@ -52,7 +56,7 @@ typedef struct mocra_html_search {
 void mocra_html_search_init(mocra_html_search *search, const mocra_html_tree *tree);
 void mocra_html_search_free(mocra_html_search *search);
 
-// Before another search with the same: it has all its steps again.
+// Before another search with the same: it has all its steps again, while the reserve lasts.
 void mocra_html_search_begin(mocra_html_search *search);
 
 typedef struct mocra_html_match {

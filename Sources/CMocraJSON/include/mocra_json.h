@@ -1,5 +1,6 @@
 // A reader for JSON that is in memory as a whole (RFC 8259): nodes are numbers in one array, in the order of
 // the text, and refer to its bytes. Nothing is converted: a number keeps all its digits. Knows no paths.
+// mocra_script.h converts the literals of JavaScript for it.
 #ifndef MOCRA_JSON_H
 #define MOCRA_JSON_H
 

@@ -1,4 +1,4 @@
-// XPath 1.0 over a tree that the caller builds node by node. libxml2 evaluates it, and parses no document.
+// XPath 1.0 over a tree that the caller builds node by node. libxml2 parses no document.
 //
 // This header must not include libxml2's. They include the system's ICU headers, which clash with
 // Foundation's copy of ICU when Swift imports both.
@@ -38,6 +38,8 @@ typedef struct mocra_xml_status {
     // Of the error in the expression, in bytes.
     size_t offset;
     bool is_too_costly;
+    // From mocra_xml_check: the result does not depend on the context node.
+    bool is_absolute;
     size_t results_count;
 } mocra_xml_status;
 
@@ -52,11 +54,13 @@ typedef struct mocra_xml_result {
 } mocra_xml_result;
 
 // Checks the grammar of an expression.
-mocra_xml_status mocra_xml_check(const char *expression);
+mocra_xml_status mocra_xml_check(const char *text);
 
 // Binds a prefix for later evaluations.
 void mocra_xml_bind_prefix(mocra_xml_tree *tree, const char *prefix, const char *uri);
-mocra_xml_status mocra_xml_evaluate(mocra_xml_tree *tree, const char *expression, uint32_t node);
+// With `wants_first`, a node-set may lack all but its first node. Each evaluation has a limit on its work,
+// and all evaluations on one tree have another.
+mocra_xml_status mocra_xml_evaluate(mocra_xml_tree *tree, const char *text, uint32_t node, bool wants_first);
 // A result of the last evaluation, in document order.
 mocra_xml_result mocra_xml_result_at(const mocra_xml_tree *tree, size_t index);
 

@@ -3,26 +3,6 @@
 
 import MocraFastPath
 
-/// What of a page is searched: all of it, or one of the parts that `each` found.
-enum DeclaredPart {
-    case page
-    case element(HTMLNode)
-    case value(JSONNode)
-
-    /// The text or JSON of a row, and the cost of reading it in bytes.
-    var content: (bytes: [UInt8], cost: Int) {
-        switch self {
-        case .page: return ([], 0)
-        case .element(let node):
-            let (text, cost) = node.readText()
-            return (Array(text.utf8), cost)
-        case .value(let node):
-            let json = node.json
-            return (json, json.count)
-        }
-    }
-}
-
 /// A field of an item.
 struct DeclaredField: Sendable {
     /// What a value is made into.
@@ -52,6 +32,13 @@ struct DeclaredField: Sendable {
     var format: DateFormat?
     /// Whether its pattern selects part of a number on purpose.
     var splitsNumbers = false
+    /// Whether a list drops its empty and unconvertible elements instead of keeping their places.
+    var isCompact = false
+    /// Whether it is selected from the whole page, even inside `each`.
+    var isPageLevel = false
+
+    /// The values of one page's page-level fields, by name.
+    typealias PageValues = [String: DeclaredValue?]
 
     /// A value before conversion, with the match that it came from, if any.
     private struct Found {
@@ -68,45 +55,79 @@ struct DeclaredField: Sendable {
     /// Errors: `DeclaredError` for a template whose input lacks something.
     func value(
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems
+        _ problems: inout FieldProblems, _ pageValues: inout PageValues
     ) throws(DeclaredError) -> DeclaredValue? {
-        var values: [DeclaredValue] = []
-        for found in try find(in: part, of: page, input) {
-            guard let found = narrowed(found, page) else { continue }
-            let conversion = convert(found, page)
-            if let value = conversion.value { values.append(value) }
-            // A list of links may well include mailto: and javascript: ones.
-            guard conversion.problem != nil, elementKind != .url else { continue }
+        if isPageLevel, let known = pageValues[name] { return known }
+        let found = try find(in: isPageLevel ? .page : part, of: page, input)
+        var values: [DeclaredValue?] = []
+        for one in found { values.append(converted(one, page, &problems)) }
+        let value = kind == .list ? list(values, found) : values.first ?? nil
+        if isPageLevel { pageValues[name] = .some(value) }
+        return value
+    }
+
+    /// Each match keeps its place, so that cells stay in their columns.
+    private func list(_ values: [DeclaredValue?], _ found: [Found]) -> DeclaredValue? {
+        let present = values.compactMap { $0 }
+        guard !present.isEmpty || !(isCompact || isRequired || fallback != nil) else { return nil }
+        if isCompact { return .list(present) }
+        let blanks = found.map { $0.value != .null && $0.value.text.allSatisfy(\.isWhitespace) }
+        guard !present.isEmpty || blanks.contains(true) else { return nil }
+        let isText = match == nil && (elementKind == nil || elementKind == .string)
+        return .list(zip(values, blanks).map { $0 ?? ($1 && isText ? .text("") : .null) })
+    }
+
+    private func converted(_ found: Found, _ page: borrowing Response, _ problems: inout FieldProblems)
+        -> DeclaredValue?
+    {
+        guard let found = narrowed(found, page) else { return nil }
+        let conversion = convert(found, page)
+        // A list of links may well include mailto: and javascript: ones.
+        if conversion.problem != nil, elementKind != .url {
             let context = found.match?.context
             let text =
                 "\(context?.before.suffix(12) ?? "")\(found.value.text)\(context?.after.prefix(12) ?? "")"
             problems.record(conversion, of: self, text: text)
         }
-        return kind == .list && !values.isEmpty ? .list(values) : values.first
+        return conversion.value
     }
 
     private func find(
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
     ) throws(DeclaredError) -> [Found] {
-        let values: [DeclaredValue]
-        let max = kind == .list ? Int.max : 1
         switch source {
         case .template(let template):
-            values = [try template.value(input, page: page.url.href)]
-        case .expression(.regex(let pattern)) where isNumeric:
-            let all = pattern.matches(in: part, of: page)
-            let matches = kind == .list ? Array(all) : all.firstMatch.map { [$0] } ?? []
-            return matches.map { Found(value: .text($0.value), match: splitsNumbers ? nil : $0) }
-        case .expression(let expression) where valueKind == .url:
-            values = expression.links(in: part, of: page, max: max).prefix(max).map(DeclaredValue.text)
-        case .expression(let expression):
-            if isNumeric, let selection = expression.selection(in: part, of: page) {
-                let texts = kind == .list ? selection.texts : selection.nodes.prefix(1).map(\.text)
-                return zip(selection.nodes, texts).map { numeric($0, text: $1) }
+            let value = try template.value(input, page: page.url.href)
+            return (kind == .list ? value.elements : [value]).map { Found(value: $0) }
+        case .expression(let expression) where kind == .list:
+            return page.select(expression, in: part).flatMap(\.elements).compactMap { part in
+                let found = found(part)
+                guard case .element(let node) = part, node.isTextAmongOthers, isTrimmed else { return found }
+                // The white space between tags is not a cell.
+                return found.value.text.allSatisfy(\.isWhitespace) ? nil : found
             }
-            values = expression.values(in: part, of: page, max: max)
+        case .expression(let expression):
+            guard let first = page.select(expression, in: part, wantsFirst: true).first else { return [] }
+            guard kind == .url else { return [found(first)] }
+            // A URL is that of the first match that has one.
+            let isLink = { (part: PagePart) in Response.link(of: part) != nil }
+            let link = first.elements.first(where: isLink)
+            return (link ?? page.select(expression, in: part).first(where: isLink)).map { [found($0)] } ?? []
         }
-        return (kind == .list ? values.flatMap(\.elements) : values).map { Found(value: $0) }
+    }
+
+    private func found(_ part: PagePart) -> Found {
+        switch part {
+        case .element(let node) where valueKind == .url && (node.isElement || node.document.isXML):
+            Found(value: node.link.map(DeclaredValue.text) ?? .null)
+        // `match` sees a whole source set, and can choose another candidate.
+        case _ where valueKind == .url && match == nil:
+            Found(value: Response.link(of: part).map(DeclaredValue.text) ?? .null)
+        case .element(let node) where isNumeric: numeric(node, text: part.text)
+        case .match(let match) where isNumeric && !splitsNumbers:
+            Found(value: .text(match.value), match: match)
+        default: Found(value: DeclaredValue(part))
+        }
     }
 
     private func numeric(_ node: HTMLNode, text: String) -> Found {
@@ -133,7 +154,7 @@ struct DeclaredField: Sendable {
                 split: found.split)
         }
         // An element without a text says nothing.
-        return found.value == .null || found.value == .text("") ? nil : found
+        return found.value.isBlank ? nil : found
     }
 
     private func convert(_ found: Found, _ page: borrowing Response) -> Conversion<DeclaredValue> {
@@ -145,7 +166,7 @@ struct DeclaredField: Sendable {
         case .float: return number(found).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
         case .bool: return Conversion(Self.boolean(value.text))
         // An address of another scheme is no page's.
-        case .url: return Conversion(Self.resolve(value.text, page).map { .text($0.href) })
+        case .url: return Conversion(resolve(value.text, page).map { .text($0.href) })
         case .time:
             let time =
                 format.map { Conversion($0.read(value.text, locale: locale)) }
@@ -173,11 +194,12 @@ struct DeclaredField: Sendable {
         return Double(text).flatMap { Int(exactly: $0) }
     }
 
-    /// By the page's `base`, if it is HTML.
-    private static func resolve(_ link: String, _ page: borrowing Response) -> WebURL? {
-        if page.isHTML { return page.document.resolve(link) }
-        // What is no URL is no value: the field is missing.
-        return try? WebURL(link, base: page.url)
+    private func resolve(_ link: String, _ page: borrowing Response) -> WebURL? {
+        if case .expression(let expression) = source {
+            expression.resolve(link, on: page)
+        } else {
+            page.resolve(link)
+        }
     }
 
     private static func boolean(_ text: String) -> DeclaredValue? {
@@ -190,75 +212,8 @@ struct DeclaredField: Sendable {
 }
 
 extension TextPattern {
-    fileprivate func matches(in part: DeclaredPart, of page: borrowing Response) -> TextMatches {
-        switch part {
-        case .page: page.regex(self)
-        case .element(let node): node.regex(description)
-        case .value(let node): TextMatches(self, in: [Array(node.text.utf8)], faults: page.facts.faults)
-        }
-    }
-
     /// Whether the pattern looks at a separator next to its match, and so splits a number on purpose.
     var looksAround: Bool { Self.separatorAssertion.firstMatch(in: description) != nil }
 
     private static let separatorAssertion = TextPattern(literal: #"\(\?=\\?[.,]|\(\?<=[^)]*[.,]\)|[.,]\\K"#)
-}
-
-extension PageExpression {
-    /// What it finds in a part of a page, so many at most. In a value of JSON only paths and patterns find
-    /// something.
-    func values(
-        in part: DeclaredPart, of page: borrowing Response, max: Int = .max
-    ) -> [DeclaredValue] {
-        switch self {
-        case .css, .xpath:
-            guard let selection = selection(in: part, of: page) else { return [] }
-            let texts = max == 1 ? selection.nodes.prefix(1).map(\.text) : selection.texts
-            return texts.map(DeclaredValue.text)
-        case .json(let path):
-            return nodes(path, in: part, of: page).prefix(max).map(DeclaredValue.init)
-        case .regex(let pattern):
-            let texts = pattern.matches(in: part, of: page)
-            return (max == 1 ? texts.firstValue.map { [$0] } ?? [] : texts.texts).map(DeclaredValue.text)
-        }
-    }
-
-    /// The links that it finds, as they are written: of elements their `href` or `src`.
-    fileprivate func links(in part: DeclaredPart, of page: borrowing Response, max: Int) -> [String] {
-        if let selection = selection(in: part, of: page) { return Array(selection.links.prefix(max)) }
-        return values(in: part, of: page, max: max).flatMap(\.elements).map(\.text)
-    }
-
-    /// Where what it finds leads to, absolute.
-    func urls(of page: borrowing Response) -> [WebURL] {
-        if let selection = selection(in: .page, of: page) { return selection.urls }
-        let url = page.url
-        // What is no URL leads nowhere, as with links of HTML.
-        return links(in: .page, of: page, max: .max).compactMap { try? WebURL($0, base: url) }
-    }
-
-    /// The parts of a page that `each` names.
-    func parts(of page: borrowing Response) -> [DeclaredPart] {
-        if case .json(let path) = self { return page.json(path).nodes.map(DeclaredPart.value) }
-        return (selection(in: .page, of: page)?.nodes ?? []).map(DeclaredPart.element)
-    }
-
-    /// Nil for expressions that are not of HTML, and for parts that are not.
-    func selection(in part: DeclaredPart, of page: borrowing Response) -> HTMLSelection? {
-        switch (self, part) {
-        case (.css(let selector), .page): page.document.css(selector)
-        case (.css(let selector), .element(let node)): node.css(selector)
-        case (.xpath(let expression), .page): page.document.xpath(expression)
-        case (.xpath(let expression), .element(let node)): node.xpath(expression)
-        default: nil
-        }
-    }
-
-    private func nodes(_ path: JSONPath, in part: DeclaredPart, of page: borrowing Response) -> [JSONNode] {
-        switch part {
-        case .page: page.json(path).nodes
-        case .element(let node): node.json(path.description).nodes
-        case .value(let node): node.json(path).nodes
-        }
-    }
 }

@@ -8,20 +8,16 @@ struct DeclaredFollow: Sendable {
     var expression: PageExpression
     /// Whose pages they are.
     var to: NodeKey
-    /// Nil: every URL counts.
-    var include: [TextPattern]?
-    var exclude: [TextPattern] = []
+    /// Empty: every URL counts.
+    var include: URLPatterns
+    var exclude: URLPatterns
     /// Of one page.
     var max: Int?
 
     func urls(of page: borrowing Response) -> [WebURL] {
         let faults = page.facts.faults
-        func matches(_ url: WebURL, _ patterns: [TextPattern]) -> Bool {
-            let text = Array(url.href.utf8)
-            return patterns.contains { !TextMatches($0, in: [text], faults: faults).isEmpty }
-        }
         let urls = expression.urls(of: page).filter { url in
-            (include.map { matches(url, $0) } ?? true) && !matches(url, exclude)
+            (include.isEmpty || include.match(url, faults: faults)) && !exclude.match(url, faults: faults)
         }
         return max.map { Array(urls.prefix($0)) } ?? urls
     }

@@ -204,13 +204,14 @@ struct DeclaredNode: Sendable {
     ) throws -> [DeclaredItem] {
         let input = try input(of: page)
         var problems = FieldProblems()
+        var pageValues: DeclaredField.PageValues = [:]
         var items: [DeclaredItem] = []
         var missing: [String: Int] = [:]
         var left = 0
         var first: MissingRequiredFields?
         var matched = [Bool](repeating: false, count: fields.count)
         for part in parts {
-            switch try item(part, of: page, input, &problems, matched: &matched) {
+            switch try item(part, of: page, input, &problems, &pageValues, matched: &matched) {
             case .success(let item):
                 try budget.spend(item.bytes)
                 if !item.isEmpty { items.append(item) }
@@ -245,14 +246,14 @@ struct DeclaredNode: Sendable {
 
     private func item(
         _ part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput,
-        _ problems: inout FieldProblems, matched: inout [Bool]
+        _ problems: inout FieldProblems, _ pageValues: inout DeclaredField.PageValues, matched: inout [Bool]
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // One that asks the page for nothing is there whatever the page says.
         var item = DeclaredItem()
         item.isEmpty = fields.contains { if case .expression = $0.source { true } else { false } }
         var missing: [String] = []
         for (index, field) in fields.enumerated() {
-            let found = try field.value(in: part, of: page, input, &problems)
+            let found = try field.value(in: part, of: page, input, &problems, &pageValues)
             if found != nil { matched[index] = true }
             if case .template = field.source { matched[index] = true }
             let value = found ?? field.fallback
@@ -277,7 +278,7 @@ struct DeclaredNode: Sendable {
             case .others where isChosen: continue
             default: break
             }
-            let values = edge.over.map { name in (input.fields[name] ?? .null).elements.map { (name, $0) } }
+            let values = edge.over.map { name in (input.fields[name] ?? .null).entries.map { (name, $0) } }
             for value in values ?? [("", .null)] {
                 var input = input
                 if edge.over != nil { input.fields[value.0] = value.1 }

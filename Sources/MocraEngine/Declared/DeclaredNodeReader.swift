@@ -49,7 +49,12 @@ struct DeclaredNodeReader {
         if let value = table.value("fields"),
             var fields = TableReader(value, table.path(of: "fields"), faults)
         {
-            node.fields = fields.all().compactMap { field($0, fields.path(of: $0.key)) }
+            let reader = DeclaredFieldReader(
+                faults: faults, secrets: secrets, locale: locale, namespaces: namespaces)
+            node.fields = fields.all().compactMap { entry in
+                let path = fields.path(of: entry.key)
+                return expression(entry.value, path).flatMap { reader.field(entry.key, $0, path) }
+            }
             fields.finish()
         }
         node.follows = table.list("follow").compactMap {
@@ -111,61 +116,6 @@ struct DeclaredNodeReader {
             DeclaredWait(
                 reason: $0, shown: shown, timeout: timeout, timeoutDecision: decision ?? .reject)
         }
-    }
-
-    // MARK: Fields
-
-    private func field(_ entry: FileValue.Entry, _ path: String) -> DeclaredField? {
-        guard let value = expression(entry.value, path), var table = TableReader(value, path, faults) else {
-            return nil
-        }
-        let template = table.template("value", secrets)
-        let expression = table.expression(namespaces, isNeeded: template == nil)
-        let kind: DeclaredField.Kind? = table.choice("type")
-        let elementKind: DeclaredField.Kind? = table.choice("of")
-        let isRequired = table.flag("required") ?? false
-        let isTrimmed = table.flag("trim") ?? true
-        let match = table.pattern("match")
-        let locale = table.locale()
-        let format = table.read("format", DateFormat.accepted) { kind in
-            if case .text(let text) = kind { DateFormat(text) } else { nil }
-        }
-        if format != nil, elementKind ?? kind != .time { table.fault("format", "requires the type \"time\"") }
-        if locale != nil, ![.int, .float, .time].contains(elementKind ?? kind) {
-            table.fault("locale", "requires the type \"int\", \"float\" or \"time\"")
-        }
-        var pattern = match
-        if match == nil, case .regex(let own)? = expression { pattern = own }
-        var fallback: DeclaredValue?
-        if let value = table.value("default") {
-            fallback = Self.scalar(value, kind) ?? Self.list(value, of: elementKind)
-            if fallback == nil { table.fault("default", value, "found \(value.found), accepted: a value") }
-        }
-        table.finish()
-        if elementKind != nil, kind != .list { table.fault("of", "requires type = \"list\"") }
-        if template?.hasSecret == true { table.fault("value", "an item cannot contain a secret") }
-        let source =
-            template.map(DeclaredField.Source.template) ?? expression.map(DeclaredField.Source.expression)
-        guard let source else { return nil }
-        return DeclaredField(
-            name: entry.key, source: source, kind: kind, elementKind: elementKind, isRequired: isRequired,
-            fallback: fallback, isTrimmed: isTrimmed, match: match, locale: locale ?? self.locale,
-            format: format, splitsNumbers: pattern?.looksAround ?? false)
-    }
-
-    /// The field's type decides whether YAML's `no` or `01234` is text.
-    private static func scalar(_ value: FileValue, _ kind: DeclaredField.Kind?) -> DeclaredValue? {
-        switch kind {
-        case .string, .url, .time: value.string.map(DeclaredValue.text) ?? DeclaredValue(value.kind)
-        case .int, .float, .bool: DeclaredValue(value.decimalKind)
-        case .list, nil: DeclaredValue(value.untypedKind)
-        }
-    }
-
-    private static func list(_ value: FileValue, of kind: DeclaredField.Kind?) -> DeclaredValue? {
-        guard case .array(let values) = value.kind else { return nil }
-        let elements = values.compactMap { scalar($0, kind) }
-        return elements.count == values.count ? .list(elements) : nil
     }
 
     // MARK: Requests
@@ -241,8 +191,8 @@ struct DeclaredNodeReader {
         table.finish()
         guard let expression else { return nil }
         return DeclaredFollow(
-            expression: expression, to: NodeKey(to), include: include.isEmpty ? nil : include,
-            exclude: exclude, max: max)
+            expression: expression, to: NodeKey(to), include: URLPatterns(include),
+            exclude: URLPatterns(exclude), max: max)
     }
 
     /// The key of a node that there is.

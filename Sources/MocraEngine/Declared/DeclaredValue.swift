@@ -32,6 +32,10 @@ enum DeclaredValue: Sendable, Equatable {
             }
     }
 
+    init(_ part: PagePart) {
+        if case .value(let node) = part { self.init(node) } else { self = .text(part.text) }
+    }
+
     /// A value of a file; nil for a table or an array, which are the reader's matter.
     init?(_ kind: FileValue.Kind) {
         switch kind {
@@ -84,6 +88,11 @@ enum DeclaredValue: Sendable, Equatable {
         }
         return root.elements.map(DeclaredValue.init)
     }
+
+    /// The elements that are not placeholders for an empty cell.
+    var entries: [DeclaredValue] { elements.filter { !$0.isBlank } }
+
+    var isBlank: Bool { self == .null || self == .text("") }
 
     private static func node(_ json: [UInt8]) -> JSONNode? {
         // It was written by us, or read from a document.

@@ -5,11 +5,11 @@ import MocraFastPath
 /// `frontier.include` and `frontier.exclude`. A start goes before them.
 struct URLFilter: Sendable, Equatable {
     /// Of several one has to fit; none: every URL does.
-    private let include: [TextPattern]
-    private let exclude: [TextPattern]
+    private let include: URLPatterns
+    private let exclude: URLPatterns
 
     /// Lets everything pass.
-    init() { (include, exclude) = ([], []) }
+    init() { (include, exclude) = (URLPatterns([]), URLPatterns([])) }
 
     /// Of patterns that the configuration has accepted.
     init(include: [String], exclude: [String]) {
@@ -20,24 +20,18 @@ struct URLFilter: Sendable, Equatable {
                 preconditionFailure("a pattern that was not checked: \(error)")
             }
         }
-        self.include = include.map(compiled)
-        self.exclude = exclude.map(compiled)
+        self.include = URLPatterns(include.map(compiled))
+        self.exclude = URLPatterns(exclude.map(compiled))
     }
 
     var isEmpty: Bool { include.isEmpty && exclude.isEmpty }
 
     func allows(_ url: WebURL, onlyExcludes: Bool = false) -> Bool {
-        let text = Array(url.href.utf8)
-        // What takes too long to match does not.
-        let faults = ExtractionFaults()
-        func matches(_ patterns: [TextPattern]) -> Bool {
-            patterns.contains { !TextMatches($0, in: [text], faults: faults).isEmpty }
-        }
-        return (onlyExcludes || include.isEmpty || matches(include)) && !matches(exclude)
+        (onlyExcludes || include.isEmpty || include.match(url)) && !exclude.match(url)
     }
 
     static func == (left: URLFilter, right: URLFilter) -> Bool {
-        left.include.map(\.description) == right.include.map(\.description)
-            && left.exclude.map(\.description) == right.exclude.map(\.description)
+        left.include.patterns.map(\.description) == right.include.patterns.map(\.description)
+            && left.exclude.patterns.map(\.description) == right.exclude.patterns.map(\.description)
     }
 }

@@ -14,7 +14,7 @@ public struct SiteField: Sendable {
     }
 
     /// Reads `price=css:.price::text` for the first match, or `links[]=css:a::attr(href)` for all; `xpath:`,
-    /// `json:` and `regex:` beside `css:`.
+    /// `json:`, `regex:`, `js:`, `header:` and `rel:` beside `css:`, and chains with `>>`.
     ///
     /// Errors: `Fault`, which says what is wrong and how it should be.
     public init(_ text: String) throws(Fault) {
@@ -32,10 +32,11 @@ public struct SiteField: Sendable {
         }
         guard let found else {
             throw Fault(
-                description: "\(text): give NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH or"
-                    + " NAME=regex:PATTERN, and NAME[]=… for all matches")
+                description: "\(text): give NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH,"
+                    + " NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:NAME or NAME=rel:TYPE,"
+                    + " and NAME[]=… for all matches")
         }
-        expression = found
+        expression = takesAll ? found.includingEmptyCells : found
         let isName = !name.isEmpty && name.allSatisfy { $0.isLetter || $0.isNumber || "_-".contains($0) }
         guard isName, !SiteItem.names.contains(String(name)) else {
             throw Fault(
@@ -53,71 +54,49 @@ public struct SiteField: Sendable {
 
     /// What a page has of it. What is no HTML, or no JSON, has nothing of what is looked for there.
     func value(in page: borrowing Response) -> SiteFieldValue {
-        switch expression {
-        case .css(let selector):
-            guard page.isMarkup else { return nothing }
-            return value(page.document.css(selector))
-        case .xpath(let expression):
-            guard page.isMarkup else { return nothing }
-            return value(page.document.xpath(expression))
-        case .json(let path):
-            // One that is said to be JSON and is not has a fault; any other has nothing.
-            guard page.contentType?.isJSON ?? false || page.isUndeclaredJSON else { return nothing }
-            return value(page.json(path))
-        case .regex(let pattern):
-            guard page.contentType?.isText ?? true else { return nothing }
-            let found = page.regex(pattern)
-            return takesAll ? .all(name, found.texts) : .first(name, found.firstValue)
+        guard applies(to: page) else { return SiteFieldValue(name: name, takesAll: takesAll, values: []) }
+        let parts = page.select(expression, wantsFirst: !takesAll).prefix(takesAll ? .max : 1)
+        let values = parts.map { part -> SiteFieldValue.Value in
+            if case .value(let node) = part { .json(node.json) } else { .text(part.text) }
         }
+        return SiteFieldValue(name: name, takesAll: takesAll, values: values)
     }
 
-    private var nothing: SiteFieldValue { takesAll ? .all(name, []) : .first(name, nil) }
-
-    private func value(_ found: HTMLSelection) -> SiteFieldValue {
-        takesAll ? .all(name, found.texts) : .first(name, found.nodes.first?.text)
-    }
-
-    /// As JSON, so that a number stays one, with all its digits.
-    private func value(_ found: JSONSelection) -> SiteFieldValue {
-        takesAll
-            ? .json(name, .array(found.nodes.map(\.json)))
-            : found.nodes.first.map { .json(name, .one($0.json)) } ?? .first(name, nil)
+    private func applies(to page: borrowing Response) -> Bool {
+        let type = page.contentType
+        switch expression.steps[0] {
+        case .css, .xpath: return page.isMarkup
+        // One that is said to be JSON and is not has a fault; any other has nothing.
+        case .json: return type?.isJSON == true || type?.isJSONLines == true || page.isUndeclaredJSON
+        case .regex, .js: return type?.isText ?? true
+        case .header, .rel, .chain: return true
+        }
     }
 }
 
 /// A field of an item with what was found.
-enum SiteFieldValue: Sendable {
-    /// Values that are JSON already.
-    enum Written: Sendable {
-        case one([UInt8])
-        case array([[UInt8]])
+struct SiteFieldValue: Sendable {
+    enum Value: Sendable {
+        case text(String)
+        /// As JSON, so that a number stays one, with all its digits.
+        case json([UInt8])
     }
 
-    case first(String, String?)
-    case all(String, [String])
-    case json(String, Written)
+    let name: String
+    let takesAll: Bool
+    let values: [Value]
 
-    var isFound: Bool {
-        switch self {
-        case .first(_, let text): text != nil
-        case .all(_, let texts): !texts.isEmpty
-        case .json(_, .one): true
-        case .json(_, .array(let values)): !values.isEmpty
-        }
-    }
+    var isFound: Bool { !values.isEmpty }
 
     func write(to writer: inout JSONWriter) {
-        switch self {
-        case .first(let name, let text): writer.field(name, text)
-        case .all(let name, let texts): writer.field(name, texts)
-        case .json(let name, .one(let value)):
-            writer.key(name)
-            writer.raw(value.span)
-        case .json(let name, .array(let values)):
-            writer.key(name)
-            writer.beginArray()
-            for value in values { writer.raw(value.span) }
-            writer.endArray()
+        writer.key(name)
+        if takesAll { writer.beginArray() } else if values.isEmpty { writer.null() }
+        for value in values {
+            switch value {
+            case .text(let text): writer.string(text)
+            case .json(let json): writer.raw(json.span)
+            }
         }
+        if takesAll { writer.endArray() }
     }
 }

@@ -73,9 +73,10 @@ public enum CookieFile {
         }
     }
 
-    /// Parses seconds since 1970, perhaps with a fraction. Session cookies have 0, -1 or nothing.
+    /// Parses seconds since 1970, perhaps with a fraction or exponent. Session cookies have 0, -1 or nothing.
     static func expiry(_ text: Substring) -> WallClockInstant? {
-        guard let seconds = Int64(text.prefix { $0 != "." }), seconds > 0 else { return nil }
+        guard let number = Double(text), number >= 1 else { return nil }
+        let seconds = Int64(text) ?? Int64(min(number, 1e18))
         return WallClockInstant(milliseconds: min(seconds, .max / 1_000) * 1_000)
     }
 

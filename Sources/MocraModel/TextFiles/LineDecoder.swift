@@ -1,3 +1,5 @@
+import Glibc
+
 /// Turns the chunks of a text file into whole lines. Converts UTF-16 to UTF-8 and leaves other bytes alone.
 struct LineDecoder {
     private static let lineBytesMax = 16 << 20
@@ -15,30 +17,35 @@ struct LineDecoder {
     /// The lines that `chunk` completes, with their line endings.
     mutating func decode(_ chunk: [UInt8], isLast: Bool) throws(TextFileError) -> [UInt8] {
         let decoded = transcode(chunk, isLast: isLast)
-        guard !decoded.contains(0) else {
+        guard !Self.has(0, in: decoded) else {
             throw TextFileError(
                 path: name, reason: "not UTF-8 or UTF-16 text; decompress the file or export it as plain text"
             )
         }
-        var text = partialLine + decoded
-        partialLine = []
-        if isLast {
-            // DOS tools end a file with Ctrl-Z.
-            if text.last == 0x1A { text.removeLast() }
-            return text
-        }
-        // A final CR may be half of a CRLF.
-        let settled = text.last == 0x0D ? text.dropLast() : text[...]
-        let end = settled.lastIndex { $0 == 0x0A || $0 == 0x0D }.map { $0 + 1 } ?? 0
-        partialLine = Array(text[end...])
+        // A final CR may be half of a CRLF, so it ends its line only with the next chunk.
+        let settled = decoded.last == 0x0D ? decoded.dropLast() : decoded[...]
+        let endsPartialLine = partialLine.last == 0x0D && !decoded.isEmpty
+        let hasBreak = Self.has(0x0A, in: decoded) || Self.has(0x0D, in: decoded)
+        let lineEnd = hasBreak ? settled.lastIndex { $0 == 0x0A || $0 == 0x0D }.map { $0 + 1 } : nil
+        // Only the new chunk is searched and copied, which keeps a long line linear.
+        var text: [UInt8] = []
+        let end = isLast ? decoded.count : lineEnd ?? 0
+        if isLast || lineEnd != nil || endsPartialLine { swap(&text, &partialLine) }
+        text += decoded[..<end]
+        partialLine += decoded[end...]
         guard partialLine.count <= Self.lineBytesMax else {
             throw TextFileError(
                 path: name,
                 reason: "a line is longer than \(Self.lineBytesMax >> 20) MiB; put each entry on its own line"
             )
         }
-        text.removeLast(partialLine.count)
+        // DOS tools end a file with Ctrl-Z.
+        if isLast, text.last == 0x1A { text.removeLast() }
         return text
+    }
+
+    private static func has(_ byte: Int32, in bytes: [UInt8]) -> Bool {
+        unsafe memchr(bytes, byte, bytes.count) != nil
     }
 
     private mutating func transcode(_ chunk: [UInt8], isLast: Bool) -> [UInt8] {

@@ -42,10 +42,12 @@ struct NextPage {
     private func follow(_ expression: PageExpression, on page: borrowing Response, number: Int) throws
         -> Found
     {
-        guard let selection = expression.selection(in: .page, of: page) else {
-            let values = expression.values(in: .page, of: page, max: 1)
-            guard let text = values.first?.elements.first?.text, !["", "false"].contains(text) else {
-                return Found(isMatched: !values.isEmpty)
+        guard let selection = expression.selection(of: page) else {
+            let first = page.select(expression, wantsFirst: true).first
+            // A chain may end at an element, whose link counts even if it has no text.
+            let target = first?.elements.first.flatMap { Response.link(of: $0) }
+            guard let text = target, !["", "false"].contains(text) else {
+                return Found(isMatched: first != nil)
             }
             guard let url = expression.urls(of: page).first else {
                 return Found(isMatched: true, warning: .paginationWithoutURL(String(text.prefix(80))))

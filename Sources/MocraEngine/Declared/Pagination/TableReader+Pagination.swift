@@ -17,7 +17,8 @@ extension TableReader {
         if number == nil, start != nil || step != nil {
             fault(start == nil ? "step" : "start", "requires page")
         }
-        if relation != nil, number != nil || expression != nil {
+        let hasSelector = if case .rel? = expression { false } else { expression != nil }
+        if relation != nil, number != nil || hasSelector {
             fault("rel", "cannot be combined with page or a selector")
         }
         finish()
