@@ -125,7 +125,8 @@ private struct FormSpider: Spider {
     }
 
     @Test func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
-        let result = try await crawl({ try $0.register(SharedAuthors()) }) { _ in html("<a href=0></a><a href=1></a>")
+        let result = try await crawl({ try $0.register(SharedAuthors()) }) { _ in
+            html("<a href=0></a><a href=1></a>")
         }
         let books = (0..<6).map { "\($0) /authors/\($0 % 2)" }
         #expect(result.lines == books + ["link /authors/0", "link /authors/1"])

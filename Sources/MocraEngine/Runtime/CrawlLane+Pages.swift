@@ -145,10 +145,8 @@ extension CrawlLane {
         let access = checkAccess(id, record, response, login: login, isLoggedOut: sign.isLoggedOut, at: now)
         if access == .handled { return }
         let retryAfterMs = Self.retryAfterMs(response.status, response.header("retry-after"))
-        if let retryAfterMs {
-            // The host asked for it, whether or not this URL is tried again.
-            hold(response.url, forMs: retryAfterMs, from: now)
-        }
+        // The host asked for it, whether or not this URL is tried again.
+        if let retryAfterMs { hold(response.url, forMs: retryAfterMs, from: now) }
         var verdict = answers.answered(
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
@@ -183,7 +181,7 @@ extension CrawlLane {
         case .redirect(let target):
             guard let next = redirect(id, response, to: target, sign) else {
                 retry(id, record, at: now, afterMs: 0, after: .machine)
-                break
+                return pump()
             }
             commitPath.countResponse(record, in: &statistics.counters)
             await process(id, response, .handleStatus, record, redirect: next)
@@ -198,10 +196,8 @@ extension CrawlLane {
             await process(id, response, .handleStatus, failed, redirect: nil)
         case .retry(let afterMs, let blocksHost):
             retry(id, record, at: now, afterMs: afterMs, blocksHost: blocksHost)
-        case .retryLocally(let afterMs):
-            retry(id, record, at: now, afterMs: afterMs, after: .machine)
-        case .skip(let reason):
-            skip(id, reason)
+        case .retryLocally(let afterMs): retry(id, record, at: now, afterMs: afterMs, after: .machine)
+        case .skip(let reason): skip(id, reason)
         }
         pump()
     }

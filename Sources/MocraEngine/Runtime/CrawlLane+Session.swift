@@ -14,7 +14,7 @@ extension CrawlLane {
         case duplicate
     }
 
-    /// The request to send for a leased page, with its pooled session and the work that its redirect inherits.
+    /// The request to send for a leased page, with its pooled session and the work for its redirect.
     func requestToSend(_ id: RequestID) -> PendingRequest {
         var pending = context.sessions.acquire(for: frontier.entry(id).payload)
         let isExclusive = frontier.entry(id).holdsSession
@@ -26,10 +26,12 @@ extension CrawlLane {
 
     /// Fetches a page. A cached response cannot give the session the cookie that came with it.
     func fetchPage(
-        _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?, requested: (@Sendable () -> Void)?
+        _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
+        requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
         let module = pending.moduleIndex
-        let download = try await fetch(request, for: pending.request, of: module, saver: saver, requested: requested)
+        let download = try await fetch(
+            request, for: pending.request, of: module, saver: saver, requested: requested)
         guard download.origin == .cache, download.header(CacheRules.cookieMark) != nil,
             context.sessions.cookies?.applies(to: request.url, module: module) == true
         else { return download }

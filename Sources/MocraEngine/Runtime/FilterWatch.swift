@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Notices a list whose filter and sort links combine into many URLs with the same entries.
 ///
-/// Such a list is finite, and a combination may hold the only link to an entry, so its URLs are still fetched.
+/// Such a list is finite, and a combination may hold the only link to an entry, so all are fetched.
 struct FilterWatch {
     private struct List {
         var pages: Int = 0
