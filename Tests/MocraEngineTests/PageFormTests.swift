@@ -32,7 +32,13 @@ import Testing
                     + "<input type=radio name=r value=2 checked><input name=no disabled>"
                     + "<input value=nameless>"
                     + "<input type=file name=f><input type=reset name=x value=x><input type=button name=y>",
-                "POST http://a.test/to t=1&b=on&r=2"
+                "POST http://a.test/to t=1&b=on&r=2&f="
+            ),
+            (
+                "<form><input name=t value='a&#10;b'><input type=range name=r><input type=color name=c>"
+                    + "<input type=email name=e value=' a '><input type=radio name=o value=1 checked>"
+                    + "<input type=radio name=o value=2 checked><input type=submit name=s>",
+                "GET http://a.test/dir/page?t=ab&r=50&c=%23000000&e=a&o=2&s=Submit"
             ),
             (
                 "<form method=post><select name=s><option disabled value=0>0<option value=1>one<option>two"

@@ -120,6 +120,19 @@ class Pagination(Case):
         run = self.scrape(site, JSON_LIST + 'paginate = { page = "at", step = 4 }')
         self.assertEqual((set(run.values("text")), run.warnings), (set(ALL), ["pagination_overlap"]))
 
+    def test_step_larger_than_the_page(self):
+        site = self.site(lambda request: data({"rows": ALL[int(request.query.get("at", 0)) :][:5]}))
+        run = self.scrape(site, JSON_LIST + 'paginate = { page = "at", step = 10 }')
+        self.check(run, "text", ALL[:5] + ALL[10:15], ["pagination_gap"])
+
+    def test_selector_also_matches_the_previous_page(self):
+        def answer(request):
+            number = int(request.query["page"])
+            links = [f'<a href="?page={n}">{n}</a>' for n in (number - 1, number + 1) if 1 <= n <= 4]
+            return page(rows(part(number - 1)) + "".join(links))
+
+        self.check(self.scrape(self.site(answer), LIST + 'paginate = "css:a"', start="/?page=1"), "text", ALL)
+
     def test_postbacks(self):
         def answer(request):
             number = int(request.form.get("__EVENTARGUMENT", "Page$1")[5:])

@@ -1,6 +1,7 @@
 """Pages that an expired session sends to the login form are fetched again, or kept under their own URLs."""
 
 import itertools
+import re
 import threading
 
 from rig import LIST, SESSION, Case, edge, page, redirect, rows, step
@@ -86,7 +87,7 @@ class Logins(Case):
                 run = self.crawl(site.url, "--cookie", "sid=old", state=state, concurrency=3)
                 self.assertEqual((run.warnings, run.code), (["login_required"], 3), run.log)
                 fetched = [item["url"] for item in run.items if item["status"] == 200]
-                letters = self.mocra("dlq", "ls", "--json", "--state", state).values("url")
+                letters = sorted(re.findall(r"http://\S+", self.mocra("dlq", "ls", "--state", state).output.decode()))
                 self.assertEqual(
                     sorted(fetched + letters), sorted(site.url + path for path in ["/", *THREADS])
                 )

@@ -83,6 +83,21 @@ class OwnWork(Case):
                     run = self.scrape(site, searching(request), head=SESSION, state=state, concurrency=4)
                     self.assertEqual((pairs(run.items), run.warnings), (EVERY_RESULT, []), run.log)
 
+    def test_results_behind_an_edge_or_a_link(self):
+        def site():
+            search = SessionSearch()
+            link = page('<a href="/results">show</a>')
+            return self.site(lambda request: link if search(request).status == 303 else search(request))
+
+        results = step("results", 'request.url = "URL/results"\n' + PAGED_RESULT) + edge("search", "results")
+        search = step("search", POST + 'emit = false\nfields.term.value = "{{input.term}}"')
+        run = self.scrape(site(), TERM_STEP + search + results + edge("first", "search"), head=SESSION)
+        self.assertEqual(pairs(run.items), EVERY_RESULT, run.log)
+        search = step("search", POST + 'follow = [{ css = "a", to = "results" }]')
+        results = step("results", LIST + 'paginate = "css:a.next"')
+        run = self.scrape(site(), TERM_STEP + search + results + edge("first", "search"), head=SESSION)
+        self.check(run, "text", [text for _, text in EVERY_RESULT])
+
     def test_cache_does_not_serve_session_results(self):
         site = self.site(SessionSearch())
         for _ in range(2):

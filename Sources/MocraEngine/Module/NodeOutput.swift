@@ -56,6 +56,12 @@ public struct NodeOutput: Sendable {
         return output
     }
 
+    var withoutDispatches: NodeOutput {
+        var output = self
+        output.dispatches = []
+        return output
+    }
+
     /// With everything else.
     var withoutItems: NodeOutput { replacing(requests: requests, items: ItemBatch()) }
 

@@ -421,7 +421,8 @@ extension CrawlLane {
         _ turn: ParserTurn?
     ) async throws -> NodeOutput {
         let (module, index) = (pending.moduleIndex, pending.nodeIndex)
-        let node = context.modules[module].nodes[index]
+        let modules = context.modules
+        let node = modules[module].nodes[index]
         let body =
             switch work {
             case .parse: node.parse
@@ -432,6 +433,9 @@ extension CrawlLane {
             var output = try await body(response, parseContext)
             for warning in response.extractionWarnings { output.warn(warning) }
             if let fault = response.extractionFault { throw fault }
+            if response.request.has(.holdsSession), response.isSuccess {
+                await SearchFlow.startNextStep(of: response, &output, modules[module], node: index, parseContext)
+            }
             reviewer.review(&output, of: response, module: module, node: index)
             return output
         }

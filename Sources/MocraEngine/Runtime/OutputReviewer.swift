@@ -7,7 +7,7 @@ import MocraFastPath
 final class OutputReviewer: Sendable {
     private let modules: [CompiledModule]
     private let review: PageReview
-    private let ownership: RequestOwnership
+    private let separatesWork: Bool
     private let cookies: SessionCookies?
     private let seedScope: SeedScope?
     private let storage: RunStorage
@@ -16,7 +16,7 @@ final class OutputReviewer: Sendable {
     init(_ context: RunContext) {
         modules = context.modules
         review = context.urlRules.review
-        ownership = context.urlRules.ownership
+        separatesWork = context.urlRules.ownership.isEnabled
         cookies = context.sessions.cookies
         seedScope = context.urlRules.seedScope
         storage = context.storage
@@ -33,7 +33,7 @@ final class OutputReviewer: Sendable {
         }
         let usesCookies = cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
-        ownership.pass(on: response, to: &output, step: modules[module].nodes[node].key)
+        SearchFlow.pass(on: response, to: &output, step: modules[module].nodes[node].key, addsSalts: separatesWork)
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {

@@ -103,37 +103,6 @@ struct RequestOwnership: Sendable {
         return work
     }
 
-    // MARK: Lists
-
-    /// Gives the next pages of a list the work of this page. Other requests lose what they copied from it.
-    func pass(on response: borrowing Response, to output: inout NodeOutput, step: NodeKey) {
-        let (page, url) = (response.request, response.url)
-        let holdsSession = page.has(.holdsSession) && !page.has(.login)
-        guard holdsSession || output.listedRequests.contains(where: { $0.work != nil }) else { return }
-        let requests = (holdsSession ? output.requests : output.listedRequests).map { request in
-            var request = request
-            var own = request.has(.proposed) ? request.work : nil
-            own?.traits.remove(.proposed)
-            let continuesList =
-                holdsSession && request.isSafe && request.node ?? step == step
-                && ListURL.isPage(request.url, ofListAt: url)
-            guard own?.traits.contains(.nextPage) == true || continuesList else {
-                request.work = isEnabled ? own : nil
-                return request
-            }
-            var work = RequestWork(salt: page.work?.listSalt ?? 0, own?.traits ?? .nextPage)
-            if isEnabled { work.salt &+= own?.salt ?? 0 }
-            if holdsSession {
-                work.traits.formUnion([.urgent, .uncached, .holdsSession])
-                work.restart = request.isSafe ? page.work?.restart ?? [] : []
-            }
-            if request.session == nil, let session = page.session { request.session = session }
-            request.work = work
-            return request
-        }
-        output = output.replacing(requests: requests, keepsLinks: !holdsSession)
-    }
-
     private func usesSession(_ pending: PendingRequest) -> Bool {
         guard !modules[pending.moduleIndex].listsPages else { return false }
         return hasSession[pending.moduleIndex] || pending.request.headers.contains(where: \.isCookie)

@@ -46,8 +46,10 @@ struct HTMLForm {
             ?? node.document.queryEncoding
     }
 
-    /// The names of its password fields.
-    var passwordNames: [String] { controls.filter { Self.type($0) == "password" }.compactMap { $0["name"] } }
+    /// The names of its inputs of one type.
+    func names(ofType type: String) -> Set<String> {
+        Set(controls.filter { Self.type($0) == type }.compactMap { $0["name"] })
+    }
 
     /// Whether clicking the element submits the form.
     func isSubmitted(by control: HTMLNode) -> Bool {
@@ -83,6 +85,8 @@ struct HTMLForm {
     func entries(_ pressed: HTMLNode?) throws(ExtractionError) -> [Field] {
         var entries: [Field] = []
         var bytesLeft = node.document.textBytesMax
+        let checked = controls.filter { Self.type($0) == "radio" && $0["checked"] != nil }
+        let chosenRadios = Dictionary(checked.map { ($0["name"] ?? "", $0) }) { _, last in last }
         for control in controls {
             let name = control["name"] ?? ""
             let type = Self.type(control)
@@ -101,12 +105,14 @@ struct HTMLForm {
                 }
             case ("textarea", _): entries.append((name, control.writtenText))
             case ("button", _), (_, "submit"):
-                if control == pressed { entries.append((name, control["value"] ?? "")) }
+                let label = control.name == "input" ? "Submit" : ""
+                if control == pressed { entries.append((name, control["value"] ?? label)) }
+            case (_, "radio") where chosenRadios[name] != control: break
             case (_, "checkbox"), (_, "radio"):
                 if control["checked"] != nil { entries.append((name, control["value"] ?? "on")) }
-            case (_, "image"), (_, "reset"), (_, "button"), (_, "file"): break
+            case (_, "image"), (_, "reset"), (_, "button"): break
             case (_, "hidden") where name.lowercased() == "_charset_": entries.append((name, encoding.name))
-            default: entries.append((name, control["value"] ?? ""))
+            default: entries.append((name, Self.value(of: control, type: type)))
             }
         }
         return entries
@@ -125,6 +131,22 @@ struct HTMLForm {
             if placed.insert(entry.key).inserted { fields += given.map { (entry.key, $0) } }
         }
         return fields.map { (lines($0.key), lines($0.value)) }
+    }
+
+    /// An input's value as a browser sanitizes it. Source: HTML Standard, section 4.10.5.1.
+    private static func value(of input: HTMLNode, type: String) -> String {
+        let value = input["value"] ?? ""
+        switch type {
+        case "hidden": return value
+        case "file": return ""
+        case "color": return value.count == 7 && value.hasPrefix("#") ? value.lowercased() : "#000000"
+        case "range" where Double(value) == nil:
+            let (low, high) = (input["min"].flatMap(Double.init) ?? 0, input["max"].flatMap(Double.init) ?? 100)
+            return Int(exactly: (low + max(0, high - low) / 2).rounded()).map { "\($0)" } ?? ""
+        default:
+            let line = value.filter { $0 != "\n" && $0 != "\r" && $0 != "\r\n" }
+            return type == "email" || type == "url" ? String(line[...].trimmed) : line
+        }
     }
 
     private static func type(_ control: HTMLNode) -> String {

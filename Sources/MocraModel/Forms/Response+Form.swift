@@ -16,8 +16,8 @@ extension Response {
     ///   - button: The one that is pressed, by a selector within the form; nil for its first one. It may
     ///     also be an ASP.NET link that calls `__doPostBack`.
     ///
-    /// Text is sent in the page's encoding, or the form's `accept-charset`. Files are left out:
-    /// `Request(_:parts:)` sends them.
+    /// Text is sent in the page's encoding, or the form's `accept-charset`. File inputs stay empty:
+    /// `Request(_:parts:)` sends files.
     ///
     /// Errors: `ExtractionError.missing` where there is no such form or button, `.value` for a form that
     /// leads to no page, `.tooCostly` for one whose texts are some hundred times as long as the page.
@@ -68,11 +68,11 @@ extension Response {
             }
         }
         let type = pressed?["formenctype"] ?? form.node["enctype"] ?? ""
-        var request = Self.post(fields, to: action, in: encoding, type: type.lowercased())
+        var request = Self.post(fields, files: form.names(ofType: "file"), to: action, in: encoding, type: type.lowercased())
         // CSRF checks look at both. Another origin learns only this page's origin, as in a browser.
         let referrer = action.origin == url.origin ? url.href : url.origin + "/"
         request.headers += [HeaderField("Origin", url.origin), HeaderField("Referer", referrer)]
-        let passwords = form.passwordNames
+        let passwords = form.names(ofType: "password")
         if fields.contains(where: { !$0.value.isEmpty && passwords.contains($0.key) }) {
             request.work = RequestWork([.login, .proposed])
         }
@@ -80,12 +80,13 @@ extension Response {
     }
 
     private static func post(
-        _ fields: [HTMLForm.Field], to action: WebURL, in encoding: URLQueryEncoding, type: String
+        _ fields: [HTMLForm.Field], files: Set<String>, to action: WebURL, in encoding: URLQueryEncoding, type: String
     ) -> Request {
         switch type {
         case "multipart/form-data":
             let parts = fields.map { field in
-                var part = FormPart(field.key, "")
+                let isFile = field.value.isEmpty && files.contains(field.key)
+                var part = isFile ? FormPart(field.key, file: [], named: "") : FormPart(field.key, "")
                 part.content = encoding.bytes(of: field.value)
                 return part
             }

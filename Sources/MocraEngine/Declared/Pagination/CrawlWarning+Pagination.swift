@@ -30,6 +30,13 @@ extension CrawlWarning {
             remedy: "check `paginate.step`, or sort the list by a value that does not change")
     }
 
+    static func paginationGap(count: Int) -> CrawlWarning {
+        CrawlWarning(
+            code: "pagination_gap", count: count,
+            cause: "pages have fewer items than `paginate.step`, so the rows between them may be missing",
+            remedy: "set `paginate.step` to the number of rows on a page")
+    }
+
     static func paginationWithoutURL(_ found: String) -> CrawlWarning {
         CrawlWarning(
             code: "pagination_no_url",

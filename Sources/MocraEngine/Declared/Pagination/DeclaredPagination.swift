@@ -120,6 +120,8 @@ struct DeclaredPagination: Sendable {
         if history.number == 2, counter?.isOffset(overlap: overlap, previousRows: history.rowCount) == true {
             history.countsRows = true
         }
+        let skippedRows = (counter?.step ?? 1) - history.rowCount
+        let hasGap = history.rowCount > 0 && skippedRows > 0 && !entries.rows.isEmpty
         let isPinned = history.startsLikePrevious(entries.rows)
         history.remember(rows: entries.rows)
         history.compare(items: entries.items)
@@ -129,6 +131,8 @@ struct DeclaredPagination: Sendable {
         let isRepeat = isExact || (history.identicalPages > 0 && areDistinct)
         if isRepeat {
             step.repeatedItems = .max
+        } else if hasGap {
+            step.warning = .paginationGap(count: skippedRows)
         } else if history.countsRows {
             step.repeatedItems = overlap
         } else if overlap > 0 || isPinned, entries.rows.count > 1,

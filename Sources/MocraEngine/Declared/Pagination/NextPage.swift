@@ -54,12 +54,13 @@ struct NextPage {
             }
             return Found(request: try link(to: url, on: page.url), isMatched: true)
         }
-        let enabled = selection.nodes.filter { !Self.isDisabled($0) }
         let pageURL = page.url.canonicalized()
         // A link to "#" is a placeholder for a script.
         let urls = selection.urls.filter { $0.canonicalized() != pageURL }
-        if let url = urls.first { return Found(request: try link(to: url, on: page.url), isMatched: true) }
-        guard let control = enabled.first else { return Found(isMatched: !selection.isEmpty) }
+        // The selector may match the link to the previous page as well.
+        let previous = number > 1 ? page.parent : nil
+        if let url = urls.first(where: { $0.canonicalized() != previous }) ?? urls.first { return Found(request: try link(to: url, on: page.url), isMatched: true) }
+        guard let control = Self.enabled(in: selection).first else { return Found(isMatched: !selection.isEmpty) }
         if let submission = try page.submission(by: control, selector: selection.selector) {
             var request = Self.marked(try node.request(submitting: submission, input, page: page.url.href))
             // A "next" button may send the same fields on every page.
@@ -76,9 +77,12 @@ struct NextPage {
         return Found(isMatched: true, warning: .paginationWithoutURL(String(shown.prefix(80))))
     }
 
-    private static func isDisabled(_ node: HTMLNode) -> Bool {
-        let disabled = node.document.css(#"[disabled], [aria-disabled=true], [class*="disabled" i]"#)
-        return disabled.contains { $0.name != "body" && $0.name != "html" && node.isWithin($0) || $0 == node }
+    /// The matches that are not disabled, and not inside a disabled element.
+    private static func enabled(in selection: HTMLSelection) -> [HTMLNode] {
+        guard let document = selection.nodes.first?.document else { return [] }
+        let marked = #":is([disabled], [aria-disabled=true], [class*="disabled" i]):not(html, body)"#
+        let disabled = Set(document.css("\(marked), \(marked) *").map(\.offset))
+        return selection.nodes.filter { !disabled.contains($0.offset) }
     }
 
     private func link(to url: WebURL, on page: WebURL) throws -> Request {
