@@ -18,6 +18,11 @@ extension CrawlCommand {
         var sitemap = false
         @Option(
             help: ArgumentHelp(
+                "Also follow <link> elements and Link headers of this type: canonical, hreflang, hreflang=de. Repeatable.",
+                valueName: "rel"))
+        var followRel: [String] = []
+        @Option(
+            help: ArgumentHelp(
                 "Run the modules declared in this TOML or YAML file instead of crawling a URL.",
                 valueName: "file"))
         var module: String?

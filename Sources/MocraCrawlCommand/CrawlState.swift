@@ -34,6 +34,7 @@ package struct CrawlPlan: Codable, Equatable {
     var robots: String?
     var allowPrivate = false
     var sitemap = false
+    var followRel: [String]?
     /// Nil in the plans of versions without it.
     var select: [String]?
     /// Regular expressions with blanks between. As above.
@@ -96,6 +97,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.exclude = exclude ?? earlier.exclude
         plan.allowPrivate = allowPrivate || earlier.allowPrivate
         plan.sitemap = sitemap || earlier.sitemap
+        plan.followRel = followRel ?? earlier.followRel
         let names = Set((select ?? []).map(SiteField.name(in:)))
         plan.select =
             (earlier.select ?? []).filter { !names.contains(SiteField.name(in: $0)) } + (select ?? [])

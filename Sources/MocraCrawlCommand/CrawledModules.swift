@@ -24,6 +24,7 @@ extension CrawlCommand {
             cookies: try plan.cookies?.cookies(cookieURLs) ?? [], followsCookies: plan.cookies != nil)
         let canonicalization = engine.configuration.frontier.canonicalization
         site.features = try plan.openFeatures(state: state, canonicalization: canonicalization)
+        site.relations = plan.followRel ?? []
         if !seedFiles.isEmpty {
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }
@@ -42,7 +43,8 @@ extension CrawlCommand {
         let given = [
             ("a URL", !plan.starts.isEmpty), ("--select", plan.select?.isEmpty == false),
             ("--header", !plan.header.isEmpty), ("--allow-host", !plan.allowHost.isEmpty),
-            ("--sitemap", plan.sitemap), ("--cookies", plan.cookies != nil),
+            ("--sitemap", plan.sitemap), ("--follow-rel", plan.followRel != nil),
+            ("--cookies", plan.cookies != nil),
         ]
         if let (flag, _) = given.first(where: \.1) {
             throw Ending(Ending.wrongUse, "the --module file defines the crawl: omit \(flag)")

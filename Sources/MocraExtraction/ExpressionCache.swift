@@ -30,6 +30,8 @@ package final class ExtractionFaults: Sendable {
     /// The regular expressions that have run on the response's body.
     package let bodySearches = TextSearches()
 
+    package let selectors = SelectorResults()
+
     package init() {}
 
     /// Problems that do not fail the page. Each counts once per page.

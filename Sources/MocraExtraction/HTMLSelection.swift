@@ -31,7 +31,11 @@ public struct HTMLSelection: Sequence, Sendable {
     }
 
     public var count: Int { nodes.count }
-    public var isEmpty: Bool { nodes.isEmpty }
+    /// Whether nothing matched. A crawl does not report a selector that is tested like this as unmatched.
+    public var isEmpty: Bool {
+        if nodes.isEmpty { faults.selectors.forget(selector) }
+        return nodes.isEmpty
+    }
     public subscript(index: Int) -> HTMLNode { nodes[index] }
     public func makeIterator() -> IndexingIterator<[HTMLNode]> { nodes.makeIterator() }
 

@@ -121,7 +121,11 @@ public struct JSONSelection: Sequence, Sendable {
     }
 
     public var count: Int { nodes.count }
-    public var isEmpty: Bool { nodes.isEmpty }
+    /// Whether nothing matched. A crawl does not report a selector that is tested like this as unmatched.
+    public var isEmpty: Bool {
+        if nodes.isEmpty { faults.selectors.forget(path) }
+        return nodes.isEmpty
+    }
     public subscript(index: Int) -> JSONNode { nodes[index] }
     public func makeIterator() -> IndexingIterator<[JSONNode]> { nodes.makeIterator() }
 

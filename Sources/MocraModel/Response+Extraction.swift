@@ -8,14 +8,16 @@ extension Response {
     /// that it computes.
     ///
     /// Errors: as for `css`.
-    public func xpath(_ expression: String) -> HTMLSelection { document.xpath(expression) }
+    public func xpath(_ expression: String) -> HTMLSelection { recorded(document.xpath(expression)) }
 
     /// What a JSONPath query (RFC 9535) finds in the body: `$.items[*].id`.
     ///
     /// Errors: as for `css`; a body that is no JSON is one too.
     public func json(_ path: String) -> JSONSelection {
         do throws(ExtractionError) {
-            return try jsonDocument().json(path)
+            let selection = try jsonDocument().json(path)
+            facts.faults.selectors.record(path, isMatched: !selection.nodes.isEmpty)
+            return selection
         } catch {
             return JSONSelection(path, error, facts.faults)
         }
@@ -95,6 +97,11 @@ extension Response {
 
     /// Problems in searches of the page that did not fail it.
     package var extractionWarnings: [CrawlWarning] { facts.searched.withLock { $0.faults }?.warnings ?? [] }
+
+    /// What `css`, `xpath` and `json` have found on the page.
+    package var selectorResults: [(selector: String, isMatched: Bool)] {
+        facts.searched.withLock { $0.faults }?.selectors.all ?? []
+    }
 
     /// Whether CSS and XPath apply: the body is HTML or XML.
     package var isMarkup: Bool {

@@ -182,7 +182,12 @@ extension Response {
     ///
     /// Errors: a selector that is wrong, or takes too long on this page, matches nothing, and fails the page
     /// once `parse` has returned.
-    public func css(_ selector: String) -> HTMLSelection { document.css(selector) }
+    public func css(_ selector: String) -> HTMLSelection { recorded(document.css(selector)) }
+
+    func recorded(_ selection: HTMLSelection) -> HTMLSelection {
+        facts.faults.selectors.record(selection.selector, isMatched: !selection.nodes.isEmpty)
+        return selection
+    }
 
     /// A copy for an archive.
     package borrowing func archived() -> ArchivedPage { download.archived() }

@@ -87,7 +87,9 @@ class Logins(Case):
                 run = self.crawl(site.url, "--cookie", "sid=old", state=state, concurrency=3)
                 self.assertEqual((run.warnings, run.code), (["login_required"], 3), run.log)
                 fetched = [item["url"] for item in run.items if item["status"] == 200]
-                letters = sorted(re.findall(r"http://\S+", self.mocra("dlq", "ls", "--state", state).output.decode()))
+                letters = sorted(
+                    re.findall(r"http://\S+", self.mocra("dlq", "ls", "--state", state).output.decode())
+                )
                 self.assertEqual(
                     sorted(fetched + letters), sorted(site.url + path for path in ["/", *THREADS])
                 )

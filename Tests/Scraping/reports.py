@@ -37,6 +37,17 @@ class Reports(Case):
         site = self.site(lambda request: Reply("[" * 2_000 + "]" * 2_000, kind="application/json"))
         self.assertIn("selector_failed", self.crawl(site.url, "--select", "id=json:$.id").warnings)
 
+    def test_follow_rel(self):
+        links = "<link rel=alternate hreflang=de href=/de><link rel=canonical href=/main>"
+        site = self.site(lambda request: page(links))
+        for relations, paths in [
+            ([], [""]),
+            (["hreflang"], ["", "de"]),
+            (["hreflang=fr", "canonical"], ["", "main"]),
+        ]:
+            run = self.crawl(site.url, *(f"--follow-rel={relation}" for relation in relations))
+            self.check(run, "url", [f"{site.url}/{path}" for path in paths])
+
     def test_refused_detail_page(self):
         site = self.site(lambda request: chain(request) if request.path == "/" else Reply(status=403))
         self.check(self.scrape(site, LIST + 'follow = ["css:a"]'), "text", "a", ["pages_failed"])

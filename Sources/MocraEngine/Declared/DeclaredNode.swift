@@ -105,8 +105,11 @@ struct DeclaredNode: Sendable {
             guard let node = nodes[follow.to] else { continue }
             let urls = follow.urls(of: page)
             matches.append(("follow[\(index)]", !urls.isEmpty))
+            // A step's own form goes to its own URL, and a password goes there once.
+            let isGet = node.key == key && (request.url != nil || request.hasPassword)
+            let declared = isGet ? node.request.asGet : node.request
             for url in urls {
-                output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href))
+                output.follow(try node.request(to: url, DeclaredInput(), page: page.url.href, as: declared))
             }
         }
         var repeatedItems = 0

@@ -32,6 +32,11 @@ struct DeclaredRequest: Sendable {
         return request
     }
 
+    var hasPassword: Bool {
+        guard case .form(let members)? = body else { return false }
+        return members.contains { LoginForm.isPasswordName($0.name) }
+    }
+
     /// Whether it can be made only of an item.
     var needsInput: Bool {
         let templates = headers.map(\.value) + query.map(\.value) + (url.map { [$0] } ?? [])

@@ -54,11 +54,13 @@ enum LoginForm {
             let pairs = body.split(separator: "&").map { $0.split(separator: "=", maxSplits: 1) }
             names = pairs.filter { $0.count == 2 }.map { $0[0].formDecoded }
         }
-        return names.contains { name in
-            let word = name.lowercased().split { !$0.isLetter }.last ?? ""
-            return known.contains(name) || word == "pass" || word == "pw"
-                || ["password", "passwd", "pwd", "passwort", "passphrase"].contains(where: word.hasSuffix)
-        }
+        return names.contains { known.contains($0) || isPasswordName($0) }
+    }
+
+    static func isPasswordName(_ name: String) -> Bool {
+        let word = name.lowercased().split { !$0.isLetter }.last ?? ""
+        return word == "pass" || word == "pw"
+            || ["password", "passwd", "pwd", "passwort", "passphrase"].contains(where: word.hasSuffix)
     }
 
     /// The last path segment and the values of action parameters, without extensions and separators.

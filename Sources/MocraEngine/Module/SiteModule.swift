@@ -17,6 +17,8 @@ public struct SiteModule: Module {
     public let cookies: [Cookie]
     private let followsCookies: Bool
     package var features: SiteFeatures?
+    /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
+    package var relations: [String] = []
 
     /// - Parameters:
     ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
@@ -61,7 +63,9 @@ public struct SiteModule: Module {
         return options
     }
     public var workflow: Workflow {
-        let page = SitePage(starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features)
+        let page = SitePage(
+            starts: starts, usesSitemaps: usesSitemaps, fields: fields, features: features,
+            relations: relations)
         return features?.workflow(around: page)
             ?? Workflow {
                 page
@@ -96,6 +100,7 @@ struct SitePage: Node {
     let usesSitemaps: Bool
     let fields: [SiteField]
     var features: SiteFeatures?
+    var relations: [String] = []
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
         try await features?.links?.recordSeeds(starts)
@@ -142,6 +147,9 @@ struct SitePage: Node {
         if page.isTruncated { output.warn(.tooManyLinks(response.url)) }
         // Assets come first, so that one which is also a link is not refused for its host or depth.
         try await features?.followReferences(of: response, &output)
+        for relation in relations where response.allowsAllLinks {
+            output.follow(contentsOf: response.links(rel: relation).map { Request($0.url) })
+        }
         output.followLinks(of: response)
         return output
     }

@@ -433,8 +433,12 @@ extension CrawlLane {
             var output = try await body(response, parseContext)
             for warning in response.extractionWarnings { output.warn(warning) }
             if let fault = response.extractionFault { throw fault }
+            if work == .parse, !modules[module].listsPages, node.type != ObjectIdentifier(DeclaredNode.self) {
+                parseContext.saw(response.selectorResults, on: response.url)
+            }
             if response.request.has(.holdsSession), response.isSuccess {
-                await SearchFlow.startNextStep(of: response, &output, modules[module], node: index, parseContext)
+                await SearchFlow.startNextStep(
+                    of: response, &output, modules[module], node: index, parseContext)
             }
             reviewer.review(&output, of: response, module: module, node: index)
             return output

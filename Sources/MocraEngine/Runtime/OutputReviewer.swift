@@ -33,7 +33,8 @@ final class OutputReviewer: Sendable {
         }
         let usesCookies = cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
-        SearchFlow.pass(on: response, to: &output, step: modules[module].nodes[node].key, addsSalts: separatesWork)
+        SearchFlow.pass(
+            on: response, to: &output, step: modules[module].nodes[node].key, addsSalts: separatesWork)
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {

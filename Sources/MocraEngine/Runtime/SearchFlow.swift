@@ -10,13 +10,16 @@ enum SearchFlow {
     /// Gives the requests that continue the page its work. Others lose what they copied from its request.
     ///
     /// - Parameter addsSalts: False for a run that began with the identities of version 0.1.0.
-    static func pass(on response: borrowing Response, to output: inout NodeOutput, step: NodeKey, addsSalts: Bool) {
+    static func pass(
+        on response: borrowing Response, to output: inout NodeOutput, step: NodeKey, addsSalts: Bool
+    ) {
         let (page, url) = (response.request, response.url)
         let holdsSession = page.holdsSearch
         guard holdsSession || output.listedRequests.contains(where: { $0.work != nil }) else { return }
         let proposed = holdsSession ? output.requests : output.listedRequests
         let leadsToResult =
-            holdsSession && output.items.isEmpty && proposed.count == 1 && isResult(proposed[0].url, of: response)
+            holdsSession && output.items.isEmpty && proposed.count == 1
+            && isResult(proposed[0].url, of: response)
         let requests = proposed.map { request in
             var request = request
             var own = request.has(.proposed) ? request.work : nil
@@ -24,12 +27,15 @@ enum SearchFlow {
             let isNextPage =
                 holdsSession && request.isSafe && request.node ?? step == step
                 && ListURL.isPage(request.url, ofListAt: url)
-            guard isNextPage || leadsToResult || own?.traits.isDisjoint(with: [.nextPage, .holdsSession]) == false
+            guard
+                isNextPage || leadsToResult
+                    || own?.traits.isDisjoint(with: [.nextPage, .holdsSession]) == false
             else {
                 request.work = addsSalts ? own : nil
                 return request
             }
-            var work = RequestWork(salt: page.work?.listSalt ?? 0, own?.traits ?? (isNextPage ? .nextPage : []))
+            var work = RequestWork(
+                salt: page.work?.listSalt ?? 0, own?.traits ?? (isNextPage ? .nextPage : []))
             if addsSalts { work.salt &+= own?.salt ?? 0 }
             if holdsSession {
                 work.traits.formUnion([.urgent, .uncached, .holdsSession])

@@ -141,7 +141,9 @@ struct HTMLForm {
         case "file": return ""
         case "color": return value.count == 7 && value.hasPrefix("#") ? value.lowercased() : "#000000"
         case "range" where Double(value) == nil:
-            let (low, high) = (input["min"].flatMap(Double.init) ?? 0, input["max"].flatMap(Double.init) ?? 100)
+            let (low, high) = (
+                input["min"].flatMap(Double.init) ?? 0, input["max"].flatMap(Double.init) ?? 100
+            )
             return Int(exactly: (low + max(0, high - low) / 2).rounded()).map { "\($0)" } ?? ""
         default:
             let line = value.filter { $0 != "\n" && $0 != "\r" && $0 != "\r\n" }

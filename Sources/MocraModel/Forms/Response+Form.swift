@@ -68,7 +68,8 @@ extension Response {
             }
         }
         let type = pressed?["formenctype"] ?? form.node["enctype"] ?? ""
-        var request = Self.post(fields, files: form.names(ofType: "file"), to: action, in: encoding, type: type.lowercased())
+        var request = Self.post(
+            fields, files: form.names(ofType: "file"), to: action, in: encoding, type: type.lowercased())
         // CSRF checks look at both. Another origin learns only this page's origin, as in a browser.
         let referrer = action.origin == url.origin ? url.href : url.origin + "/"
         request.headers += [HeaderField("Origin", url.origin), HeaderField("Referer", referrer)]
@@ -80,7 +81,8 @@ extension Response {
     }
 
     private static func post(
-        _ fields: [HTMLForm.Field], files: Set<String>, to action: WebURL, in encoding: URLQueryEncoding, type: String
+        _ fields: [HTMLForm.Field], files: Set<String>, to action: WebURL, in encoding: URLQueryEncoding,
+        type: String
     ) -> Request {
         switch type {
         case "multipart/form-data":

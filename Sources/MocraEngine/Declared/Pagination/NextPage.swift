@@ -59,8 +59,12 @@ struct NextPage {
         let urls = selection.urls.filter { $0.canonicalized() != pageURL }
         // The selector may match the link to the previous page as well.
         let previous = number > 1 ? page.parent : nil
-        if let url = urls.first(where: { $0.canonicalized() != previous }) ?? urls.first { return Found(request: try link(to: url, on: page.url), isMatched: true) }
-        guard let control = Self.enabled(in: selection).first else { return Found(isMatched: !selection.isEmpty) }
+        if let url = urls.first(where: { $0.canonicalized() != previous }) ?? urls.first {
+            return Found(request: try link(to: url, on: page.url), isMatched: true)
+        }
+        guard let control = Self.enabled(in: selection).first else {
+            return Found(isMatched: !selection.isEmpty)
+        }
         if let submission = try page.submission(by: control, selector: selection.selector) {
             var request = Self.marked(try node.request(submitting: submission, input, page: page.url.href))
             // A "next" button may send the same fields on every page.
