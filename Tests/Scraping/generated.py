@@ -1,7 +1,7 @@
 """Generated shops with lists, shared detail pages, forms, redirects and expiring sessions.
 
 On each, the items equal the truth or the summary has a warning. No item is ever wrong, and a site without a
-fault gives no warning. MOCRA_SEEDS=FIRST-LAST chooses the seeds.
+fault gives no warning. SCRAPING_SEEDS=FIRST-LAST chooses the seeds.
 """
 
 import os
@@ -125,7 +125,7 @@ fields = { term = { value = "{{input.term}}" }, title = { value = "{{input.title
 
 class GeneratedSites(Case):
     def test_items_equal_the_truth_or_the_summary_warns(self):
-        first, last = map(int, os.environ.get("MOCRA_SEEDS", "1-40").split("-"))
+        first, last = map(int, os.environ.get("SCRAPING_SEEDS", "1-40").split("-"))
         for seed in range(first, last + 1):
             shop = Shop(seed)
             with self.subTest(seed=seed, shop=shop):
