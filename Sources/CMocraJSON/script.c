@@ -173,7 +173,10 @@ static bool convert_inner(mocra_script_scan *scan, unsigned depth, int closing) 
     size_t start = scan->length;
     outcome outcome = convert(scan, depth + 1);
     int next = scan->tokens.current.kind;
-    if (outcome == BROKEN) return false;
+    // A value directly after another one is a missing comma or an unescaped quote.
+    bool is_value =
+        next == TOKEN_STRING || next == '{' || (next == TOKEN_WORD && *scan->tokens.current.text != '.');
+    if (outcome == BROKEN || (outcome == CONVERTED && is_value)) return false;
     if (outcome == CONVERTED && (next == ',' || next == closing)) return true;
     scan->length = start;
     put(scan, "null");

@@ -3,8 +3,8 @@
 // libxml2 merges node-sets by comparing every pair of nodes, which is quadratic for "//tr//a", ".." and "|",
 // and its operation limit does not count that work. So location paths are evaluated here, on sorted indexes.
 // libxml2 still supplies the tree, the function library, comparisons and conversions.
-#ifndef MOCRA_XML_EXPRESSION_H
-#define MOCRA_XML_EXPRESSION_H
+#ifndef MOCRA_EXPRESSION_H
+#define MOCRA_EXPRESSION_H
 
 #include <libxml/xpath.h>
 #include <libxml/xpathInternals.h>

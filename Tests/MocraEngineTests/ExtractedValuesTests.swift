@@ -52,7 +52,6 @@ struct ExtractedValuesTests {
         ("css = 'td', type = 'list', of = 'int'", "[1,null,null,null,5]"),
         ("css = 'td', type = 'list', match = '\\d'", #"["1",null,null,null,"5"]"#),
         ("css = 'td', type = 'list', of = 'int', compact = true", "[1,5]"),
-        ("css = 'td:empty', type = 'list', default = ['none']", #"["none"]"#),
         ("css = 'ul ::text', type = 'list'", #"["A","B"]"#),
         ("css = 'li a', type = 'list', of = 'url'", #"["http://a.test/shop/a",null]"#),
         ("css = 'p::attr(data-props) >> json:$.n[*]', type = 'list'", #"[1,null,"",4]"#),
@@ -93,6 +92,11 @@ struct ExtractedValuesTests {
     func irregularMarkup(_ page: String, _ definition: String, _ expected: String) async throws {
         #expect(
             try await parseDeclared("fields.f = { \(definition) }", page).items == ["{\"f\":\(expected)}"])
+    }
+
+    @Test func aListOfEmptyCellsTakesItsDefault() async throws {
+        let step = "fields = { a = 'css:td', b = { css = 'td:empty', type = 'list', default = ['none'] } }"
+        #expect(try await parseDeclared(step, Self.page).items == [#"{"a":"1","b":["none"]}"#])
     }
 
     @Test func eachIteratesOverEmbeddedJSON() async throws {
