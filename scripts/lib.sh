@@ -172,7 +172,7 @@ queue_tests() { process_test Queues/quick.py; }
 shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
 content_tests() { process_test Content/content.py && process_test Content/links.py; }
-file_tests() { process_test Content/files.py; }
+file_tests() { process_test Content/files.py && process_test Content/modules.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 scraping_tests() { process_test Scraping/quick.py; }

@@ -114,7 +114,8 @@ extension CrawlPlan {
         guard let module else { return nil }
         let modules: [DeclaredModule]
         do throws(FileFaults) {
-            modules = try DeclaredModule.read(path: module).filter(\.isEnabled)
+            let file = try ConfigurationFile(path: module)
+            modules = try DeclaredModule.read(file, filesDirectory: files?.directory).filter(\.isEnabled)
         } catch {
             throw Ending(Ending.wrongUse, error.description)
         }

@@ -27,7 +27,7 @@ extension CrawlPlan {
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil)
     }
 
-    func makeOutputDirectories() throws {
+    private func makeOutputDirectories() throws {
         for case (let flag, let path?) in [
             ("--save", files?.directory), ("--markdown-dir", content?.markdownDirectory),
         ] {

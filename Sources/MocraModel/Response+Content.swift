@@ -54,7 +54,21 @@ extension Response {
                 code: "unsupported_type", cause: "the response has the type \(type?.essence ?? "(none)")",
                 remedy: "only HTML, plain text, Markdown and PDF have content")
         }
-        return withBody { PageContent($0, url: url, contentType: type, as: format, wholePage: wholePage) }
+        return document.content(as: format, wholePage: wholePage)
+    }
+
+    /// As `loadedContent`, computed once for several fields. An error becomes a warning about the page.
+    package func sharedContent(_ format: ContentFormat, wholePage: Bool) -> PageContent? {
+        let key = "\(format) \(wholePage)"
+        if let known = facts.searched.withLock({ $0.contents[key] }) { return known }
+        do {
+            let content = try loadedContent(format, wholePage: wholePage)
+            facts.searched.withLock { $0.contents[key] = content }
+            return content
+        } catch {
+            facts.faults.report(error.warning(for: url))
+            return nil
+        }
     }
 
     package func bodyCopy() -> [UInt8] {

@@ -203,6 +203,7 @@ package final class FactsMemory: Sendable {
         var html: HTMLDocument?
         var json: Result<JSONDocument, ExtractionError>?
         var text: [UInt8]?
+        var contents: [String: PageContent] = [:]
         var pdfText: Result<String, ContentError>?
         var faults: ExtractionFaults?
     }

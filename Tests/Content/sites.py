@@ -1,6 +1,5 @@
 """A scripted web server, and helpers that the content, file and link tests share."""
 
-import contextlib
 import json
 import subprocess
 import sys
@@ -133,6 +132,4 @@ def warnings(summary: Item) -> dict[str, int]:
 
 
 def files_in(directory: Path) -> set[str]:
-    with contextlib.suppress(FileNotFoundError):
-        return {str(path.relative_to(directory)) for path in directory.rglob("*") if not path.is_dir()}
-    return set()
+    return {str(path.relative_to(directory)) for path in directory.rglob("*") if not path.is_dir()}

@@ -7,12 +7,13 @@ import MocraFastPath
 struct DeclaredField: Sendable {
     /// What a value is made into.
     enum Kind: String, Sendable, CaseIterable {
-        case string, int, float, bool, url, time, list
+        case string, int, float, bool, url, time, list, file
     }
 
     enum Source: Sendable {
         case expression(PageExpression)
         case template(DeclaredTemplate)
+        case content(DeclaredContent)
     }
 
     var name: String
@@ -47,7 +48,7 @@ struct DeclaredField: Sendable {
         var split: SplitDigits?
     }
 
-    private var valueKind: Kind? { kind == .list ? elementKind : kind }
+    private var valueKind: Kind? { isFile ? .url : kind == .list ? elementKind : kind }
     private var isNumeric: Bool { valueKind == .int || valueKind == .float }
 
     /// The value that is found; nil where there is none that fits.
@@ -83,7 +84,7 @@ struct DeclaredField: Sendable {
         guard let found = narrowed(found, page) else { return nil }
         let conversion = convert(found, page)
         // A list of links may well include mailto: and javascript: ones.
-        if conversion.problem != nil, elementKind != .url {
+        if conversion.problem != nil, kind != .list || valueKind != .url {
             let context = found.match?.context
             let text =
                 "\(context?.before.suffix(12) ?? "")\(found.value.text)\(context?.after.prefix(12) ?? "")"
@@ -96,6 +97,8 @@ struct DeclaredField: Sendable {
         in part: DeclaredPart, of page: borrowing Response, _ input: DeclaredInput
     ) throws(DeclaredError) -> [Found] {
         switch source {
+        case .content(let content):
+            return try content.values(in: part, of: page, wantsFirst: kind != .list).map { Found(value: $0) }
         case .template(let template):
             let value = try template.value(input, page: page.url.href)
             return (kind == .list ? value.elements : [value]).map { Found(value: $0) }
@@ -108,7 +111,7 @@ struct DeclaredField: Sendable {
             }
         case .expression(let expression):
             guard let first = page.select(expression, in: part, wantsFirst: true).first else { return [] }
-            guard kind == .url else { return [found(first)] }
+            guard valueKind == .url else { return [found(first)] }
             // A URL is that of the first match that has one.
             let isLink = { (part: PagePart) in Response.link(of: part) != nil }
             let link = first.elements.first(where: isLink)
@@ -166,7 +169,7 @@ struct DeclaredField: Sendable {
         case .float: return number(found).flatMap { Double($0) }.flatMap { $0.isFinite ? .number($0) : nil }
         case .bool: return Conversion(Self.boolean(value.text))
         // An address of another scheme is no page's.
-        case .url: return Conversion(resolve(value.text, page).map { .text($0.href) })
+        case .url, .file: return Conversion(resolve(value.text, page).map { .text($0.href) })
         case .time:
             let time =
                 format.map { Conversion($0.read(value.text, locale: locale)) }

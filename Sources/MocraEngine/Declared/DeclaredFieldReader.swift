@@ -13,7 +13,9 @@ struct DeclaredFieldReader {
     func field(_ name: String, _ value: FileValue, _ path: String) -> DeclaredField? {
         guard var table = TableReader(value, path, faults) else { return nil }
         let template = table.template("value", secrets)
-        var expression = table.expression(namespaces, isNeeded: template == nil)
+        var expression = table.expression(
+            namespaces, isNeeded: template == nil && table.value("content") == nil)
+        let content = DeclaredContent(&table, selector: expression)
         let kind: DeclaredField.Kind? = table.choice("type")
         let elementKind: DeclaredField.Kind? = table.choice("of")
         let isRequired = table.flag("required") ?? false
@@ -42,19 +44,21 @@ struct DeclaredFieldReader {
         if kind == .list { expression = expression?.includingEmptyCells }
         if template?.hasSecret == true { table.fault("value", "an item cannot contain a secret") }
         let source =
-            template.map(DeclaredField.Source.template) ?? expression.map(DeclaredField.Source.expression)
+            content.map(DeclaredField.Source.content) ?? template.map(DeclaredField.Source.template)
+            ?? expression.map(DeclaredField.Source.expression)
         guard let source else { return nil }
         return DeclaredField(
             name: name, source: source, kind: kind, elementKind: elementKind, isRequired: isRequired,
             fallback: fallback, isTrimmed: isTrimmed, match: match, locale: locale ?? self.locale,
             format: format, splitsNumbers: pattern?.looksAround ?? false, isCompact: isCompact,
-            isPageLevel: expression.map { origin == .page || $0.isPageLevel } ?? false)
+            isPageLevel: expression.map { origin == .page || $0.isPageLevel }
+                ?? (origin == .page && content != nil))
     }
 
     /// The field's type decides whether YAML's `no` or `01234` is text.
     private static func scalar(_ value: FileValue, _ kind: DeclaredField.Kind?) -> DeclaredValue? {
         switch kind {
-        case .string, .url, .time: value.string.map(DeclaredValue.text) ?? DeclaredValue(value.kind)
+        case .string, .url, .time, .file: value.string.map(DeclaredValue.text) ?? DeclaredValue(value.kind)
         case .int, .float, .bool: DeclaredValue(value.decimalKind)
         case .list, nil: DeclaredValue(value.untypedKind)
         }

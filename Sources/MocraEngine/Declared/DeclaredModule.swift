@@ -45,9 +45,14 @@ public struct DeclaredModule: Sendable {
         try read(try ConfigurationFile(path: path))
     }
 
-    static func read(_ file: ConfigurationFile) throws(FileFaults) -> [DeclaredModule] {
+    /// - Parameter filesDirectory: Overrides the modules' `files_dir`.
+    package static func read(
+        _ file: ConfigurationFile, filesDirectory: String? = nil
+    ) throws(FileFaults) -> [DeclaredModule] {
         let faults = FaultList(file: file.name)
-        let modules = DeclaredModuleReader(file, faults).modules()
+        var reader = DeclaredModuleReader(file, faults)
+        reader.filesDirectory = filesDirectory
+        let modules = reader.modules()
         try faults.finish()
         return modules
     }

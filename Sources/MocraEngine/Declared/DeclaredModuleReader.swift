@@ -8,6 +8,8 @@ struct DeclaredModuleReader {
     let faults: FaultList
     private let file: ConfigurationFile
     private let secrets: DeclaredSecrets
+    /// Overrides each module's `files_dir`.
+    var filesDirectory: String?
 
     init(_ file: ConfigurationFile, _ faults: FaultList) {
         self.file = file
@@ -53,6 +55,7 @@ struct DeclaredModuleReader {
         if let value = table.value("options") { (options, hosts) = self.options(value, path + ".options") }
         options.maxInflight = table.count("max_inflight", 1...Int(Int32.max))
         let cron = Self.cron(&table)
+        let directory = directory(&table)
         var reader = DeclaredNodeReader(faults, secrets, path)
         reader.locale = table.locale()
         reader.namespaces = Self.namespaces(&table)
@@ -74,7 +77,12 @@ struct DeclaredModuleReader {
             starts.urls + starts.sitemaps, Self.stepURLs(nodes) + (login.map { [$0.url] } ?? [])
         )
         let origins = seeds + stepURLs
+        let files = DeclaredFiles(
+            directory: directory, headers: headers, trustedOrigins: Set(origins.map(\.origin)))
         for index in nodes.indices {
+            if nodes[index].emits, nodes[index].fields.contains(where: \.isFile) {
+                nodes[index].files = files
+            }
             nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
             let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
             nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
@@ -86,7 +94,7 @@ struct DeclaredModuleReader {
         options.media = .text
         let parts = ModuleParts(
             name: name, version: version, options: options, headers: [], login: login,
-            workflow: DeclaredGraph.workflow(nodes),
+            workflow: DeclaredFiles.addingStep(to: DeclaredGraph.workflow(nodes), for: nodes),
             taskRules: TaskRules(nodes, seeds: seeds, stepURLs: stepURLs, listsHosts: !hosts.isEmpty))
         do {
             let compiled = try CompiledModule(parts)
@@ -98,6 +106,13 @@ struct DeclaredModuleReader {
             parts, isEnabled: isEnabled, cron: cron,
             digest: "\(ContentHash(of: Array(value.content.utf8).span))",
             nodes: nodes)
+    }
+
+    /// Where the module's `file` fields are saved.
+    private func directory(_ module: inout TableReader) -> String {
+        let name = module.text("files_dir") ?? "files"
+        if let reason = FilePaths.refusal(of: name) { module.fault("files_dir", reason) }
+        return filesDirectory ?? URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
     }
 
     private func login(_ module: inout TableReader) -> DeclaredLogin? {

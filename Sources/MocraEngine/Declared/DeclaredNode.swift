@@ -26,6 +26,8 @@ struct DeclaredNode: Sendable {
     var wait: DeclaredWait?
     /// Whether pages need the item that they were asked for.
     var keepsInput = false
+    /// Set if it emits items with `file` fields.
+    var files: DeclaredFiles?
     /// Whether what it makes of a page depends on that item. If not, items with equal requests share one.
     var readsInput = false
 
@@ -127,7 +129,11 @@ struct DeclaredNode: Sendable {
         }
         let charset = !edges.isEmpty && page.isHTML ? page.document.queryEncoding : .utf8
         for (ordinal, item) in items.enumerated().dropFirst(repeatedItems) {
-            if emits, !fields.isEmpty { output.emit(item) }
+            if let files {
+                try files.emit(item.fields, of: fields, on: page.url, context, to: &output)
+            } else if emits, !fields.isEmpty {
+                output.emit(item)
+            }
             guard !edges.isEmpty || !submissions.isEmpty else { continue }
             var input = item.input(page.url)
             if charset != .utf8 { input.charset = charset.name }
@@ -185,7 +191,7 @@ struct DeclaredNode: Sendable {
             writer.beginArray()
             // A placeholder such as {{page.url}} would make every page look new.
             for (field, found) in zip(fields, item.fields) {
-                if case .expression = field.source { writer.value(found.value) }
+                if field.readsPage { writer.value(found.value) }
                 if field.kind == .list { isList = true }
             }
             writer.endArray()
@@ -253,7 +259,7 @@ struct DeclaredNode: Sendable {
     ) throws -> Result<DeclaredItem, MissingRequiredFields> {
         // One that asks the page for nothing is there whatever the page says.
         var item = DeclaredItem()
-        item.isEmpty = fields.contains { if case .expression = $0.source { true } else { false } }
+        item.isEmpty = fields.contains(where: \.readsPage)
         var missing: [String] = []
         for (index, field) in fields.enumerated() {
             let found = try field.value(in: part, of: page, input, &problems, &pageValues)
@@ -261,7 +267,7 @@ struct DeclaredNode: Sendable {
             if case .template = field.source { matched[index] = true }
             let value = found ?? field.fallback
             if value == nil, field.isRequired { missing.append(field.name) }
-            if found != nil, case .expression = field.source { item.isEmpty = false }
+            if found != nil, field.readsPage { item.isEmpty = false }
             item.fields.append((field.name, value ?? .null))
         }
         return missing.isEmpty ? .success(item) : .failure(MissingRequiredFields(names: missing))
@@ -378,11 +384,19 @@ typealias DeclaredNodes = [NodeKey: DeclaredNode]
 extension DeclaredNode {
     /// The node for a workflow; `nodes` are all of its module.
     func erased(_ nodes: DeclaredNodes) -> ErasedNode {
+        let readsContent = fields.contains(where: \.readsContent)
+        var node = erased(nodes, readsContent: readsContent)
+        if readsContent { node.rules = StepRules(readsPDFs: true) }
+        return node
+    }
+
+    private func erased(_ nodes: DeclaredNodes, readsContent: Bool) -> ErasedNode {
         // With an inferred type, the closure would run on the global executor. Pages would then queue there
         // ahead of the node's API and lease renewals.
         let parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput = {
             page, context in
-            try self.parse(page, nodes, context)
+            if readsContent { await page.loadPDFText() }
+            return try self.parse(page, nodes, context)
         }
         let type = ObjectIdentifier(DeclaredNode.self)
         if starts != nil {

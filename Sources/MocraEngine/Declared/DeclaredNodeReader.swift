@@ -89,7 +89,8 @@ struct DeclaredNodeReader {
     private func expression(_ value: FileValue, _ path: String) -> FileValue? {
         guard case .text(let text) = value.kind else { return value }
         let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, PageExpression.languages.contains(String(parts[0])) else {
+        guard parts.count == 2, PageExpression.languages.contains(String(parts[0])) || parts[0] == "content"
+        else {
             let known = PageExpression.languages.map { "\($0):…" }.joined(separator: ", ")
             faults.add(path, at: value.place, "found \(text.debugDescription), accepted: \(known) or a table")
             return nil

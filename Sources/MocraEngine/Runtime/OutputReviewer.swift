@@ -57,6 +57,8 @@ final class OutputReviewer: Sendable {
         // A counter finds the end of a list by running past it.
         if request.has(.guessed), isMissing { return nil }
         guard !modules[page.moduleIndex].listsPages else { return nil }
+        // The file's item records the failure.
+        if modules[page.moduleIndex].nodes[page.nodeIndex].rules?.reach == .itemFile { return nil }
         if request.has(.nextPage) || page.parent.map({ ListURL.isPage(request.url, ofListAt: $0) }) == true {
             guard request.has(.nextPage) || !isMissing else { return nil }
             let reason = record.status > 0 ? "status \(record.status)" : kind.rawValue

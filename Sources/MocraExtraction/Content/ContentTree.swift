@@ -1,37 +1,37 @@
 internal import CMocraContent
 internal import CMocraHTML
 internal import Glibc
-package import MocraFastPath
+import MocraFastPath
 
-extension PageContent {
-    /// Extracts the content of an HTML response. Complexity: linear in the bytes.
-    package init(
-        _ bytes: RawSpan, url: WebURL, contentType: ContentType?, as format: ContentFormat, wholePage: Bool
-    ) {
-        self = unsafe HTMLText.with(bytes, charset: contentType?.charset) { text, queryEncoding in
-            var tree = unsafe mocra_html_tree()
-            let isXHTML = contentType?.isXHTML ?? false
-            let result = unsafe mocra_html_tree_init(&tree, text.baseAddress, text.count, isXHTML)
-            precondition(result == 0, "no memory for a page of \(text.count) bytes")
-            defer { unsafe mocra_html_tree_free(&tree) }
-            return unsafe withUnsafePointer(to: &tree) {
-                unsafe ContentTree($0, url: url, queryEncoding: queryEncoding)
-                    .content(as: format, wholePage: wholePage)
-            }
-        }
+extension HTMLDocument {
+    /// Complexity: linear in the page.
+    package func content(as format: ContentFormat, wholePage: Bool) -> PageContent {
+        withExtendedLifetime(self) { ContentTree(self).content(as: format, wholePage: wholePage) }
     }
 }
 
-/// Runs CMocraContent on a tree, which must outlive this value.
-@safe struct ContentTree {
+extension HTMLNode {
+    /// A whole element, without metadata.
+    package func content(as format: ContentFormat) -> PageContent {
+        withExtendedLifetime(document) { unsafe ContentTree(document).write(format, root: number, keep: nil) }
+    }
+}
+
+extension ExtractionFaults {
+    /// Adds a warning to the page, once.
+    package func report(_ warning: CrawlWarning) { warn(warning) }
+}
+
+/// Runs CMocraContent on a document's tree. The document must outlive this value.
+@safe private struct ContentTree {
     private let tree: UnsafePointer<mocra_html_tree>
     private let url: WebURL
     private let resolver: LinkResolver
 
-    init(_ tree: UnsafePointer<mocra_html_tree>, url: WebURL, queryEncoding: URLQueryEncoding) {
-        unsafe self.tree = tree
-        self.url = url.withoutCredentials
-        resolver = LinkResolver(url: self.url, base: unsafe Self.base(in: tree), queryEncoding: queryEncoding)
+    init(_ document: HTMLDocument) {
+        unsafe tree = UnsafePointer(document.tree)
+        url = document.url.withoutCredentials
+        resolver = LinkResolver(base: document.baseURL, queryEncoding: document.queryEncoding)
     }
 
     func content(as format: ContentFormat, wholePage: Bool) -> PageContent {
@@ -44,7 +44,7 @@ extension PageContent {
         return content
     }
 
-    private func write(_ format: ContentFormat, root: UInt32, keep: UnsafePointer<UInt8>?) -> PageContent {
+    func write(_ format: ContentFormat, root: UInt32, keep: UnsafePointer<UInt8>?) -> PageContent {
         var options = unsafe mocra_content_options()
         unsafe options.format =
             format == .text
@@ -79,24 +79,6 @@ extension PageContent {
             language: text(found.language), description: text(found.description),
             canonical: text(found.canonical).flatMap(resolver.url), siteName: text(found.site_name),
             image: text(found.image).flatMap(resolver.url))
-    }
-
-    /// The decoded `href` of the first `base` element that has one.
-    private static func base(in tree: UnsafePointer<mocra_html_tree>) -> [UInt8]? {
-        let nodes = unsafe UnsafeBufferPointer(start: tree.pointee.nodes, count: Int(tree.pointee.count))
-        var value = mocra_html_range()
-        for number in 0..<nodes.count {
-            let node = unsafe nodes[number]
-            guard node.element == MOCRA_HTML_BASE.rawValue, !node.is_text, node.space == 0,
-                unsafe mocra_html_tree_attribute(tree, UInt32(number), "href", 4, &value)
-            else { continue }
-            let length = Int(value.end - value.start)
-            var decoded = [UInt8](repeating: 0, count: length * Int(MOCRA_HTML_TEXT_GROWTH_MAX) + 1)
-            let count = unsafe mocra_html_text_decode(
-                tree.pointee.data + Int(value.start), length, MOCRA_HTML_FORM_ATTRIBUTE, &decoded)
-            return Array(decoded[..<count])
-        }
-        return nil
     }
 
     private static func require(_ result: Int32) {

@@ -2,17 +2,12 @@ import MocraFastPath
 
 /// Makes the links in a page's content absolute.
 final class LinkResolver {
-    /// Links with these schemes run code, or mean nothing outside the page.
-    private static let droppedSchemes: Set = ["javascript", "vbscript", "data", "blob", "about"]
-
     private let base: WebURL
     private let plainBase: PlainReference.Base
     private let queryEncoding: URLQueryEncoding
 
-    /// - Parameter base: The `href` of the page's `base` element. An invalid one is ignored.
-    init(url: WebURL, base: [UInt8]?, queryEncoding: URLQueryEncoding) {
-        let declared = base.flatMap { try? WebURL(utf8: $0.span, base: url, queryEncoding: queryEncoding) }
-        self.base = declared ?? url
+    init(base: WebURL, queryEncoding: URLQueryEncoding) {
+        self.base = base.withoutCredentials
         plainBase = PlainReference.Base(self.base)
         self.queryEncoding = queryEncoding
     }
@@ -44,9 +39,8 @@ final class LinkResolver {
             return url.href.utf8.count
         }
         let other = unsafe String(decoding: reference, as: UTF8.self)[...].trimmed
-        guard let scheme = PageAsset.foreignScheme(of: other), !Self.droppedSchemes.contains(scheme) else {
-            return 0
-        }
+        // The writer itself drops schemes such as javascript:.
+        guard PageAsset.foreignScheme(of: other) != nil else { return 0 }
         let bytes = other.utf8.filter { $0 >= 0x20 }
         if bytes.count <= out.count { _ = unsafe out.update(fromContentsOf: bytes) }
         return bytes.count

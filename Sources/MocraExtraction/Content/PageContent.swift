@@ -77,11 +77,7 @@ extension PageContent {
             return
         }
         let html = "<p>" + Self.escaped(text).replacing("\n\n", with: "<p>")
-        let bytes = Array(html.utf8)
-        self.init(
-            unsafe bytes.span.bytes, url: url,
-            contentType: ContentType(essence: "text/html", charset: "utf-8"),
-            as: format, wholePage: true)
+        self = HTMLDocument(html, url: url).content(as: format, wholePage: true)
         metadata = PageMetadata()
     }
 
@@ -136,4 +132,26 @@ public struct ContentError: Error, Sendable, Equatable, CustomStringConvertible 
     }
 
     public var description: String { "\(cause); \(remedy)" }
+}
+
+extension PageContent {
+    /// The warning about content that is missing or incomplete.
+    package func warning(for url: WebURL) -> CrawlWarning? {
+        if isTruncated {
+            return CrawlWarning(
+                code: "content_limit", severity: .limit, example: url.href,
+                cause: "content was cut off because the page expands far beyond its size",
+                remedy: "extract the part that you need with a selector")
+        }
+        guard body.isEmpty else { return nil }
+        return CrawlWarning(
+            code: "no_content", example: url.href, cause: "pages have no main content",
+            remedy: "to keep all of their text, use --whole-page (in a module: whole_page = true)")
+    }
+}
+
+extension ContentError {
+    package func warning(for url: WebURL) -> CrawlWarning {
+        CrawlWarning(code: code, example: url.href, cause: cause, remedy: remedy)
+    }
 }

@@ -1,4 +1,4 @@
-package import MocraFastPath
+import MocraFastPath
 
 /// What a site crawl does with the content of its pages.
 package struct SiteContent: Sendable {
@@ -62,27 +62,5 @@ package struct SiteContent: Sendable {
             throw .file(error)
         }
         return fields
-    }
-}
-
-extension PageContent {
-    /// The warning about content that is missing or incomplete.
-    package func warning(for url: WebURL) -> CrawlWarning? {
-        if isTruncated {
-            return CrawlWarning(
-                code: "content_limit", severity: .limit, example: url.href,
-                cause: "content was cut off because the page expands far beyond its size",
-                remedy: "extract the part that you need with a selector")
-        }
-        guard body.isEmpty else { return nil }
-        return CrawlWarning(
-            code: "no_content", example: url.href, cause: "pages have no main content",
-            remedy: "to keep all of their text, use --whole-page (in a module: whole_page = true)")
-    }
-}
-
-extension ContentError {
-    func warning(for url: WebURL) -> CrawlWarning {
-        CrawlWarning(code: code, example: url.href, cause: cause, remedy: remedy)
     }
 }

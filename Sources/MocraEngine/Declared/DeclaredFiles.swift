@@ -1,0 +1,154 @@
+import MocraFastPath
+
+/// The built-in step that fetches the files of items' `file` fields.
+///
+/// An item travels in the request for its next file, and is emitted after the last. It is therefore stored,
+/// retried and sharded like any request. Its JSON has `\nURL\n` in place of each file that is still to come.
+struct DeclaredFiles: Sendable {
+    static let key: NodeKey = "item_files"
+
+    private static let itemKey = "declared_item"
+    private static let pageKey = "declared_page"
+    /// Each request repeats the item, so the cost grows with the square of this.
+    private static let filesMax = 1_000
+
+    private let saving: FileSaving
+    private var template = DeclaredRequest()
+
+    /// - Parameter headers: The module's.
+    init(directory: String, headers: [DeclaredRequest.Member], trustedOrigins: Set<String>) {
+        var saving = FileSaving(directory: directory)
+        saving.savesAll = true
+        self.saving = saving
+        template.headers = headers.filter { $0.value.inputs.isEmpty }
+        template.trustedOrigins = trustedOrigins
+    }
+
+    /// Emits an item, or requests its first file. Outside a crawl, the files remain URLs.
+    func emit(
+        _ values: [(name: String, value: DeclaredValue)], of fields: [DeclaredField], on page: WebURL,
+        _ context: ParseContext, to output: inout NodeOutput
+    ) throws {
+        var writer = JSONWriter()
+        var count = 0
+        func write(file value: DeclaredValue) {
+            // A field's default need not be a URL.
+            guard context.isCrawling, case .text(let text) = value, let url = try? WebURL(text) else {
+                return writer.value(value)
+            }
+            count += 1
+            guard count > Self.filesMax else { return writer.raw(Array("\n\(url.href)\n".utf8).span) }
+            let failure = FetchFailure(
+                kind: .budget, message: "the item has more than \(Self.filesMax) files", isRetryable: false)
+            writer.value(Outcome(url: url.href, result: .failure(failure)))
+            output.warn(Self.warning(url.href, failure))
+        }
+        writer.beginObject()
+        for (field, (name, value)) in zip(fields, values) {
+            writer.key(name)
+            if !field.isFile {
+                writer.value(value)
+            } else if field.kind == .list, value != .null {
+                writer.beginArray()
+                for element in value.elements { write(file: element) }
+                writer.endArray()
+            } else {
+                write(file: value)
+            }
+        }
+        writer.endObject()
+        try advance(writer.bytes, page: page.href, &output)
+    }
+
+    /// The workflow with this step, if any of its nodes needs it.
+    static func addingStep(to workflow: Workflow, for nodes: [DeclaredNode]) -> Workflow {
+        guard let files = nodes.lazy.compactMap(\.files).first else { return workflow }
+        let arrow = WorkflowArrow(from: 0, to: workflow.nodes.count)
+        return Workflow(nodes: workflow.nodes + [files.erased], arrows: (workflow.arrows ?? []) + [arrow])
+    }
+
+    private var erased: ErasedNode {
+        let parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput = {
+            response, context in
+            guard context.isCrawling, response.failure != nil || response.redirectTarget == nil else {
+                return NodeOutput()
+            }
+            if let file = try await saving.file(of: response) {
+                return try output(after: response.request, .success(file))
+            }
+            let failure = FetchFailure(
+                kind: ErrorKind(status: response.status) ?? .protocol,
+                message: response.isTruncated
+                    ? "the response was truncated" : "the server returned status \(response.status)",
+                isRetryable: false)
+            return try output(after: response.request, .failure(response.failure ?? failure))
+        }
+        var node = ErasedNode(
+            key: Self.key, type: ObjectIdentifier(Self.self), inputType: "nothing", takesNoInput: false,
+            takes: { _ in false }, encode: { _ in [] }, decode: { _ in NoInput() }, generate: { _, _ in [] },
+            parse: parse)
+        node.handleStatus = parse
+        node.handleFailure = { failure, request, _ in try output(after: request, .failure(failure)) }
+        node.rules = StepRules(reach: .itemFile, saving: saving)
+        return node
+    }
+
+    /// Puts a file's outcome into its item, and continues with that.
+    private func output(after request: Request, _ result: Result<SavedFile, FetchFailure>) throws
+        -> NodeOutput
+    {
+        guard let (front, url, back) = Self.split(Array((request.meta[Self.itemKey] ?? "").utf8)) else {
+            throw DeclaredError(message: "the request for a file has lost its item")
+        }
+        var output = NodeOutput()
+        output.needsReview = false
+        switch result {
+        case .success(let file): if let warning = file.warning(for: request.url) { output.warn(warning) }
+        case .failure(let failure): output.warn(Self.warning(url, failure))
+        }
+        var writer = JSONWriter()
+        writer.value(Outcome(url: url, result: result))
+        try advance(front + writer.bytes + back, page: request.meta[Self.pageKey], &output)
+        return output
+    }
+
+    private func advance(_ item: [UInt8], page: String?, _ output: inout NodeOutput) throws {
+        guard let (_, url, _) = Self.split(item) else { return output.emit(DeclaredValue.json(item)) }
+        var request = try template.request(to: try WebURL(url), DeclaredInput(), page: page)
+        (request.node, request.isStep, request.dontFilter) = (Self.key, false, true)
+        request.meta[Self.itemKey] = String(decoding: item, as: UTF8.self)
+        request.meta[Self.pageKey] = page
+        output.follow(request)
+    }
+
+    /// The next file's URL with the text around it; nil for a complete item.
+    private static func split(_ item: [UInt8]) -> (front: [UInt8], url: String, back: [UInt8])? {
+        let parts = item.split(separator: UInt8(ascii: "\n"), maxSplits: 2)
+        guard parts.count == 3 else { return nil }
+        return (Array(parts[0]), String(decoding: parts[1], as: UTF8.self), Array(parts[2]))
+    }
+
+    private static func warning(_ url: String, _ failure: FetchFailure) -> CrawlWarning {
+        CrawlWarning(
+            code: "file_failed", example: url,
+            cause: "files were not saved, the first because \(failure.message)",
+            remedy: "see the error in their items")
+    }
+
+    private struct Outcome: JSONRepresentable {
+        let url: String
+        let result: Result<SavedFile, FetchFailure>
+
+        func writeJSON(to writer: inout JSONWriter) {
+            writer.beginObject()
+            writer.field("url", url)
+            switch result {
+            case .success(let file): file.writeFields(to: &writer)
+            case .failure(let failure):
+                writer.field("error", failure.kind.rawValue)
+                writer.field("message", failure.message)
+            }
+            writer.endObject()
+        }
+    }
+}
