@@ -78,8 +78,9 @@ extension CrawlCommand {
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp(
                 """
-                Extract a field from each page: NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH \
-                or NAME=regex:PATTERN for the first match, NAME[]=… for all matches. Repeatable.
+                Extract a field from each page: NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH, \
+                NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:FIELD or NAME=rel:TYPE for the first match, \
+                NAME[]=… for all matches. Chain selectors with >>. Repeatable.
                 """, valueName: "field"))
         var select: [String] = []
         @Option(

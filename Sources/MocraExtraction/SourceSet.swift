@@ -28,6 +28,8 @@ struct SourceSet {
         }
     }
 
+    var urls: [String] { candidates.map { String($0.url) } }
+
     /// The URL of the largest candidate that is not an inline placeholder.
     var largest: String? {
         candidates.filter { !$0.url.hasPrefix("data:") }.max { $0.size ?? 1 < $1.size ?? 1 }.map {

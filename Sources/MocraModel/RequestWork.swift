@@ -25,6 +25,10 @@ package struct RequestWork: Sendable, Equatable {
         package static let duplicate: Traits = Traits(rawValue: 128)
         /// A step has just made it. Without this, a step's request has only copied its page's work.
         package static let proposed: Traits = Traits(rawValue: 256)
+        /// It is a GET form, a seed or an item's request, and so may be a search.
+        package static let search: Traits = Traits(rawValue: 512)
+        /// The page before it was short, so any refusal just ends the list.
+        package static let expectsEnd: Traits = Traits(rawValue: 1_024)
     }
 
     /// The key in stored `meta`. Versions without this type pass it along unread.
@@ -35,6 +39,8 @@ package struct RequestWork: Sendable, Equatable {
     /// The salt of the following pages of its list.
     package var listSalt: UInt64 = 0
     package var traits: Traits = []
+    /// How many searches it is nested in. Deeper ones go first, so that each ends before the next begins.
+    package var level: UInt8 = 0
     /// The encoded request to repeat in its place if it cannot be repeated on its own. Usually empty.
     package var restart: [UInt8] = []
 
@@ -45,17 +51,17 @@ package struct RequestWork: Sendable, Equatable {
     /// Nil for a text that `text` did not write.
     init?(text: String) {
         let parts = text.split(separator: " ", omittingEmptySubsequences: false)
-        guard parts.count == 4, let salt = UInt64(parts[0], radix: 36),
+        guard parts.count == 5, let salt = UInt64(parts[0], radix: 36),
             let listSalt = UInt64(parts[1], radix: 36), let traits = UInt16(parts[2]),
-            let restart = Base64.decode(String(parts[3]))
+            let level = UInt8(parts[3]), let restart = Base64.decode(String(parts[4]))
         else { return nil }
-        (self.salt, self.listSalt, self.restart) = (salt, listSalt, restart)
+        (self.salt, self.listSalt, self.level, self.restart) = (salt, listSalt, level, restart)
         self.traits = Traits(rawValue: traits)
     }
 
     var text: String {
         let salts = "\(String(salt, radix: 36)) \(String(listSalt, radix: 36))"
-        return "\(salts) \(traits.rawValue) \(Base64.encode(restart))"
+        return "\(salts) \(traits.rawValue) \(level) \(Base64.encode(restart))"
     }
 }
 

@@ -47,6 +47,11 @@ class Pagination(Case):
         self.check(self.scrape(site, LIST + 'paginate = { page = "page" }'), "text", ALL)
         self.assertNotIn("/?page=1", [request.target for request in site.seen])
 
+    def test_link_to_page_zero_before_the_first(self):
+        link = '<a href="?page=0">previous</a><a href="?page=1">1</a><a href="?page={}">next</a>'
+        site = self.site(lambda request: linked(request, link=link))
+        self.check(self.scrape(site, LIST + 'paginate = { page = "page" }'), "text", ALL)
+
     def test_counter_survives_a_redirect(self):
         def answer(request):
             if number := request.query.get("paged"):
@@ -87,7 +92,7 @@ class Pagination(Case):
             self.assertEqual([request.path for request in site.seen if request.body], ["/login"])
 
     def test_failed_next_page(self):
-        for reply in (Reply(status=403), Reply(status=404), redirect("/blocked")):
+        for reply in (Reply(status=403), Reply(status=404), redirect("/blocked"), page("Too many requests")):
 
             def answer(request, reply=reply):
                 if request.path == "/blocked":
@@ -154,7 +159,9 @@ class Pagination(Case):
         def answer(request):
             nonlocal position
             position += "next" in request.form
-            button = f"<button name=next {'disabled' if position == 3 else ''}>next</button>"
+            button = (
+                f"<button name=next class=disabled:dim {'disabled' if position == 3 else ''}>next</button>"
+            )
             return page(
                 f"{rows(part(position))}<form method=post><button name=back>back</button>{button}</form>"
             )

@@ -4,7 +4,7 @@ import itertools
 import re
 import threading
 
-from rig import LIST, SESSION, Case, edge, page, redirect, rows, step
+from rig import LIST, SESSION, Case, Reply, edge, page, redirect, rows, step
 
 THREADS = [f"/thread/{number}" for number in range(12)]
 FOLLOW = 'follow = [{ css = "a", to = "thread" }]'
@@ -67,6 +67,37 @@ class Logins(Case):
             self.check(
                 self.scrape(self.site(Members(path, 6)), steps, start=path, concurrency=3), "title", THREADS
             )
+
+    def test_other_ways_to_ask_for_a_login(self):
+        box = "<form method=post action=/login><input name=user><input type=password name=word></form>"
+        guests = {
+            "/welcome": page("Welcome. " * 99 + box),
+            "/signin": page("<form><input name=email></form>"),
+        }
+        refresh = page('<meta http-equiv=refresh content="0;url=/login">')
+        for reply in (
+            redirect("/welcome"),
+            redirect("/signin"),
+            refresh,
+            Reply("<title>Login</title>" + box, 403),
+        ):
+            members = Members(lifetime=6)
+
+            def answer(request, reply=reply, members=members):
+                if request.path in guests:
+                    return guests[request.path]
+                found = members(request)
+                return reply if found.headers.get("Location") == "/login" else found
+
+            run = self.scrape(
+                self.site(answer), FOLLOW + THREAD, head=f'login = {{ url = "URL/login", {VALUES} }}'
+            )
+            self.check(run, "title", THREADS)
+
+    def test_login_dialog_is_no_login_page(self):
+        dialog = "<div class=modal><h1>Log in</h1><form action=/login><input type=password></form></div>"
+        site = self.site(lambda request: page('<a href="/a">a</a>' + dialog))
+        self.check(self.crawl(site.url, "--cookie", "consent=1"), "status", [200, 200])
 
     def test_wrong_password(self):
         values = VALUES.replace("right", "wrong")

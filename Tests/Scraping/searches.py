@@ -98,6 +98,58 @@ class OwnWork(Case):
         run = self.scrape(site(), TERM_STEP + search + results + edge("first", "search"), head=SESSION)
         self.check(run, "text", [text for _, text in EVERY_RESULT])
 
+    def test_next_page_drops_the_term_of_a_get_search(self):
+        search = SessionSearch()
+
+        def answer(request):
+            if "q" in request.query:
+                search.term = request.query["q"]
+            if request.path != "/":
+                request.path = "/results"
+            return search(request)
+
+        run = self.scrape(self.site(answer), searching(GET), head=SESSION, concurrency=4)
+        self.assertEqual((pairs(run.items), run.warnings), (EVERY_RESULT, []), run.log)
+
+    def test_nested_forms_and_rows_by_position(self):
+        held = {}
+
+        def answer(request):
+            held.update(request.form)
+            if request.path == "/":
+                return data(TERMS)
+            if request.path == "/search":
+                return page("<form method=post action=/narrow><select name=side><option>n<option>s</select>")
+            if request.path == "/narrow":
+                return redirect("/results", 303)
+            if request.path == "/results":
+                return page(rows(f'<a href="/detail?row={row}">row</a>' for row in (0, 1)))
+            return page(rows([f"{held['q']} {held['side']}{request.query['row']}"]))
+
+        term = 'emit = false\nfields.term.value = "{{input.term}}"\n'
+        sides = 'each = "css:option"\nfields.side = "css:::text"\nsubmit.values.side = "{{input.side}}"\n'
+        steps = TERM_STEP + step("search", POST + term + sides + 'submit.to = "rows"')
+        steps += step("rows", term + 'each = "css:li"\nfields.link = { css = "a", type = "url" }')
+        steps += step("detail", 'request.url = "{{input.link}}"\n' + RESULT)
+        steps += edge("first", "search") + edge("rows", "detail")
+        expected = [(term, f"{term} {side}{row}") for term in TERMS for side in "ns" for row in (0, 1)]
+        for state in (None, "state"):
+            run = self.scrape(self.site(answer), steps, state=state, concurrency=4)
+            self.assertEqual((pairs(run.items), run.warnings), (expected, []), run.log)
+
+    def test_redirects_of_links_are_fetched_once(self):
+        def answer(request):
+            if request.path == "/back":
+                return redirect("/")
+            if request.path.startswith("/select/"):
+                return redirect("/list")
+            links = [f"/back?t={len(site.seen)}", "/select/tea", "/select/rice"]
+            return page(rows([request.path]) + "".join(f'<a href="{link}"></a>' for link in links))
+
+        site = self.site(answer)
+        run = self.scrape(site, LIST + 'follow = ["css:a"]', "--max-pages", "50", head=SESSION)
+        self.check(run, "text", ["/", "/list"], ["shared_redirect"])
+
     def test_cache_does_not_serve_session_results(self):
         site = self.site(SessionSearch())
         for _ in range(2):

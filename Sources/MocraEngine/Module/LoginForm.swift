@@ -9,7 +9,8 @@ enum LoginForm {
     private static let logoutNames: Set<String> = ["logout", "logoff", "signout", "abmelden", "deconnexion"]
     private static let actionParameters: Set<Substring> = ["action", "act", "do", "mode", "route", "title"]
     private static let loginWords: [String] = [
-        "log in", "login", "log on", "sign in", "sign-in", "anmeld", "connexion", "iniciar sesi", "вход",
+        "log in", "login", "log on", "sign in", "sign-in", "anmelden", "anmeldung", "connexion",
+        "iniciar sesión", "вход",
         "ログイン", "登录",
     ]
     /// A page with more text may just have a login box beside its content.
@@ -25,19 +26,47 @@ enum LoginForm {
 
     /// The password field of a page whose purpose is to log in. Nil for any other page.
     static func passwordField(of page: borrowing Response) -> HTMLNode? {
-        guard page.isSuccess, page.isHTML, hasPasswordType(page) else { return nil }
-        let fields = page.document.css("input[type=password i]")
-        // Forms that register or change a password ask twice.
-        guard fields.count == 1 else { return nil }
-        if isLoginURL(page.url) { return fields[0] }
-        let headings = page.document.css("title, h1").texts.map { $0.lowercased() }
-        // A heading of an article may mention logins.
-        let isTitled = headings.contains { heading in
-            loginWords.contains { heading.hasPrefix($0) } && heading.count <= 60
+        guard page.isSuccess || page.status == 403, let field = onlyPasswordField(of: page) else {
+            return nil
         }
-        if isTitled { return fields[0] }
-        let textBytes = page.document.css("body").texts.first?.utf8.count ?? 0
-        return textBytes <= textBytesMax && !page.redirectChain.isEmpty ? fields[0] : nil
+        if isLoginURL(page.url) { return field }
+        let document = page.document
+        let concealed = #":is(dialog, [role=dialog], [hidden], [aria-hidden=true], .modal, [style*="none"])"#
+        guard document.css("\(concealed) input[type=password i]").isEmpty else { return nil }
+        if document.css("title, h1").texts.contains(where: isLoginHeading) { return field }
+        let textBytes = document.css("body").texts.first?.utf8.count ?? 0
+        return textBytes <= textBytesMax && !page.redirectChain.isEmpty ? field : nil
+    }
+
+    /// Whether a page asks for a user name and a password, perhaps beside other content.
+    static func hasLoginBox(_ page: borrowing Response) -> Bool {
+        guard let field = onlyPasswordField(of: page),
+            let form = page.document.css("form").first(where: field.isWithin)
+        else { return false }
+        return !form.css("input:is(:not([type]), [type=text i], [type=email i])").isEmpty
+    }
+
+    /// Whether a page does nothing but send the browser on to a login URL.
+    static func refreshesToLogin(_ page: borrowing Response) -> Bool {
+        page.bodyBytes <= 2_048 && page.links().contains { $0.kind == .metaRefresh && isLoginURL($0.url) }
+    }
+
+    /// Forms that register or change a password ask twice.
+    private static func onlyPasswordField(of page: borrowing Response) -> HTMLNode? {
+        guard page.isHTML, hasPasswordType(page) else { return nil }
+        let fields = page.document.css("input[type=password i]")
+        return fields.count == 1 ? fields[0] : nil
+    }
+
+    /// "Log in", "Log in | Shop" or "Sign in to Shop", but not "Login and security".
+    private static func isLoginHeading(_ heading: String) -> Bool {
+        let text = heading.lowercased()
+        return loginWords.contains { word in
+            guard text.hasPrefix(word) else { return false }
+            let rest = text.dropFirst(word.count).drop(while: \.isWhitespace)
+            return rest.first?.isLetter != true
+                || ["to ", "required", "with "].contains(where: rest.hasPrefix)
+        }
     }
 
     /// Whether a form or JSON body has a value for a password.

@@ -32,6 +32,8 @@ public struct NodeOutput: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
     private(set) var isFinished = false
     private(set) var stopsRun = false
+    /// The page is a search that the session holds, and another may have replaced it. The output is dropped.
+    var repeatsAlone = false
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
     var needsReview = true
 
@@ -56,9 +58,9 @@ public struct NodeOutput: Sendable {
         return output
     }
 
-    var withoutDispatches: NodeOutput {
+    func replacing(dispatches: [Dispatch]) -> NodeOutput {
         var output = self
-        output.dispatches = []
+        output.dispatches = dispatches
         return output
     }
 

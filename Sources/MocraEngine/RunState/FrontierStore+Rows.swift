@@ -38,7 +38,7 @@ extension FrontierStore {
 
         var key: FrontierKey { place.key }
         var url: WebURL { found.url }
-        var isUrgent: Bool { found.priority == .max && found.subject.payload.request.has(.urgent) }
+        var isUrgent: Bool { found.priority > 0 && found.subject.payload.request.has(.urgent) }
         var module: Int { found.subject.payload.moduleIndex }
     }
 

@@ -61,7 +61,8 @@ struct CandidateBuilder {
             }
             var pending = pending(request, node: node, from: source)
             if let input = source.input {
-                rules.ownership.assign(&pending.request, toInput: input, laps: source.laps)
+                rules.ownership.assign(
+                    &pending.request, toInput: input, laps: source.laps, module: source.module)
             }
             if request.dontFilter {
                 pending.lineage = lineages?.next(pending.request.identity(namespace: 0), at: index) ?? .root
@@ -159,7 +160,9 @@ struct CandidateBuilder {
         let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
         candidate.isLink = pending.parent != nil && !isList && reach != .itemFile
         candidate.isUnscoped = reach != .scope
-        if pending.request.has(.urgent) { candidate.priority = .max }
+        if let work = pending.request.work, work.traits.contains(.urgent) {
+            candidate.priority = RequestOwnership.urgentPriority + Int(work.level)
+        }
         candidate.sessionUse = rules.ownership.sessionUse(of: pending)
         return candidate
     }

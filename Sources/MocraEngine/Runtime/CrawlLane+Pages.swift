@@ -179,10 +179,7 @@ extension CrawlLane {
             }
             await process(id, response, .handleStatus, record, redirect: nil)
         case .redirect(let target):
-            guard let next = redirect(id, response, to: target, sign) else {
-                retry(id, record, at: now, afterMs: 0, after: .machine)
-                return pump()
-            }
+            guard let next = redirect(id, response, to: target, sign) else { return repeatAlone(id, record) }
             commitPath.countResponse(record, in: &statistics.counters)
             await process(id, response, .handleStatus, record, redirect: next)
         case .fail(let failure, let isDeadLetter):
@@ -412,6 +409,7 @@ extension CrawlLane {
             if let failure = error as? OutputFailure { return outputFailed(id, failure) }
             return await moduleFailed(id, error, record)
         }
+        if output.repeatsAlone { return repeatAlone(id, record) }
         await deliver(
             pending.fallsBackFor > 0 ? output.dispatchesAlone : output, id, record, redirect: redirect)
     }
@@ -437,8 +435,8 @@ extension CrawlLane {
                 parseContext.saw(response.selectorResults, on: response.url)
             }
             if response.request.has(.holdsSession), response.isSuccess {
-                await SearchFlow.startNextStep(
-                    of: response, &output, modules[module], node: index, parseContext)
+                await reviewer.flow.startSteps(
+                    after: response, &output, module: module, node: index, parseContext)
             }
             reviewer.review(&output, of: response, module: module, node: index)
             return output

@@ -18,7 +18,7 @@ extension CrawlLane {
     func requestToSend(_ id: RequestID) -> PendingRequest {
         var pending = context.sessions.acquire(for: frontier.entry(id).payload)
         let isExclusive = frontier.entry(id).holdsSession
-        guard isExclusive || !pending.request.isSafe else { return pending }
+        guard frontier.entry(id).sessionUse != .shared || !pending.request.isSafe else { return pending }
         pending.request = context.urlRules.ownership.sent(
             pending, isExclusive: isExclusive, isLogin: context.sessions.loginWatch.isLogin(pending.request))
         return pending
@@ -51,7 +51,8 @@ extension CrawlLane {
             return .none
         }
         guard let target = response.redirectTarget else { return sign(of: response, page) }
-        guard response.status != 301, response.status != 308, watch.expectsLogin(page) else { return .none }
+        let isPermanent = response.status == 301 || response.status == 308
+        guard !isPermanent || LoginForm.isLoginURL(target), watch.expectsLogin(page) else { return .none }
         switch watch.classify(target, from: response.url) {
         case .login: return page.request.has(.loginProbe) ? .reachedLogin : .loggedOut
         case .suspect:
@@ -67,24 +68,35 @@ extension CrawlLane {
         let watch = context.sessions.loginWatch
         let field = LoginForm.passwordField(of: response)
         let wasRedirected = !page.redirectChain.isEmpty && page.redirectChain[0] != response.url
-        let isNeeded =
-            wasRedirected && response.isSuccess
-            && context.sessions.login(for: page)?.isNeeded(after: response) == true
-        guard field != nil || isNeeded else {
-            for url in page.redirectChain.dropFirst() + [response.url] { watch.sawOrdinary(url) }
-            return page.request.has(.duplicate) && wasRedirected ? .duplicate : .none
-        }
-        if page.request.has(.login) { statistics.warn(.loginRejected(response.url)) }
+        if field != nil, page.request.has(.login) { statistics.warn(.loginRejected(response.url)) }
         if watch.expectsLogin(page) {
-            if wasRedirected {
+            if wasRedirected, field != nil || isForGuests(response, page) {
                 watch.sawForm(at: response.url, passwordName: field?["name"], isLogin: true)
                 return .reachedLogin
             }
             // A login page under another name posts to itself.
-            if let field, Self.postsElsewhere(field, from: response.url) { return .loggedOut }
+            if let field, !response.isSuccess || Self.postsElsewhere(field, from: response.url) {
+                return .loggedOut
+            }
+            if LoginForm.refreshesToLogin(response) { return .loggedOut }
         }
-        if let field { note(field, on: response.url) }
-        return .none
+        if let field {
+            note(field, on: response.url)
+            return .none
+        }
+        for url in page.redirectChain.dropFirst() + [response.url] { watch.sawOrdinary(url) }
+        return page.request.has(.duplicate) && wasRedirected ? .duplicate : .none
+    }
+
+    /// Whether a redirect's target asks for a login, although it is not an ordinary login form.
+    private func isForGuests(_ response: borrowing Response, _ page: PendingRequest) -> Bool {
+        guard response.isSuccess else { return false }
+        // It may ask for the user name first.
+        if LoginForm.isLoginURL(response.url) {
+            return response.isHTML && !response.document.css("form").isEmpty
+        }
+        guard let login = context.sessions.login(for: page) else { return false }
+        return login.isNeeded(after: response) || page.request.has(.urgent) && LoginForm.hasLoginBox(response)
     }
 
     /// Records a login form that was expected there.
@@ -137,20 +149,42 @@ extension CrawlLane {
         pump()
     }
 
+    /// Fetches a search again while nothing else uses the session. Another search may have replaced it.
+    func repeatAlone(_ id: RequestID, _ record: FetchRecord) {
+        frontier.hosts[frontier.entry(id).host].session.keepsSearches = true
+        retry(id, record, at: .now(), afterMs: 0, after: .machine)
+        pump()
+    }
+
+    /// Warns about redirects that may stand for lost results.
+    private func review(redirectOf entry: RequestEntry<PendingRequest>, status: Int, to target: WebURL) {
+        let page = entry.payload
+        guard context.urlRules.ownership.usesSession(page) else { return }
+        if entry.sessionUse == .shared {
+            guard ListURL.namesResult(target),
+                RequestOwnership.dropsSearch(from: entry.url, status: status, to: target),
+                sharedRedirects.add(entry.url, to: target)
+            else { return }
+            statistics.warn(.sharedRedirect(entry.url))
+        } else if !page.request.isSafe, target == page.parent || target.requestTarget == "/",
+            context.sessions.logins.isRenewed(page.moduleIndex),
+            !context.sessions.loginWatch.isLogin(page.request)
+        {
+            statistics.warn(.staleForm(entry.url))
+        }
+    }
+
     /// The request that a leased page's redirect leads to. Nil if the page must be fetched again first.
     func redirect(
         _ id: RequestID, _ response: borrowing Response, to target: WebURL, _ sign: SessionSign
     ) -> PendingRequest? {
         let (entry, ownership) = (frontier.entry(id), context.urlRules.ownership)
         var request = response.request
+        if !sign.isLoginProbe { review(redirectOf: entry, status: response.status, to: target) }
         if entry.sessionUse == .search, !entry.payload.request.has(.loginProbe), !sign.isLoginProbe,
             RequestOwnership.dropsSearch(from: request.url, status: response.status, to: target)
         {
-            guard entry.holdsSession else {
-                // Another search may have replaced this one already.
-                frontier.hosts[entry.host].session.keepsSearches = true
-                return nil
-            }
+            guard entry.holdsSession else { return nil }
             var page = entry.payload
             page.request.session = request.session
             request.work = ownership.opening(page, holdsSession: true)

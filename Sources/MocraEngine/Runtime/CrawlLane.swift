@@ -31,6 +31,7 @@ import MocraFastPath
     var statistics: LaneStatistics
     var blockedHosts = BlockedHostWatch()
     var filters = FilterWatch()
+    var sharedRedirects = SharedRedirects()
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
     var archiver: PageArchiver?

@@ -112,6 +112,9 @@ final class LoginKeeper: Sendable {
         }
     }
 
+    /// Whether the module has signed in more than once.
+    func isRenewed(_ module: Int) -> Bool { entries.withLock { $0[module].number > 1 } }
+
     func adopted(_ module: Int) -> (any Login)? { entries.withLock { $0[module].adopted } }
 
     func headers(_ module: Int) -> [HeaderField] { entries.withLock { $0[module].headers } }

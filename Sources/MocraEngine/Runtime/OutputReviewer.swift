@@ -7,7 +7,7 @@ import MocraFastPath
 final class OutputReviewer: Sendable {
     private let modules: [CompiledModule]
     private let review: PageReview
-    private let separatesWork: Bool
+    let flow: SearchFlow
     private let cookies: SessionCookies?
     private let seedScope: SeedScope?
     private let storage: RunStorage
@@ -16,7 +16,7 @@ final class OutputReviewer: Sendable {
     init(_ context: RunContext) {
         modules = context.modules
         review = context.urlRules.review
-        separatesWork = context.urlRules.ownership.isEnabled
+        flow = SearchFlow(context)
         cookies = context.sessions.cookies
         seedScope = context.urlRules.seedScope
         storage = context.storage
@@ -33,8 +33,7 @@ final class OutputReviewer: Sendable {
         }
         let usesCookies = cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
-        SearchFlow.pass(
-            on: response, to: &output, step: modules[module].nodes[node].key, addsSalts: separatesWork)
+        flow.pass(on: response, to: &output, module: module, node: node)
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {
@@ -55,7 +54,7 @@ final class OutputReviewer: Sendable {
         if let warning = SiteSitemap.warning(for: page.request, record) { return warning }
         let (request, isMissing) = (page.request, record.status == 404 || record.status == 410)
         // A counter finds the end of a list by running past it.
-        if request.has(.guessed), isMissing { return nil }
+        if request.has(.guessed), isMissing || request.has(.expectsEnd) && kind == .http4xx { return nil }
         guard !modules[page.moduleIndex].listsPages else { return nil }
         // The file's item records the failure.
         if modules[page.moduleIndex].nodes[page.nodeIndex].rules?.reach == .itemFile { return nil }
@@ -65,7 +64,10 @@ final class OutputReviewer: Sendable {
             return .nextPageFailed(request.url, reason: reason)
         }
         // A broken link loses nothing, but a request for an item loses that item.
-        guard !isRecorded, !isMissing || request.work != nil || !request.isSafe else { return nil }
+        guard !isRecorded,
+            !isMissing || request.work?.traits.contains(.search) == true
+                || (request.work?.salt ?? 0) != 0 || !request.isSafe
+        else { return nil }
         return .pagesFailed(request.url, kind)
     }
 

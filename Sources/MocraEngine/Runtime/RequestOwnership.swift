@@ -5,6 +5,9 @@ import MocraFastPath
 /// A plain link is fetched once per step. Other requests get a `RequestWork`, whose salt keeps them apart
 /// from requests for the same URL.
 struct RequestOwnership: Sendable {
+    /// Above that of any module, and within the 32 bits of a stored key.
+    static let urgentPriority: Int = Int(Int32.max) - 256
+
     /// False for a run that began with the identities of version 0.1.0.
     let isEnabled: Bool
     private let modules: [CompiledModule]
@@ -24,13 +27,11 @@ struct RequestOwnership: Sendable {
     ///
     /// A request without `meta` tells the step nothing about its input, so it stays a duplicate of an equal
     /// one. Inside a loop, so does a request with equal `meta`, which bounds the work on a cyclic graph.
-    func assign(_ request: inout Request, toInput lineage: Lineage, laps: UInt16) {
-        guard !request.isPlain else { return }
+    func assign(_ request: inout Request, toInput lineage: Lineage, laps: UInt16, module: Int) {
         // A declared step marks the requests whose items do not depend on the input.
-        guard isEnabled, request.work != RequestWork() else {
-            request.work = nil
-            return
-        }
+        let isShared = request.work == RequestWork()
+        request.work = isEnabled && hasSession[module] ? RequestWork(.search) : nil
+        guard isEnabled, !isShared, !request.isPlain else { return }
         let meta = request.meta.filter { $0.key != Redirects.boundBodyKey }
         let details =
             meta.map { "\($0)\0\($1)" }.sorted() + request.headers.map { "\($0.name)\0\($0.value)" }
@@ -56,20 +57,14 @@ struct RequestOwnership: Sendable {
         let request = pending.request
         if request.has(.holdsSession) { return .continuation }
         if !request.isSafe { return .exclusive }
-        return request.url.query != nil || (request.work?.salt ?? 0) != 0 ? .search : .shared
+        let isSeedSearch = pending.isStart && request.url.query != nil
+        return isSeedSearch || request.has(.search) || (request.work?.salt ?? 0) != 0 ? .search : .shared
     }
 
     /// Whether a redirect suggests that the server has put a search into the session.
     static func dropsSearch(from source: WebURL, status: Int, to target: WebURL) -> Bool {
-        guard status != 301, status != 308, source.host == target.host else { return false }
-        let values = source.queryParameters.filter { !ListURL.isPaging($0.name) }.map(\.value)
-        let terms = source.query == nil ? source.path.split(separator: "/").suffix(1).map { $0 } : values
-        let kept = Set(target.queryParameters.map(\.value) + target.path.split(separator: "/"))
-        // A short value such as "1" may occur anywhere by chance.
-        let isKept = { (term: Substring) in
-            kept.contains(term) || term.count >= 3 && target.requestTarget.contains(term)
-        }
-        return terms.contains { !$0.isEmpty && !isKept($0) }
+        status != 301 && status != 308 && source.host == target.host
+            && ListURL.dropsTerm(of: source, in: target)
     }
 
     /// The request as its response will have it, with the work that its redirect inherits.
@@ -77,10 +72,10 @@ struct RequestOwnership: Sendable {
     /// - Parameter isExclusive: Whether it holds its host's `SessionTurn`.
     func sent(_ pending: PendingRequest, isExclusive: Bool, isLogin: Bool) -> Request {
         var request = pending.request
-        guard isEnabled, isExclusive || !request.isSafe else { return request }
+        guard isEnabled else { return request }
         if request.isSafe {
             var work = request.work ?? RequestWork()
-            work.traits.insert(.uncached)
+            work.traits.formUnion(isExclusive ? [.search, .uncached] : .search)
             request.work = work
         } else {
             request.work = opening(pending, holdsSession: isExclusive, isLogin: isLogin)
@@ -92,18 +87,19 @@ struct RequestOwnership: Sendable {
     func opening(_ pending: PendingRequest, holdsSession: Bool, isLogin: Bool = false) -> RequestWork {
         var work = pending.request.work ?? RequestWork()
         work.salt = modules[pending.moduleIndex].identity(of: pending).low
-        let isFirstPage = !work.traits.contains(.holdsSession)
+        let isNested = work.traits.contains(.holdsSession)
+        let isNextPage = isNested && work.traits.contains(.nextPage)
         work.traits.formUnion(holdsSession ? [.urgent, .uncached, .holdsSession] : [.urgent, .uncached])
         if isLogin {
             work.traits.insert(.login)
         } else if holdsSession {
-            if isFirstPage { work.listSalt = work.salt }
-            work.restart = pending.request.restartBytes
+            if !isNextPage { (work.listSalt, work.level) = (work.salt, work.level &+ 1) }
+            if work.restart.isEmpty || !isNested { work.restart = pending.request.restartBytes }
         }
         return work
     }
 
-    private func usesSession(_ pending: PendingRequest) -> Bool {
+    func usesSession(_ pending: PendingRequest) -> Bool {
         guard !modules[pending.moduleIndex].listsPages else { return false }
         return hasSession[pending.moduleIndex] || pending.request.headers.contains(where: \.isCookie)
     }

@@ -1,95 +1,148 @@
 import MocraFastPath
 
-/// Passes a page's work on to the requests that continue it: the next pages of its list, and the pages that
-/// show the result of its search.
-enum SearchFlow {
+/// Passes a page's work on to the requests that continue it: the next pages of its list, and the requests
+/// that read the search which it has left in the session.
+struct SearchFlow {
     /// More requests than this are entries of a list rather than parts of one result.
     private static let resultRequestsMax: Int = 8
-    private static let resultWords: [String] = ["result", "search", "list", "export", "hits", "treffer"]
+    /// Two steps that submit each other's forms must still end.
+    private static let levelMax: UInt8 = 4
+
+    private let ownership: RequestOwnership
+    private let modules: [CompiledModule]
+
+    init(_ context: RunContext) { (ownership, modules) = (context.urlRules.ownership, context.modules) }
 
     /// Gives the requests that continue the page its work. Others lose what they copied from its request.
-    ///
-    /// - Parameter addsSalts: False for a run that began with the identities of version 0.1.0.
-    static func pass(
-        on response: borrowing Response, to output: inout NodeOutput, step: NodeKey, addsSalts: Bool
-    ) {
-        let (page, url) = (response.request, response.url)
-        let holdsSession = page.holdsSearch
-        guard holdsSession || output.listedRequests.contains(where: { $0.work != nil }) else { return }
-        let proposed = holdsSession ? output.requests : output.listedRequests
+    func pass(on response: borrowing Response, to output: inout NodeOutput, module: Int, node: Int) {
+        var page = response.request
+        let step = modules[module].nodes[node].key
+        if page.has(.search), !page.has(.holdsSession), response.isSuccess,
+            output.requests.contains(where: { Self.dropsSearch($0, after: page, step: step) })
+        {
+            // Only a search that ran alone is still in the session.
+            output.repeatsAlone = !page.has(.uncached)
+            page.work = ownership.opening(
+                PendingRequest(request: page, moduleIndex: module, nodeIndex: node), holdsSession: true)
+        }
+        guard page.holdsSearch || output.listedRequests.contains(where: { $0.work != nil }) else { return }
+        let proposed = page.holdsSearch ? output.requests : output.listedRequests
         let leadsToResult =
-            holdsSession && output.items.isEmpty && proposed.count == 1
-            && isResult(proposed[0].url, of: response)
+            page.holdsSearch && output.items.isEmpty && proposed.count == 1
+            && Self.isResult(proposed[0].url, of: response)
         let requests = proposed.map { request in
             var request = request
             var own = request.has(.proposed) ? request.work : nil
             own?.traits.remove(.proposed)
-            let isNextPage =
-                holdsSession && request.isSafe && request.node ?? step == step
-                && ListURL.isPage(request.url, ofListAt: url)
-            guard
+            let isNextPage = page.holdsSearch && Self.isNextPage(request, after: page, step: step)
+            let continues =
                 isNextPage || leadsToResult
-                    || own?.traits.isDisjoint(with: [.nextPage, .holdsSession]) == false
-            else {
-                request.work = addsSalts ? own : nil
+                || page.holdsSearch && Self.readsSearch(request, of: page, step: step)
+                || own?.traits.isDisjoint(with: [.nextPage, .holdsSession]) == false
+            guard continues else {
+                request.work = ownership.isEnabled ? own : nil
                 return request
             }
-            var work = RequestWork(
-                salt: page.work?.listSalt ?? 0, own?.traits ?? (isNextPage ? .nextPage : []))
-            if addsSalts { work.salt &+= own?.salt ?? 0 }
-            if holdsSession {
-                work.traits.formUnion([.urgent, .uncached, .holdsSession])
-                work.restart = request.isSafe ? page.work?.restart ?? [] : []
-            }
-            if request.session == nil, let session = page.session { request.session = session }
-            request.work = work
-            return request
+            return continuing(page, with: request, own ?? RequestWork(isNextPage ? .nextPage : []))
         }
-        output = output.replacing(requests: requests, keepsLinks: !holdsSession)
+        output = output.replacing(requests: requests, keepsLinks: !page.holdsSearch)
     }
 
-    /// Turns the only input that a search passes on into its requests, while the session still holds the search.
-    /// As an ordinary input, it would be fetched after other searches.
-    static func startNextStep(
-        of response: borrowing Response, _ output: inout NodeOutput, _ module: CompiledModule, node: Int,
+    private func continuing(_ page: Request, with request: Request, _ own: RequestWork) -> Request {
+        var request = request
+        var work = RequestWork(salt: page.work?.listSalt ?? 0, own.traits)
+        if ownership.isEnabled { work.salt &+= own.salt }
+        if page.holdsSearch {
+            work.traits.formUnion([.urgent, .uncached, .holdsSession])
+            work.level = page.work?.level ?? 0
+            // The POST for a list's next page has its search with it.
+            if request.isSafe || !own.traits.contains(.nextPage) { work.restart = page.work?.restart ?? [] }
+        }
+        if request.session == nil, let session = page.session { request.session = session }
+        request.work = work
+        return request
+    }
+
+    /// Turns the inputs that read a page's search into requests, while the session still holds it: the only
+    /// input of the search, or those of rows that are addressed by their position.
+    func startSteps(
+        after response: borrowing Response, _ output: inout NodeOutput, module: Int, node: Int,
         _ context: ParseContext
     ) async {
         let (page, host) = (response.request, response.url.host)
-        guard page.holdsSearch, !page.has(.nextPage), output.dispatches.count == 1,
-            let target = target(of: output.dispatches[0], module, from: node)
-        else { return }
-        let place = GenerateContext(
-            run: context.run, module: module.name, node: target.key, depth: context.depth + 1,
-            moduleCache: context.moduleCache)
-        // A step that fails gets its input in the usual way, with the usual retries.
-        guard let requests = try? await target.generate(output.dispatches[0].input, place) else { return }
-        output = output.withoutDispatches
-        for var request in requests {
-            request.node = request.node ?? target.key
-            let isResult = requests.count <= resultRequestsMax && request.url.host == host
-            let salt = isResult ? 1 : request.meta.isEmpty ? 0 : page.work?.salt ?? 0
-            request.work = RequestWork(salt: salt, isResult ? [.proposed, .holdsSession] : .proposed)
-            output.follow(request)
+        guard page.holdsSearch, !output.dispatches.isEmpty else { return }
+        let isOnly = output.dispatches.count == 1 && !page.has(.nextPage)
+        guard isOnly || response.links().contains(where: { ListURL.isPosition($0.url) }) else { return }
+        let identity = URLFingerprint(high: page.work?.salt ?? 0, low: page.url.fingerprint.low)
+        var remaining: [NodeOutput.Dispatch] = []
+        for (ordinal, dispatch) in output.dispatches.enumerated() {
+            // A step that fails gets its input in the usual way, with the usual retries.
+            guard let requests = try? await requests(for: dispatch, modules[module], from: node, context)
+            else {
+                remaining.append(dispatch)
+                continue
+            }
+            let salt = Lineage.input(ordinal, of: identity).value
+            for var request in requests {
+                let readsSearch =
+                    request.url.host == host
+                    && (isOnly && requests.count <= Self.resultRequestsMax || ListURL.isPosition(request.url))
+                request.work =
+                    readsSearch
+                    ? RequestWork(salt: salt, [.proposed, .holdsSession])
+                    : RequestWork(salt: request.meta.isEmpty ? 0 : salt, .proposed)
+                output.follow(request)
+            }
         }
+        output = output.replacing(dispatches: remaining)
     }
 
-    /// The one step that an input starts at once. Nil if there are several, or it has to wait.
-    private static func target(
-        of dispatch: NodeOutput.Dispatch, _ module: CompiledModule, from node: Int
-    ) -> ErasedNode? {
+    /// Nil if the input is for several steps, or has to wait.
+    private func requests(
+        for dispatch: NodeOutput.Dispatch, _ module: CompiledModule, from node: Int, _ context: ParseContext
+    ) async throws -> [Request]? {
         let targets = module.graph.successors[node].map { module.nodes[$0] }
             .filter { $0.accepts(dispatch) && $0.key == dispatch.node ?? $0.key }
         guard targets.count == 1, dispatch.approval == nil, let target = targets.first, target.join == nil,
             target.stream == nil, !target.takesNoInput
         else { return nil }
-        return target
+        let place = GenerateContext(
+            run: context.run, module: module.name, node: target.key, depth: context.depth + 1,
+            moduleCache: context.moduleCache)
+        return try await target.generate(dispatch.input, place).map { request in
+            var request = request
+            request.node = request.node ?? target.key
+            return request
+        }
+    }
+
+    // MARK: Recognising requests
+
+    private static func isNextPage(_ request: Request, after page: Request, step: NodeKey) -> Bool {
+        request.isSafe && request.node ?? step == step
+            && ListURL.mayContinue(page.url, with: request.url, isOnAnyPath: !page.isSafe)
+    }
+
+    /// Whether a request is for the next page of a search, and does not name the search.
+    private static func dropsSearch(_ request: Request, after page: Request, step: NodeKey) -> Bool {
+        guard page.url.query != nil,
+            request.has([.nextPage, .proposed]) || isNextPage(request, after: page, step: step)
+        else { return false }
+        return ListURL.dropsTerm(of: page.url, in: request.url, body: request.body)
+    }
+
+    /// Whether a request is a row of the page's result, or a form that narrows it for another step.
+    private static func readsSearch(_ request: Request, of page: Request, step: NodeKey) -> Bool {
+        guard request.url.host == page.url.host else { return false }
+        let isForm = !request.isSafe || request.has([.search, .proposed])
+        guard isForm else { return ListURL.isPosition(request.url) }
+        return request.node ?? step != step && !request.has(.login) && page.work?.level ?? 0 < levelMax
     }
 
     /// Whether the only link that is followed from a search leads to its result.
     private static func isResult(_ url: WebURL, of response: borrowing Response) -> Bool {
         guard url.host == response.url.host else { return false }
-        let path = url.requestTarget.lowercased()
-        return resultWords.contains(where: path.contains)
+        return ListURL.namesResult(url)
             || response.links().contains { $0.kind == .metaRefresh && $0.url == url }
     }
 }

@@ -5,6 +5,10 @@ enum ListURL {
     private static let pagingNames: Set<String> = [
         "p", "pg", "pn", "offset", "start", "from", "skip", "first", "cursor", "after", "seite",
     ]
+    private static let positionNames: Set<String> = [
+        "row", "rownum", "rowindex", "index", "idx", "pos", "position", "hit", "rec", "recnum", "nr", "n",
+    ]
+    private static let resultWords: [String] = ["result", "search", "list", "export", "hits", "treffer"]
 
     /// Whether a parameter, as written, usually selects a page.
     static func isPaging(_ name: Substring) -> Bool {
@@ -17,6 +21,39 @@ enum ListURL {
         guard url.host == other.host else { return false }
         let (own, list) = (parts(of: url), parts(of: other))
         return own.isNumbered && own.path == list.path && own.parameters == list.parameters
+    }
+
+    /// As `isPage`, but also if other parameters differ, or the number is the last part of a result's path.
+    static func mayContinue(_ page: WebURL, with url: WebURL, isOnAnyPath: Bool) -> Bool {
+        guard url.host == page.host else { return false }
+        let (own, list) = (parts(of: url), parts(of: page))
+        if own.isNumbered { return isOnAnyPath || own.path == list.path }
+        guard namesResult(url), own.path.last.flatMap({ Int($0) }) != nil else { return false }
+        return list.path.starts(with: own.path.dropLast()) && list.path.count <= own.path.count
+    }
+
+    /// Whether a URL addresses a row by nothing but its position in some list.
+    static func isPosition(_ url: WebURL) -> Bool {
+        let parameters = url.queryParameters.filter { !isPaging($0.name) }
+        return parameters.count == 1 && positionNames.contains(parameters[0].name.lowercased())
+            && Int(parameters[0].value) != nil
+    }
+
+    static func namesResult(_ url: WebURL) -> Bool {
+        let path = url.path.lowercased()
+        return resultWords.contains(where: path.contains)
+    }
+
+    /// Whether `target` lacks a value of the query of `source` or, without a query, its last path segment.
+    static func dropsTerm(of source: WebURL, in target: WebURL, body: [UInt8] = []) -> Bool {
+        let values = source.queryParameters.filter { !isPaging($0.name) }.map(\.value)
+        let terms = source.query == nil ? Array(source.path.split(separator: "/").suffix(1)) : values
+        let text = "\(target.requestTarget)&\(String(decoding: body, as: UTF8.self))"
+        let kept = Set(text.split { "/?&=".contains($0) }.map(\.formDecoded))
+        // A short value such as "1" may occur anywhere by chance.
+        return terms.contains { term in
+            !term.isEmpty && !kept.contains(term.formDecoded) && !(term.count >= 3 && text.contains(term))
+        }
     }
 
     private static func parts(of url: WebURL) -> (

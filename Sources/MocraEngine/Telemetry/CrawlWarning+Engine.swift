@@ -118,6 +118,21 @@ extension CrawlWarning {
             remedy: "if robots.txt forbids them and you have permission, use --robots ignore")
     }
 
+    static func sharedRedirect(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            "shared_redirect", at: url,
+            cause: "several links redirect to one result page, which was fetched for only one of them",
+            remedy: "if each link changes that page, pass the links along an edge instead of following them")
+    }
+
+    static func staleForm(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            "form_rejected", at: url,
+            cause:
+                "forms were sent back after a new login, perhaps because their tokens were the old session's",
+            remedy: "fetch the form's page once per item, along an edge")
+    }
+
     static func loginExpired(_ url: WebURL, isPersistent: Bool) -> CrawlWarning {
         CrawlWarning(
             "login_required", at: url,

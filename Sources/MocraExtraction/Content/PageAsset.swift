@@ -23,7 +23,7 @@ package struct PageAsset: Sendable, Hashable {
                 }
             }
             switch node.name {
-            case "img": add(.image, [node["src"], node["data-src"]] + candidates(in: node["srcset"]))
+            case "img": add(.image, [node["src"], node["data-src"]] + SourceSet(node["srcset"] ?? "").urls)
             case "input": add(.image, [node["src"]])
             case "script": add(.script, [node["src"]])
             case "link": add(kind(ofLink: node), [node["href"]])
@@ -34,7 +34,7 @@ package struct PageAsset: Sendable, Hashable {
                 add(.image, [node["poster"]])
             case "source":
                 add(player, [node["src"]])
-                add(.image, candidates(in: node["srcset"]))
+                add(.image, SourceSet(node["srcset"] ?? "").urls)
             default: break
             }
             if let style = node["style"] { assets += all(inStyleSheet: style) }
@@ -74,21 +74,5 @@ package struct PageAsset: Sendable, Hashable {
         if relations.contains("modulepreload") { return .script }
         guard relations.contains("preload"), let target = node["as"]?.lowercased() else { return nil }
         return target == "style" ? .stylesheet : Kind(rawValue: target)
-    }
-
-    /// The URLs of a `srcset`. Source: HTML Standard, "parse a srcset attribute".
-    private static func candidates(in srcset: String?) -> [String?] {
-        let comma = UInt8(ascii: ",")
-        var rest = Array((srcset ?? "").utf8)[...]
-        var references: [String?] = []
-        while true {
-            rest = rest.drop { $0 == comma || ASCII.isWhitespace($0) }
-            var reference = rest.prefix { !ASCII.isWhitespace($0) }
-            if reference.isEmpty { return references }
-            rest = rest[reference.endIndex...]
-            if reference.last != comma { rest = rest.drop { $0 != comma } }
-            while reference.last == comma { reference.removeLast() }
-            references.append(String(decoding: reference, as: UTF8.self))
-        }
     }
 }

@@ -62,7 +62,9 @@ extension Response {
         let method = pressed?["formmethod"] ?? form.node["method"] ?? ""
         if method.lowercased() != "post" {
             do {
-                return Request(try action.withQuery(FormEncoding.text(fields, in: encoding)))
+                var request = Request(try action.withQuery(FormEncoding.text(fields, in: encoding)))
+                request.work = RequestWork([.search, .proposed])
+                return request
             } catch {
                 throw .value(selector, reason: "\(error)")
             }

@@ -11,9 +11,9 @@ extension CrawlWarning {
         cause: "pagination stopped at the default limit of \(DeclaredPagination.defaultMax) pages",
         remedy: "set `paginate.max` in the module")
 
-    static let paginationRedirected: CrawlWarning = CrawlWarning(
+    static let paginationEmpty: CrawlWarning = CrawlWarning(
         code: "pagination_failed",
-        cause: "pagination ended early because a page redirected to one without items",
+        cause: "pagination ended at a next page that has no items",
         remedy: "inspect it with mocra fetch; the site may ask for a login or a CAPTCHA")
 
     static func paginationStalled(after pages: Int) -> CrawlWarning {

@@ -78,6 +78,7 @@ struct DeclaredPagination: Sendable {
             return step
         }
         let isSecond = history.number == 2
+        let isShort = entries.rows.count < history.rowCount
         let review = review(entries, &history, &step)
         if counter != nil, !entries.hasItems { return step }
         // The site ignored the parameter in the query, so it may expect it in the body.
@@ -92,8 +93,9 @@ struct DeclaredPagination: Sendable {
         let next = try finder.find(after: page, entries, &history, movesToBody: movesToBody)
         (step.isMatched, step.warning) = (next.isMatched, next.warning ?? step.warning)
         guard var request = next.request else {
-            if counter == nil, history.number > 1, entries.all.isEmpty, !page.redirectChain.isEmpty {
-                step.warning = .paginationRedirected
+            // An API's last cursor often leads to an empty page.
+            if counter == nil, history.number > 1, entries.all.isEmpty, page.isHTML {
+                step.warning = .paginationEmpty
             }
             return step
         }
@@ -102,6 +104,7 @@ struct DeclaredPagination: Sendable {
             guard continues(history, review, isEmpty: entries.all.isEmpty, &step) else { return step }
             history.number += 1
         }
+        if isShort { request.work?.traits.insert(.expectsEnd) }
         request.meta.merge(history.meta) { $1 }
         if var probe = next.probe {
             history.isProbe = true

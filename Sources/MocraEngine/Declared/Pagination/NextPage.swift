@@ -81,12 +81,16 @@ struct NextPage {
         return Found(isMatched: true, warning: .paginationWithoutURL(String(shown.prefix(80))))
     }
 
-    /// The matches that are not disabled, and not inside a disabled element.
+    /// The matches that are not disabled, by an attribute or class of their own or of their parent.
     private static func enabled(in selection: HTMLSelection) -> [HTMLNode] {
         guard let document = selection.nodes.first?.document else { return [] }
-        let marked = #":is([disabled], [aria-disabled=true], [class*="disabled" i]):not(html, body)"#
-        let disabled = Set(document.css("\(marked), \(marked) *").map(\.offset))
-        return selection.nodes.filter { !disabled.contains($0.offset) }
+        let marked = ":is([disabled], [aria-disabled=true], .disabled, .is-disabled)"
+        let disabled = Set(document.css("\(marked), \(marked) > *").map(\.offset))
+        return selection.nodes.filter { node in
+            // A class such as "disabled:opacity-50" only styles that state.
+            let classes = (node["class"] ?? "").lowercased().split(whereSeparator: \.isWhitespace)
+            return !disabled.contains(node.offset) && !classes.contains { $0.hasSuffix("disabled") }
+        }
     }
 
     private func link(to url: WebURL, on page: WebURL) throws -> Request {

@@ -24,7 +24,6 @@ struct PageCounter: Sendable {
             return next - 1
         }
         let linked = Set(page.links().compactMap { value($0.url) })
-        if linked.contains(0) { return 0 }
         return linked.contains(2) && !linked.contains(1) ? 1 : nil
     }
 
