@@ -108,11 +108,11 @@ private struct FormSpider: Spider {
 
 @Suite struct EngineOwnWorkTests {
     private func crawl(
-        _ register: (Engine) throws -> Void, _ answer: @escaping @Sendable (FetchRequest) -> OwnedAnswer
+        _ module: some Module, _ answer: @escaping @Sendable (FetchRequest) -> OwnedAnswer
     ) async throws -> (lines: [String], warnings: [String]) {
         let engine = try Engine(configuration: quickConfiguration { $0.politeness.perHostConcurrency = 4 })
         let sink = KeepingSink()
-        try register(engine)
+        try engine.register(module)
         try engine.add(sink)
         let summary = try await engine.crawl(
             downloader: FunctionDownloader(lanes: 2) { request throws(FetchError) in
@@ -125,7 +125,7 @@ private struct FormSpider: Spider {
     }
 
     @Test func eachInputIsItsOwnWorkAndLinksAreNot() async throws {
-        let result = try await crawl({ try $0.register(SharedAuthors()) }) { _ in
+        let result = try await crawl(SharedAuthors()) { _ in
             html("<a href=0></a><a href=1></a>")
         }
         let books = (0..<6).map { "\($0) /authors/\($0 % 2)" }
@@ -134,7 +134,7 @@ private struct FormSpider: Spider {
 
     @Test func aTermNeverGetsTheResultsOfAnother() async throws {
         let term = Mutex("")
-        let result = try await crawl({ try $0.register(Searches()) }) { request in
+        let result = try await crawl(SpiderModule(spider: Searches())) { request in
             if request.method == "POST" {
                 term.withLock { $0 = String(decoding: request.body.dropFirst(2), as: UTF8.self) }
                 return redirect(to: "/results")
@@ -152,7 +152,7 @@ private struct FormSpider: Spider {
 
     @Test func aSpidersLoginIsRepeatedAndUnmatchedSelectorsAreReported() async throws {
         let pagesLeft = Mutex(0)
-        let result = try await crawl({ try $0.register(FormSpider()) }) { request in
+        let result = try await crawl(SpiderModule(spider: FormSpider())) { request in
             pagesLeft.withLock { pagesLeft in
                 if request.method == "POST" {
                     pagesLeft = 5
