@@ -152,6 +152,9 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
     uint8_t hints = mocra_write_hints(page, node);
     if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN)
         hints &= (uint8_t)~HINT_HIDDEN;
+    // Only one of a set of tabs is visible at a time.
+    if (hints & HINT_HIDDEN && span_is(raw_attribute(page, node, "role"), "tabpanel"))
+        hints &= (uint8_t)~HINT_HIDDEN;
     // A root is written even if it is hidden, because the caller asked for it.
     if (node != page->options->root && is_left_out(pass, node, hints))
         return (write_facts){.role = ROLE_SKIP};

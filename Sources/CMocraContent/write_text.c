@@ -61,6 +61,19 @@ static void separate_block(text_writer *writer, uint32_t node) {
     separate(writer, is_line ? 1 : 2);
 }
 
+// A number raised directly after a digit would otherwise join it: 10^6 must not become 106.
+static bool is_exponent(const text_writer *writer, uint32_t node) {
+    const write_page *page = writer->page;
+    const write_buffer *out = &page->out;
+    if (writer->gap || writer->line_feeds > 0 || writer->tabs > 0) return false;
+    uint32_t child = page->nodes[node].first_child;
+    if (out->length == 0 || !is_digit(out->data[out->length - 1]) || child == 0 ||
+        !page->nodes[child].is_text)
+        return false;
+    write_span text = source_of(page, page->nodes[child].content);
+    return text.length > 0 && !(page->facts[child].contents & HAS_WORDS && text.data[0] != '-');
+}
+
 static bool enter(void *context, uint32_t node) {
     text_writer *writer = context;
     write_page *page = writer->page;
@@ -92,6 +105,9 @@ static bool enter(void *context, uint32_t node) {
         return true;
     case ROLE_SPACED:
         writer->gap = true;
+        return true;
+    case ROLE_SUPERSCRIPT:
+        if (is_exponent(writer, node)) put_repeated(&page->out, '^', 1);
         return true;
     case ROLE_CELL:
         writer->tabs += writer->row_has_cell;

@@ -18,7 +18,8 @@ extension CrawlCommand {
         var sitemap = false
         @Option(
             help: ArgumentHelp(
-                "Also follow <link> elements and Link headers of this type: canonical, hreflang, hreflang=de. Repeatable.",
+                "Also follow <link> elements and Link headers of this type: canonical, hreflang or"
+                    + " hreflang=de. Repeatable.",
                 valueName: "rel"))
         var followRel: [String] = []
         @Option(
@@ -79,8 +80,8 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Extract a field from each page: NAME=css:SELECTOR, NAME=xpath:EXPRESSION, NAME=json:PATH, \
-                NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:FIELD or NAME=rel:TYPE for the first match, \
-                NAME[]=… for all matches. Chain selectors with >>. Repeatable.
+                NAME=regex:PATTERN, NAME=js:VARIABLE, NAME=header:FIELD or NAME=rel:TYPE for the first \
+                match, NAME[]=… for all matches. Chain selectors with >>. Repeatable.
                 """, valueName: "field"))
         var select: [String] = []
         @Option(

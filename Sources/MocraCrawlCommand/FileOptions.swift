@@ -73,6 +73,7 @@ struct FilePlan: Codable, Equatable {
     var assetKinds: Set<PageAsset.Kind> {
         let saved = FileTypes(types)
         var kinds = Set(Self.groups.filter { saved?.touches(group: $0.value) == true }.keys)
+        if saved?.touches(group: "document") == true { kinds.insert(.file) }
         // Only style sheets name fonts.
         if kinds.contains(.font) { kinds.insert(.stylesheet) }
         return fetchesAssets ? kinds.union(Self.usualAssets) : kinds

@@ -74,7 +74,11 @@ struct DeclaredFiles: Sendable {
                 return NodeOutput()
             }
             if let file = try await saving.file(of: response) {
-                return try output(after: response.request, .success(file))
+                var output = try output(after: response.request, .success(file))
+                if let link = response.redirectChain.first, response.isHTML {
+                    output.warn(Self.pageWarning(link))
+                }
+                return output
             }
             let failure = FetchFailure(
                 kind: ErrorKind(status: response.status) ?? .protocol,
@@ -133,6 +137,13 @@ struct DeclaredFiles: Sendable {
             code: "file_failed", example: url,
             cause: "files were not saved, the first because \(failure.message)",
             remedy: "see the error in their items")
+    }
+
+    private static func pageWarning(_ link: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "file_is_page", example: link.href,
+            cause: "links to files redirected to HTML pages, which were saved instead",
+            remedy: "check whether the site asks for a login")
     }
 
     private struct Outcome: JSONRepresentable {

@@ -148,7 +148,7 @@ struct DeclaredModuleReader {
             for to in node.submissions.compactMap({ places[$0.to] }) {
                 let way = "\(node.key) → \(nodes[to].key)"
                 if to == from || graph.passage(from: from, to: to) == .back {
-                    table.fault("nodes", "\(way): submit forms a cycle; use paginate for a \"next\" button")
+                    table.fault("nodes", "\(way): submit forms a cycle; use paginate for a next button")
                 }
                 if nodes[to].wait != nil || nodes[to].join != nil {
                     table.fault("nodes", "\(way): submit cannot lead to a step with wait or merge")

@@ -79,7 +79,10 @@ struct LinkJudge {
     }
 
     private static func verdict(status: Int) -> Verdict {
-        status < 400 ? .fine : .problem(isBroken: status != 429, reason: "status \(status)")
+        if Redirects.statuses.contains(status) {
+            return .problem(isBroken: false, reason: "status \(status) without an http or https target")
+        }
+        return status < 400 ? .fine : .problem(isBroken: status != 429, reason: "status \(status)")
     }
 
     private static func verdict(_ kind: ErrorKind, message: String) -> Verdict {

@@ -40,7 +40,11 @@ package struct LinkReport: Sendable {
                 if target?.url != parts[0] {
                     if let target { report.add(target) }
                     let kind = unsafe value.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
-                    target = Target(url: parts[0], kind: kind, verdict: try judge.verdict(on: parts[0]))
+                    var verdict = try judge.verdict(on: parts[0])
+                    if case .page = verdict, kind != "link", kind != PageAsset.Kind.file.rawValue {
+                        verdict = .problem(isBroken: true, reason: "the response is an HTML page")
+                    }
+                    target = Target(url: parts[0], kind: kind, verdict: verdict)
                 }
                 target?.add(referrer: parts[2], fragment: parts[1])
                 return true

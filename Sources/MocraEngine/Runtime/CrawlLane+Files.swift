@@ -28,6 +28,20 @@ extension CrawlLane {
             && (entry.payload.isStart || limits.filter.isEmpty || limits.filter.allows(entry.url))
     }
 
+    /// In a link check, gives up a host that limits its rate, unless it is the crawled site and the wait is
+    /// short. Its URLs are then unverified. Returns whether it did.
+    func abandonsLimitedHost(_ id: RequestID, status: Int, retryAfterMs: Int?, at now: LoopInstant) -> Bool {
+        let entry = frontier.entry(id)
+        guard status == 429 || retryAfterMs != nil,
+            context.modules[entry.payload.moduleIndex].nodes[0].rules?.reach == .beyondScope,
+            retryAfterMs ?? 0 > 60_000 || !isInScope(id)
+        else { return false }
+        let failure = FetchFailure(kind: .http429, message: "the host limits requests", isRetryable: false)
+        frontier.hosts[entry.host].politeness.abandon(failure, at: now)
+        frontier.reschedule(entry.host)
+        return true
+    }
+
     /// A refusal as a failure, for a step that would otherwise lose an item with it.
     func failure(for reason: SkipReason, of id: RequestID) -> FetchFailure? {
         guard stepRules(id)?.reach == .itemFile else { return nil }

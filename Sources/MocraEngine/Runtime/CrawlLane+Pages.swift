@@ -151,10 +151,7 @@ extension CrawlLane {
             response.status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs,
             progress(id), random: random.next(), at: now)
         verdict.step = adjust(withInputs(verdict.step, id, record), for: access)
-        if let block = blockedHosts.check(id, status: record.status, verdict.step, &frontier, at: now) {
-            backOff(from: frontier.entry(id).url, block, at: now)
-            verdict.step = .status(isDeadLetter: true)
-        }
+        verdict.step = checkHost(id, verdict.step, status: record.status, retryAfterMs: retryAfterMs, at: now)
         if verdict.isAlert { alert(verdict.step, record, response.url) }
         archiver?.add(response, of: id, frontier.entry(id), verdict.step)
         if archiver?.endsWithoutModule(verdict.step) == true, await !isArchived(id) { return }
@@ -217,6 +214,20 @@ extension CrawlLane {
             await deliver(NodeOutput(), id, record, redirect: again)
         }
         return true
+    }
+
+    /// Ends a page early if its response shows that the host refuses the crawl.
+    private func checkHost(
+        _ id: RequestID, _ step: AnswerMachine.Step, status: Int, retryAfterMs: Int?, at now: LoopInstant
+    ) -> AnswerMachine.Step {
+        if abandonsLimitedHost(id, status: status, retryAfterMs: retryAfterMs, at: now) {
+            return .status(isDeadLetter: false)
+        }
+        guard let block = blockedHosts.check(id, status: status, step, &frontier, at: now) else {
+            return step
+        }
+        backOff(from: frontier.entry(id).url, block, at: now)
+        return .status(isDeadLetter: true)
     }
 
     /// Pauses a host that returns 403 for everything.

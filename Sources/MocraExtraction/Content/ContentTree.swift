@@ -37,8 +37,10 @@ extension ExtractionFaults {
     func content(as format: ContentFormat, wholePage: Bool) -> PageContent {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
         Self.require(unsafe mocra_content_select(tree, &keep))
-        var content = unsafe keep.withUnsafeBufferPointer {
-            unsafe write(format, root: 0, keep: wholePage ? nil : $0.baseAddress)
+        // The whole page includes the hidden parts that the selection keeps.
+        let written = wholePage ? keep.map { max($0, 1) } : keep
+        var content = unsafe written.withUnsafeBufferPointer {
+            unsafe write(format, root: 0, keep: $0.baseAddress)
         }
         content.metadata = metadata(keep)
         return content

@@ -2,6 +2,8 @@
 package struct PageAsset: Sendable, Hashable {
     package enum Kind: String, Sendable, CaseIterable {
         case image, stylesheet, script, font, audio, video
+        /// An `embed`, `object` or `track`, which may have any type.
+        case file
     }
 
     /// As written, not yet resolved.
@@ -9,7 +11,7 @@ package struct PageAsset: Sendable, Hashable {
     package let kind: Kind
 
     private static let elements =
-        "img, source, video, audio, script[src], link[href], input[src], style, [style]"
+        "img, source, video, audio, script[src], link[href], input[src], style, [style], embed, object, track, image"
 
     /// The assets of a page in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
@@ -25,6 +27,9 @@ package struct PageAsset: Sendable, Hashable {
             switch node.name {
             case "img": add(.image, [node["src"], node["data-src"]] + SourceSet(node["srcset"] ?? "").urls)
             case "input": add(.image, [node["src"]])
+            case "image": add(.image, [node["href"] ?? node["xlink:href"]])
+            case "embed", "track": add(.file, [node["src"]])
+            case "object": add(.file, [node["data"]])
             case "script": add(.script, [node["src"]])
             case "link": add(kind(ofLink: node), [node["href"]])
             case "style": assets += all(inStyleSheet: node.writtenText)

@@ -27,6 +27,15 @@ package struct FileName: Sendable {
         }
     }
 
+    /// The name for the content of a gzip file.
+    package var decompressed: FileName {
+        var name = self
+        if suffix.lowercased() == ".gz" { name.suffix = "" }
+        if suffix.lowercased() == ".tgz" { name.suffix = ".tar" }
+        if suffix.lowercased() == ".tar.gz" { name.suffix = ".tar" }
+        return name
+    }
+
     /// The name for a page's Markdown.
     package init(markdownOf url: WebURL) {
         self.init(url, name: nil)

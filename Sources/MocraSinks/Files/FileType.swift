@@ -57,6 +57,18 @@ struct FileType: Sendable {
     }
 }
 
+extension ContentType {
+    private static let signatures: [(bytes: [UInt8], type: String)] = [
+        (Array("%PDF-".utf8), "application/pdf"), ([0x89, 0x50, 0x4E, 0x47], "image/png"),
+        ([0xFF, 0xD8, 0xFF], "image/jpeg"), (Array("GIF8".utf8), "image/gif"),
+    ]
+
+    /// The type of a PDF or a common image, by its first bytes.
+    package static func sniffed(fileStartingWith bytes: [UInt8]) -> ContentType? {
+        signatures.first { bytes.starts(with: $0.bytes) }.flatMap { parse($0.type) }
+    }
+}
+
 /// A list of file types, such as `pdf,image,.iso,application/wasm`.
 package struct FileTypes: Sendable {
     private var groups: Set<String> = []

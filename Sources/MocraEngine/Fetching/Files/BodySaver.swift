@@ -82,9 +82,11 @@ final class BodySaver: Sendable {
         let type = stream.header("content-type").flatMap(ContentType.parse)
         let length = stream.header("content-length").flatMap { Int($0) }.map { max(0, $0) }
         var limit = request.bodyBytesMax ?? bodyBytesMax
+        while answer.body.count < FileSaving.headBytes, try await Self.read(&stream, into: &answer.body) {}
+        let headers = answer.headers
+        let header = { (name: String) in headers.first { $0.name.lowercased() == name }?.value }
         if let writer = saving.writer(
-            for: request.url, status: stream.status, type: type,
-            disposition: stream.header("content-disposition"))
+            for: request.url, status: stream.status, head: answer.body, header: header)
         {
             progress.isFile.store(true, ordering: .relaxed)
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0
@@ -118,8 +120,10 @@ final class BodySaver: Sendable {
         _ stream: inout FetchStream, with writer: FileWriter, keeping keptBytes: Int,
         in answer: inout OwnedAnswer
     ) async throws(FetchError) {
+        var head: [UInt8]? = answer.body
+        answer.body = []
         while answer.savedFile == nil {
-            var buffer: [UInt8] = []
+            var buffer = head.take() ?? []
             var isOpen = true
             while isOpen, buffer.count < Self.writeBytes {
                 isOpen = try await Self.read(&stream, into: &buffer)

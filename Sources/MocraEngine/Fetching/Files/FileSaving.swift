@@ -2,6 +2,10 @@ import MocraFastPath
 
 /// Which responses are saved as files, and where.
 package struct FileSaving: Sendable {
+    private static let binary: String = "application/octet-stream"
+    /// How much of a body tells its type.
+    static let headBytes: Int = 8
+
     package let directory: String
     /// Nil: every type but HTML.
     package var types: FileTypes?
@@ -15,24 +19,34 @@ package struct FileSaving: Sendable {
     package init(directory: String) { self.directory = directory }
 
     /// A writer for the body; nil if it is not to be saved.
-    func writer(for url: WebURL, status: Int, type: ContentType?, disposition: String?) -> FileWriter? {
+    ///
+    /// - Parameter head: The first bytes of the body.
+    func writer(for url: WebURL, status: Int, head: [UInt8], header: (String) -> String?) -> FileWriter? {
         // Other successful responses have no body, or only a part of one.
         guard status == 200 || status == 203 else { return nil }
-        let name = FileName(url, type: type, disposition: disposition)
+        var type = header("content-type").flatMap(ContentType.parse)
+        if type?.essence ?? Self.binary == Self.binary { type = .sniffed(fileStartingWith: head) ?? type }
+        let name = FileName(url, type: type, disposition: header("content-disposition"))
         let isChosen =
             (types?.contains(type, name: name) ?? (type?.isHTML != true))
             && (patterns.isEmpty || patterns.contains { $0.firstMatch(in: url.href) != nil })
         guard savesAll || isChosen || assetTypes?.contains(type, name: name) == true else { return nil }
-        return FileWriter(in: directory, name: name)
+        // Some servers declare a .gz file's own compression as its encoding, which the client has removed.
+        let isDecoded =
+            header("content-encoding")?.contains("gzip") == true && !head.starts(with: [0x1F, 0x8B])
+        return FileWriter(in: directory, name: isDecoded ? name.decompressed : name)
     }
 
     /// The response's file. A body that was not streamed, such as one from the cache, is written now.
     func file(of response: borrowing Response) async throws(OutputFailure) -> SavedFile? {
         if let file = response.download.savedFile { return file }
-        guard !response.isTruncated,
+        guard !response.isTruncated else { return nil }
+        let head = response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe Array($0.prefix(Self.headBytes)) }
+        }
+        guard
             let writer = writer(
-                for: response.url, status: response.status, type: response.contentType,
-                disposition: response.header("content-disposition"))
+                for: response.url, status: response.status, head: head, header: { response.header($0) })
         else { return nil }
         do {
             return try await writer.finish(with: response.bodyCopy())

@@ -44,7 +44,8 @@ package final class SiteFeatures: Sendable {
         guard !assets.isEmpty else { return }
         let found = SiteAssets(in: response, kinds: assets)
         if found.isTruncated { output.warn(.tooManyLinks(response.url)) }
-        if response.allowsAllLinks { output.follow(contentsOf: found.requests) }
+        // `nofollow` is about links, and assets are part of the page.
+        output.follow(contentsOf: found.requests)
         try await links?.recordLinks(of: response, assets: found)
     }
 
