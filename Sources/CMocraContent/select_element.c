@@ -137,6 +137,12 @@ static void read_attribute(select_classifier *classifier, byte_span name, byte_s
     }
 }
 
+// Documentation marks its notes and warnings as asides, although they are part of the text.
+static bool is_admonition(byte_span classes) {
+    return span_is(classes, "note") || span_contains(classes, "admonition") ||
+           span_contains(classes, "caution") || span_contains(classes, "warning");
+}
+
 void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
     const mocra_html_node *node = &tree->nodes[box->node];
     box->element = node->element;
@@ -157,4 +163,10 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
     for (uint32_t at = node->attributes.start;
          mocra_html_attribute_next(tree->data, &at, node->attributes.end, &attribute);)
         read_attribute(classifier, span_of(tree, attribute.name), span_of(tree, attribute.value), box);
+    // Only one of a set of tabs is visible at a time.
+    const uint64_t hidden = MOCRA_HINT(HIDDEN) | MOCRA_HINT(ARIA_HIDDEN);
+    if ((box->hints & hidden) != 0 && span_is(span_of_attribute(tree, box->node, "role"), "tabpanel"))
+        box->hints &= ~hidden;
+    if (node->element == MOCRA_HTML_ASIDE && is_admonition(span_of_attribute(tree, box->node, "class")))
+        box->hints &= ~MOCRA_HINT(ASIDE);
 }

@@ -96,6 +96,20 @@ def test_formats_and_metadata(lab: Lab) -> None:
         assert any(row["author"] == "Ada Keeper" and "bees" in row["text"] for row in csv.DictReader(file))
 
 
+def test_collapsed_content_and_exponents(lab: Lab) -> None:
+    answer = "Shipping takes three days within the country, and a week or longer to any other. " * 3
+    panels = "".join(
+        f"<div><h3>Question {number}</h3><div class=panel {hidden}><p>Answer {number}. {answer}</div></div>"
+        for number, hidden in enumerate(("", "hidden"))
+    )
+    tabs = "<div role=tabpanel><pre>npm i x</pre></div><div role=tabpanel hidden><pre>yarn add x</pre></div>"
+    body = f"<main><h1>Questions</h1>{panels}{tabs}<p>We sent 10<sup>6</sup> parcels. {answer}</main>"
+    site = Site(lab, {"/": Reply(body)})
+    for flags in ((), ("--whole-page",)):
+        text = run(lab, "scrape", site.url, "--allow-private", "--content", "text", *flags).stdout
+        assert all(part in text for part in ("10^6", "Answer 1", "yarn add x")), text
+
+
 def test_pages_without_content_are_counted(lab: Lab) -> None:
     pages = {"/": article("bees", more="<a href=/empty>e</a>"), "/empty": Reply("<title>Empty</title>")}
     items, summary = crawl(lab, Site(lab, pages), "--content", "text")

@@ -179,6 +179,21 @@ def test_assets(lab: Lab) -> None:
         assert expected.items() <= archived.items()
 
 
+def test_mislabelled_files(lab: Lab) -> None:
+    home = "<meta name=robots content=nofollow><embed src=/manual><object data=/a.tar.gz></object>"
+    pages = {
+        "/": Reply(home),
+        "/manual": Reply("%PDF-1.4 manual", BINARY),
+        "/a.tar.gz": Reply(gzip.compress(b"tar"), "application/x-tar", headers={"Content-Encoding": "gzip"}),
+    }
+    items, _ = crawl(lab, Site(lab, pages), "--save", "files", "--save-type", "pdf,archive")
+    assert sorted(saved(lab, items.values()).values()) == [b"%PDF-1.4 manual", b"tar"]
+    assert [items[path]["path"].split("/")[-1] for path in ("/manual", "/a.tar.gz")] == [
+        "manual.pdf",
+        "a.tar",
+    ]
+
+
 def test_only_pages_have_a_total_timeout(lab: Lab) -> None:
     def trickle() -> Iterable[bytes]:
         for _ in range(30):

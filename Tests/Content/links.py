@@ -72,6 +72,18 @@ def test_unverified_links_do_not_fail(lab: Lab) -> None:
     assert run(lab, "crawl", site.url, *CHECK).stdout.endswith("3 URLs, 0 broken, 1 unverified\n")
 
 
+def test_a_limited_host_does_not_hold_up_the_report(lab: Lab) -> None:
+    busy = {f"/{number}": Reply(status=429, headers={"Retry-After": "3600"}) for number in range(12)}
+    other = Site(lab, busy, "127.0.0.2")
+    page = Reply(f"{links(*(other.url + path for path in busy)).body}<img src=/logo.png>")
+    site = Site(lab, {"/": page, "/logo.png": Reply("<p>Not found")})
+    for storage in ("--fresh", "--no-state"):
+        result = run(lab, "crawl", site.url, *FAST, "--check-links", storage, "--json", code=3)
+        report = json.loads(result.stdout)["links"]
+        assert len(report["unverified"]) == 12
+        assert problems(report, "broken", site) == {"image /logo.png": ["/"]}
+
+
 def test_seeds_and_sitemap_entries_are_checked(lab: Lab) -> None:
     site = Site(lab, {"/": Reply("<p>Home")})
     site.pages["/sitemap.xml"] = Reply(f"<urlset><url><loc>{site.url}/old</loc></url></urlset>", "text/xml")

@@ -65,7 +65,8 @@ package struct LinkReport: Sendable {
         mutating func add(referrer: String, fragment: String) {
             switch verdict {
             case .fine, .excluded: break
-            case .problem: referrers["", default: []].insert(referrer)
+            // An asset that turns out to be a page is fetched again from itself.
+            case .problem: if referrer != url { referrers["", default: []].insert(referrer) }
             case .page(let anchors, _):
                 if LinkJudge.isMissing(fragment, from: anchors) {
                     referrers[fragment, default: []].insert(referrer)
