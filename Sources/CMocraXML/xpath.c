@@ -36,6 +36,11 @@ struct mocra_xml_tree {
     xmlXPathContext *context;
     xmlNode **nodes;
     xmlNode *last_element;
+    // Its attributes, by open addressing on their interned names. A slot of another element counts as free.
+    xmlAttr **slots;
+    size_t slot_count;
+    size_t attribute_count;
+    xmlAttr *last_attribute;
     evaluator evaluator;
     uint64_t steps_left;
     parsed parsed[PARSED_MAX];
@@ -90,6 +95,7 @@ void mocra_xml_tree_free(mocra_xml_tree *tree) {
     xmlXPathFreeObject(tree->result);
     xmlXPathFreeContext(tree->context);
     xmlFreeDoc(tree->document);
+    free(tree->slots);
     free(tree->nodes);
     free(tree);
 }
@@ -118,6 +124,8 @@ static void append(mocra_xml_tree *tree, uint32_t number, uint32_t parent_number
 
 void mocra_xml_add_element(mocra_xml_tree *tree, uint32_t node, uint32_t parent, const char *name) {
     tree->last_element = xml_allocated(xmlNewDocNode(tree->document, NULL, (const xmlChar *)name, NULL));
+    tree->attribute_count = 0;
+    tree->last_attribute = NULL;
     append(tree, node, parent, tree->last_element);
 }
 
@@ -126,14 +134,32 @@ void mocra_xml_add_text(mocra_xml_tree *tree, uint32_t node, uint32_t parent, co
     append(tree, node, parent, new_text(tree, text, length));
 }
 
+// The slot of the last element's attribute with this name, or a free one.
+static xmlAttr **slot_of(const mocra_xml_tree *tree, const xmlChar *key) {
+    for (size_t index = (uint64_t)(uintptr_t)key * 0x9E3779B97F4A7C15u >> 32;; index++) {
+        xmlAttr **slot = &tree->slots[index & (tree->slot_count - 1)];
+        if (*slot == NULL || (*slot)->parent != tree->last_element || (*slot)->name == key) return slot;
+    }
+}
+
+static void reserve_slot(mocra_xml_tree *tree) {
+    if (2 * tree->attribute_count < tree->slot_count) return;
+    free(tree->slots);
+    tree->slot_count = tree->slot_count == 0 ? 32 : 4 * tree->slot_count;
+    tree->slots = xml_allocated(calloc(tree->slot_count, sizeof(*tree->slots)));
+    for (xmlAttr *known = tree->last_element->properties; known != NULL; known = known->next)
+        *slot_of(tree, known->name) = known;
+}
+
 void mocra_xml_add_attribute(mocra_xml_tree *tree, const char *name, const uint8_t *value, size_t length,
                              uint64_t tag) {
     _Static_assert(sizeof(void *) >= sizeof(tag), "a tag is stored in a pointer");
     xmlNode *element = tree->last_element;
     const xmlChar *key = interned(tree, name, -1);
-    xmlAttr *last = NULL;
-    for (xmlAttr *other = element->properties; other != NULL; last = other, other = other->next)
-        if (other->name == key) return;
+    reserve_slot(tree);
+    xmlAttr **slot = slot_of(tree, key), *last = tree->last_attribute;
+    // Of two attributes with one name, the first counts.
+    if (*slot != NULL && (*slot)->parent == element) return;
     xmlAttr *attribute = xml_allocated(xmlNewDocProp(tree->document, key, NULL));
     xmlNode *content = new_text(tree, value, length);
     content->parent = (xmlNode *)attribute;
@@ -142,6 +168,8 @@ void mocra_xml_add_attribute(mocra_xml_tree *tree, const char *name, const uint8
     attribute->parent = element;
     attribute->prev = last;
     *(last != NULL ? &last->next : &element->properties) = attribute;
+    *slot = tree->last_attribute = attribute;
+    tree->attribute_count++;
     tree->evaluator.count++;
     // For id().
     if (strcmp(name, "id") == 0) xmlAddID(NULL, tree->document, content->content, attribute);
