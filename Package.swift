@@ -39,6 +39,7 @@ let package = Package(
         .library(name: "MocraFastPathObservability", targets: ["MocraFastPathObservability"]),
         .library(name: "MocraFastPathTesting", targets: ["MocraFastPathTesting"]),
         .library(name: "MocraEngine", targets: ["MocraEngine"]),
+        .library(name: "MocraBrowser", targets: ["MocraBrowser"]),
         .library(name: "MocraNode", targets: ["MocraNode"]),
         .executable(name: "mocra", targets: ["mocra"]),
         .executable(name: "mocra-bench", targets: ["mocra-bench"]),
@@ -147,6 +148,9 @@ let package = Package(
         // Modules, scheduling and commits.
         .target(name: "MocraEngine", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
 
+        // Rendering in Chromium, which it drives over the DevTools pipe.
+        .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
+
         // Backups, restores and shard files.
         .target(
             name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
@@ -211,7 +215,7 @@ let package = Package(
         .executableTarget(
             name: "mocra",
             dependencies: [
-                "MocraCrawlCommand", "MocraBackup", "MocraNode", "MocraCluster", "MocraRaft",
+                "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraNode", "MocraCluster", "MocraRaft",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
@@ -318,6 +322,9 @@ let package = Package(
         .executableTarget(
             name: "IsolationCheck", dependencies: ["IsolationShapes", "MocraFastPath"],
             path: "Tests/IsolationCheck/Embedder", packageAccess: false),
+        .executableTarget(
+            name: "BrowserEmbedder", dependencies: ["MocraBrowser", "MocraEngine", "MocraFastPath"],
+            path: "Tests/BrowserEmbedder", packageAccess: false),
         .testTarget(name: "TidyTests", dependencies: ["TestSupport"], swiftSettings: swiftSettings),
         // Built here for the integration tests. `make test-full` also builds it as its own package.
         .executableTarget(

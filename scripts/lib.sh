@@ -173,6 +173,9 @@ shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
 content_tests() { process_test Content/content.py && process_test Content/links.py; }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
+browser_tests() {
+    process_test Browser/quick.py && process_test Browser/guards.py --only test_without_the_namespace
+}
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 scraping_tests() { process_test Scraping/quick.py; }
@@ -183,6 +186,7 @@ process_test_steps() {
     step "sharded crawls" side_by_side shard_tests module_tests
     step "content, files and link checks" side_by_side content_tests file_tests
     step "scrapers" scraping_tests
+    step "rendering" browser_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

@@ -101,6 +101,14 @@ extension EngineConfiguration {
             "download_config.enable_session", .boolean(\.download.enableSession),
             "Store cookies and send them back to the servers that set them. A module can override this."),
         ConfigurationKey(
+            "download_config.render",
+            .choice(RenderMode.allCases.map(\.rawValue)) { configuration in
+                configuration.download.render.rawValue
+            } write: { configuration, name in
+                configuration.download.render = RenderMode(rawValue: name) ?? .never
+            },
+            "Which HTML pages to render in a browser. See docs/guides/browser.md."),
+        ConfigurationKey(
             "download_config.verify_tls", .boolean(\.download.fetch.verifyTLS),
             "Verify server certificates."),
         ConfigurationKey(

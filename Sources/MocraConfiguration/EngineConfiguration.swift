@@ -54,6 +54,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var contact: String?
     /// Whether modules that do not say have sessions: cookies are sent back to the servers that set them.
     public var enableSession = false
+    /// Which pages a browser renders, unless their step or request says.
+    public var render = RenderMode.never
     /// Fetches a second of a module that does not say; nil: hosts alone decide.
     public var rateLimit: Int?
     /// Whether the rates of modules count, their own and the one above.

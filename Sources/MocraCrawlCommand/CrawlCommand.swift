@@ -78,7 +78,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
             engine = try Engine(configuration: configuration)
             try Self.register(plan, seedFiles, state: state?.path, in: engine)
-            try engine.useDownloaders(of: CrawlPlan.checkedLayers(plan.config ?? plan.module))
+            try engine.useDownloaders(of: plan.downloaderLayers())
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
             // A crawl that goes on replaces nothing: a file that it knows is cut back to its commit point.
@@ -120,6 +120,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         plan.module = seeds.module
+        plan.render = network.render
         plan.config = settings.config
         return plan
     }
@@ -368,7 +369,9 @@ package struct CrawlCommand: AsyncParsableCommand {
         {
             configuration.crawler.requestMaxRetries = 1
         }
-        for text in plan.set ?? [] { try set(text, in: &configuration) }
+        for text in plan.set ?? [] where !CrawlPlan.isDownloaderSetting(text) {
+            try set(text, in: &configuration)
+        }
         if let state {
             configuration.channel.backend = .rocksdb
             configuration.node.dataDirectory = state.path

@@ -154,6 +154,10 @@ extension CrawlCommand {
 
     struct NetworkOptions: ParsableArguments {
         @Option(
+            help: ArgumentHelp(
+                "Render HTML pages in Chromium: never (default), auto or always.", valueName: "mode"))
+        var render: String?
+        @Option(
             parsing: .unconditionalSingleValue,
             help: ArgumentHelp("Send this header, as 'Name: value'. Repeatable.", valueName: "field"))
         var header: [String] = []

@@ -1,6 +1,7 @@
 // What `-o`, `--fields` and `--rotate` come to: a sink for each output. Must not know the crawl.
 internal import MocraBrokers
 package import MocraEngine
+internal import Synchronization
 
 /// Where a crawl's items go.
 package struct CrawlOutputs {
@@ -147,6 +148,13 @@ extension ComponentRegistry {
     static let commandLine: ComponentRegistry = {
         var registry = ComponentRegistry()
         registry.linkBrokers(clients: nil)
+        for type in Program.downloaderTypes.withLock({ $0 }) {
+            do {
+                try registry.register(type)
+            } catch {
+                preconditionFailure("\(error)")
+            }
+        }
         return registry
     }()
 }

@@ -28,6 +28,15 @@ extension CrawlPlan {
         }
     }
 
+    static func isDownloaderSetting(_ text: String) -> Bool { text.hasPrefix("downloaders.") }
+
+    /// The file and the environment, with the `--set` flags for `[downloaders]`.
+    func downloaderLayers() throws -> ConfigurationLayers {
+        var layers = try Self.checkedLayers(config ?? module)
+        try layers.set((set ?? []).filter(Self.isDownloaderSetting))
+        return layers
+    }
+
     /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
     func settings() throws -> EngineConfiguration {
         let layers = try Self.checkedLayers(config ?? module)

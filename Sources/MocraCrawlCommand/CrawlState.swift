@@ -64,6 +64,7 @@ package struct CrawlPlan: Codable, Equatable {
     /// The file with the settings; nil: that of `module`, if any.
     var config: String?
     package var content: ContentPlan?
+    var render: String?
     var files: FilePlan?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
@@ -93,6 +94,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.loops = loops ?? earlier.loops
         plan.diskReserve = diskReserve ?? earlier.diskReserve
         plan.robots = robots ?? earlier.robots
+        plan.render = render ?? earlier.render
         plan.include = include ?? earlier.include
         plan.exclude = exclude ?? earlier.exclude
         plan.allowPrivate = allowPrivate || earlier.allowPrivate
@@ -124,6 +126,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--loops", "node.io_threads", loops),
             ("--disk-reserve", "store.disk_reserve", diskReserve),
             ("--robots", "politeness.robots", robots),
+            ("--render", "download_config.render", render),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
             ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),

@@ -1,10 +1,15 @@
 package import ArgumentParser
 internal import Glibc
-internal import MocraEngine
+package import MocraEngine
+internal import Synchronization
 
 /// Prepares the process, runs a command and exits with its code.
 package enum Program {
-    package static func run(_ root: any ParsableCommand.Type) async {
+    /// Those that the executable links.
+    static let downloaderTypes = Mutex<[DownloaderType]>([])
+
+    package static func run(_ root: any ParsableCommand.Type, downloaders: [DownloaderType] = []) async {
+        downloaderTypes.withLock { $0 = downloaders }
         // A reader that goes away is an error to report, not a signal to die of.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()

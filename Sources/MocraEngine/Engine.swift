@@ -326,6 +326,7 @@ public final class Engine: Sendable {
         }
         do throws(EngineError) {
             try DescriptorLimit.check()
+            try context.rendering.check()
             try await preProcess(context)
         } catch {
             bus.close()
@@ -448,7 +449,8 @@ public final class Engine: Sendable {
                 sharers: options.part?.node.sharers ?? 1),
             politeness: politeness,
             urlRules: urlRules(modules, sessions, state), sessions: sessions,
-            fetchRouter: fetchRouter, fetchSlots: self.state.withLock { $0.fetchSlots },
+            fetchRouter: fetchRouter, rendering: RunRendering(download, modules, fetchRouter),
+            fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
                 events: bus, fieldWatch: FieldWatch(bus), selectorWatch: SelectorWatch(marks),
                 isMetered: configuration.telemetry.metricsEnabled),

@@ -28,6 +28,8 @@ public struct OwnedAnswer: Sendable {
     /// Set if the body went to a file. `body` then holds its start, or nothing.
     package var savedFile: SavedFile?
     package var isBodySkipped = false
+    /// Set if the body is a rendered DOM.
+    package var rendering: RenderResult?
 
     public init(status: Int, headers: [HeaderField] = [], body: [UInt8] = []) {
         self.status = status
@@ -136,6 +138,26 @@ public struct Download: ~Copyable, Sendable {
         switch content {
         case .lease: return nil
         case .owned(let answer): return answer.savedFile
+        }
+    }
+
+    var rendering: RenderResult? {
+        switch content {
+        case .lease: return nil
+        case .owned(let answer): return answer.rendering
+        }
+    }
+
+    /// A copy that holds no receive buffers.
+    package borrowing func owned() -> OwnedAnswer {
+        switch content {
+        case .owned(let answer): return answer
+        case .lease(let response):
+            var answer = OwnedAnswer(status: status, body: response.bodyCopy())
+            response.forEachHeader { answer.headers.append(HeaderField($0, $1)) }
+            (answer.wireBytes, answer.isTruncated) = (wireBytes, isTruncated)
+            (answer.timing, answer.remoteAddress) = (timing, remoteAddress)
+            return answer
         }
     }
 

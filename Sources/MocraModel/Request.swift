@@ -24,6 +24,7 @@ public struct Request: Sendable {
         var responseCache: CacheUse?
         var idempotencyKey: String?
         var work: RequestWork?
+        var render: RenderOptions?
     }
 
     private final class SharedDetails: Sendable {
@@ -121,6 +122,12 @@ public struct Request: Sendable {
         set { details.idempotencyKey = newValue?.isEmpty == true ? nil : newValue }
     }
 
+    /// How a browser renders the page. Nil: as `download_config.render` says.
+    public var render: RenderOptions? {
+        get { shared?.value.render }
+        set { if newValue != shared?.value.render { details.render = newValue } }
+    }
+
     package var work: RequestWork? {
         get { shared?.value.work }
         set { if newValue != shared?.value.work { details.work = newValue } }
@@ -162,7 +169,7 @@ extension Request {
     }
 
     /// What makes two requests the same one within a run: the key that it was given, or the URL for a GET,
-    /// method and body besides otherwise, and the salt of its `work`.
+    /// method and body besides otherwise, the salt of its `work`, and its browser actions.
     ///
     /// `namespace` keeps the modules of one engine apart, and is the same in every process. Complexity:
     /// O(length of URL and body).
@@ -178,6 +185,9 @@ extension Request {
         }
         if let salt = work?.salt, salt != 0, idempotencyKey == nil {
             fingerprint = fingerprint.mixed(with: URLFingerprint(high: 0, low: salt))
+        }
+        if let actions = shared?.value.render?.actionsFingerprint, idempotencyKey == nil {
+            fingerprint = fingerprint.mixed(with: actions)
         }
         return Self.identity(ofGet: fingerprint, namespace: namespace)
     }

@@ -66,15 +66,18 @@ package struct RequestWork: Sendable, Equatable {
 }
 
 extension Request {
-    /// `meta` and `work` together, as rows and dead letters store them.
+    /// `meta`, `work` and `render` together, as rows and dead letters store them.
     package var storedMeta: [String: String] {
         get {
-            guard let work else { return meta }
-            return meta.merging([RequestWork.metaKey: work.text]) { $1 }
+            var stored = meta
+            if let work { stored[RequestWork.metaKey] = work.text }
+            if let render { stored[RenderOptions.metaKey] = render.text }
+            return stored
         }
         set {
             var own = newValue
             work = own.removeValue(forKey: RequestWork.metaKey).flatMap(RequestWork.init(text:))
+            render = own.removeValue(forKey: RenderOptions.metaKey).flatMap(RenderOptions.init(text:))
             meta = own
         }
     }

@@ -39,6 +39,13 @@ extension Response {
     public func jsonDocument() throws(ExtractionError) -> JSONDocument {
         if let known = facts.searched.withLock({ $0.json }) { return try known.get() }
         let faults = facts.faults
+        if let json = rendering?.json {
+            let result = Result { () throws(ExtractionError) in
+                try JSONBody.document(json.span, isLines: false, faults: faults)
+            }
+            facts.searched.withLock { $0.json = result }
+            return try result.get()
+        }
         let charset = contentType?.charset
         let path = url.requestTarget.prefix { $0 != "?" }
         let isLines =

@@ -43,6 +43,13 @@ public struct Response: ~Copyable, Sendable {
         self.fetchedAt = fetchedAt
         self.download = download
     }
+
+    /// The same fetch with other content.
+    package init(_ answer: OwnedAnswer, pending: PendingRequest, replacing other: borrowing Response) {
+        self.init(
+            Download(answer), pending: pending, depth: other.depth, fetchMs: other.fetchMs,
+            fetchedAt: other.fetchedAt, robotsPolicy: other.robotsPolicy)
+    }
 }
 
 extension Response {
@@ -62,6 +69,8 @@ extension Response {
     public var timing: DownloadTiming { download.timing }
     /// Whether it was fetched, or kept from an earlier time.
     public var origin: AnswerOrigin { download.origin }
+    /// Nil unless a browser rendered the page. The body is then its DOM, and `json` queries this result.
+    public var rendering: RenderResult? { download.rendering }
     public var isSuccess: Bool { (200..<300).contains(status) }
 
     /// The first field of that name, nil when there is none. Give the name in lower case.

@@ -1,5 +1,6 @@
 // The mocra command: arguments, signals, exit codes. What it does is in MocraEngine and MocraFastPath.
 import ArgumentParser
+internal import MocraBrowser
 internal import MocraCrawlCommand
 internal import MocraEngine
 
@@ -58,6 +59,6 @@ struct Mocra: AsyncParsableCommand {
 enum Main {
     static func main() async {
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
-        await Program.run(Mocra.self)
+        await Program.run(Mocra.self, downloaders: [.browser])
     }
 }

@@ -16,8 +16,17 @@ struct PageOptions: ParsableArguments {
     var caFile: String?
     @Flag(help: "Allow connections to loopback, private and other special-use addresses.")
     var allowPrivate = false
+    @Option(
+        help: ArgumentHelp("Render the page in Chromium: never (default), auto or always.", valueName: "mode")
+    )
+    var render: String?
 
     private static let redirectsMax = 10
+
+    func validate() throws {
+        guard let render, RenderMode(rawValue: render) == nil else { return }
+        throw ValidationError("--render: found \(render.debugDescription), accepted: never, auto, always")
+    }
 
     func fetcher() throws -> Fetcher {
         var configuration = FetchConfiguration()
@@ -45,18 +54,23 @@ struct PageOptions: ParsableArguments {
     }
 
     /// As above, with what a module sends.
-    func page(_ first: Request, _ fetcher: Fetcher, home: String? = nil) async throws -> FixturePage {
+    ///
+    /// - Parameter module: The module's file, and the `render` key of its step.
+    func page(
+        _ first: Request, _ fetcher: Fetcher, home: String? = nil,
+        module: (file: String, step: StepRendering?)? = nil
+    ) async throws -> FixturePage {
         let fields = try fields()
         let home = home ?? first.url.origin
         var request = first
         for _ in 0...Self.redirectsMax {
             let url = request.url
             let page: FixturePage
+            var fetch = FetchRequest(
+                url, method: request.method,
+                headers: request.headers + (url.origin == home ? fields : []), body: request.body)
+            fetch.usesSearchDomains = url.host == (try? WebURL(home))?.host
             do throws(FetchError) {
-                var fetch = FetchRequest(
-                    url, method: request.method,
-                    headers: request.headers + (url.origin == home ? fields : []), body: request.body)
-                fetch.usesSearchDomains = url.host == (try? WebURL(home))?.host
                 let response = try await fetcher.fetch(fetch)
                 var headers: [HeaderField] = []
                 response.forEachHeader { headers.append(HeaderField($0, $1)) }
@@ -65,7 +79,12 @@ struct PageOptions: ParsableArguments {
                 let hint = error.kind == .blocked ? "; --allow-private permits it" : ""
                 throw Ending(Ending.failed, "\(url.href): \(error.kind.rawValue): \(error.message)\(hint)")
             }
-            guard let target = Response(page).redirectTarget else { return page }
+            guard let target = Response(page).redirectTarget else {
+                let mode = render.flatMap(RenderMode.init)
+                guard mode != nil || module != nil else { return page }
+                return try await PageRendering.render(
+                    page, of: fetch, mode, step: module?.step, fetcher, settings: module?.file)
+            }
             // What a module sends to one site is not for another.
             if target.origin == url.origin {
                 request.url = target

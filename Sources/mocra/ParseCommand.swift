@@ -54,6 +54,9 @@ struct ParseCommand: AsyncParsableCommand {
 
     private func page(_ declared: DeclaredModule) async throws -> FixturePage {
         if let file {
+            guard options.render == nil else {
+                throw Ending(Ending.wrongUse, "--render cannot be combined with --file")
+            }
             guard unsafe access(file, R_OK) == 0 else {
                 throw Ending(Ending.wrongUse, "\(file): \(unsafe String(cString: strerror(errno)))")
             }
@@ -73,7 +76,8 @@ struct ParseCommand: AsyncParsableCommand {
         }
         let fetcher = try options.fetcher()
         do {
-            let page = try await options.page(request, fetcher)
+            let page = try await options.page(
+                request, fetcher, module: (module, declared.rendering(node: node)))
             await fetcher.shutdown()
             return page
         } catch {

@@ -31,7 +31,8 @@ enum ArrowChecks {
     private static let layerImports: [ImportRule] = layers.dropLast().enumerated().map { index, layer in
         let higher = layers[(index + 1)...].map { "Sources/" + $0 }
         return ImportRule(
-            module: layer, within: ["Sources"], only: higher + ["Sources/MocraBrokers"] + aboveEngine)
+            module: layer, within: ["Sources"],
+            only: higher + ["Sources/MocraBrokers", "Sources/MocraBrowser"] + aboveEngine)
     }
 
     /// Each module, and the only folders that may import it. `TestSupport` and the tests of a layer may reach
@@ -108,13 +109,15 @@ enum ArrowChecks {
         ImportRule(module: "MocraEngine", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),
+        ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
         ImportRule(module: "MocraCrawlCommand", within: ["Sources"], only: commands),
         ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/MocraCrawlCommand"]),
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
             only: [
-                "Sources/MocraBrokers", "Sources/MocraFastPathObservability", "Sources/MocraFastPathTesting",
+                "Sources/MocraBrokers", "Sources/MocraBrowser", "Sources/MocraFastPathObservability",
+                "Sources/MocraFastPathTesting",
             ] + layers.map { "Sources/" + $0 } + aboveEngine),
         // What a service may have of its own; the fast path itself brings the types of HTTP alone.
         ImportRule(

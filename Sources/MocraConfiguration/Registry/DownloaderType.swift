@@ -36,8 +36,8 @@ extension NamedDownloader {
 
 /// Sends a downloader's own requests through the run's HTTP client.
 ///
-/// The address policy, proxies, size limits and the response cache apply. Scope, robots.txt and the
-/// politeness delay do not, and no cookies or configured headers are added.
+/// The address policy, proxies, robots.txt, per-host concurrency, Retry-After, size limits and the response
+/// cache apply. Scope and the politeness delay do not, and no cookies or configured headers are added.
 public struct DownloaderClient: Sendable {
     private let send: @Sendable (FetchRequest) async throws(FetchError) -> OwnedAnswer
 

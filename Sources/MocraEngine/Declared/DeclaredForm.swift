@@ -82,6 +82,7 @@ extension DeclaredRequest {
         let names = Set(declared.headers.map { $0.name.lowercased() })
         var request = submission
         request.url = declared.url
+        if let downloader { request.downloader = downloader }
         request.headers =
             submission.headers.filter { !names.contains($0.name.lowercased()) } + declared.headers
         return request

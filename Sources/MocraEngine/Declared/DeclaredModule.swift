@@ -101,6 +101,11 @@ public struct DeclaredModule: Sendable {
         return ([head] + lines).joined(separator: "\n")
     }
 
+    /// The `render` key of a step, or of the first one.
+    package func rendering(node: String?) -> StepRendering? {
+        (nodes.first { $0.key.name == node } ?? nodes[0]).stepRendering
+    }
+
     /// The request that leads to a page of a node, or of the first one.
     ///
     /// Errors: for a node whose requests need an item.

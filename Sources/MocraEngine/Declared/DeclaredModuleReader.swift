@@ -89,7 +89,9 @@ struct DeclaredModuleReader {
         }
         login?.request = DeclaredRequest(headers: headers, trustedOrigins: Set(origins.map(\.origin)))
         // A browser sends its cookies with a form.
-        if nodes.contains(where: { !$0.submissions.isEmpty }) { options.session = options.session ?? true }
+        if nodes.contains(where: { !$0.submissions.isEmpty || $0.rendering?.fillsForms == true }) {
+            options.session = options.session ?? true
+        }
         options.scope = CrawlScope(seeds: origins, allowing: hosts)
         options.media = .text
         let parts = ModuleParts(

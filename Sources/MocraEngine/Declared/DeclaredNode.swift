@@ -15,6 +15,7 @@ struct DeclaredNode: Sendable {
     var follows: [DeclaredFollow] = []
     var pagination: DeclaredPagination?
     var submissions: [DeclaredSubmission] = []
+    var rendering: DeclaredRendering?
     var edges: [DeclaredEdge] = []
     /// Whether its items go to the sinks.
     var emits = true
@@ -82,13 +83,24 @@ struct DeclaredNode: Sendable {
     }
 
     /// What a request was made for; nothing where it does not matter.
-    private func input(of page: borrowing Response) throws -> DeclaredInput {
+    private func input(of page: borrowing Response) throws -> DeclaredInput { try input(of: page.request) }
+
+    private func input(of page: Request) throws -> DeclaredInput {
         var input = DeclaredInput()
         if let charset = page.meta[Self.charsetKey] { (input.charset, input.page) = (charset, page.url.href) }
         guard let text = page.meta[Self.inputKey] else { return input }
         let root = try JSONDocument(text).root
         input.fields = Dictionary(zip(root.names, root.elements.map(DeclaredValue.init))) { $1 }
         return input
+    }
+
+    var stepRendering: StepRendering? {
+        guard let rendering else { return nil }
+        return StepRendering(mode: rendering.mode, screenshotDirectory: rendering.screenshotDirectory) {
+            page in
+            try rendering.options(
+                try input(of: page), page: page.url.href, trustedOrigins: request.trustedOrigins)
+        }
     }
 
     // MARK: Pages

@@ -64,6 +64,7 @@ struct DeclaredNodeReader {
             node.pagination = pagination(value, table.path(of: "paginate"), node.request)
         }
         node.submissions = table.list("submit").compactMap { submission($0, table.path(of: "submit"), keys) }
+        node.rendering = DeclaredRendering(&table, secrets)
         node.emits = table.flag("emit") ?? true
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
@@ -81,6 +82,7 @@ struct DeclaredNodeReader {
             node.fields.contains { field in
                 if case .template(let template) = field.source { !template.inputs.isEmpty } else { false }
             } || node.submissions.contains { !own.isSuperset(of: $0.form.values.flatMap(\.value.inputs)) }
+        if node.rendering?.readsInput == true { node.readsInput = true }
         node.keepsInput = node.readsInput || node.pagination != nil && node.request.needsInput
         return node
     }
@@ -126,6 +128,10 @@ struct DeclaredNodeReader {
         guard var table = TableReader(value, path, faults) else { return request }
         request.url = table.template("url", secrets)
         request.method = table.text("method")
+        request.downloader = table.text("downloader")
+        if request.downloader == RenderJob.rendererName {
+            table.fault("downloader", "to use the browser, set the step's render key")
+        }
         if let method = request.method, method.isEmpty || !method.utf8.allSatisfy({ 65...90 ~= $0 }) {
             table.fault("method", "found \(method.debugDescription), accepted: GET, POST and others")
         }
@@ -345,6 +351,7 @@ enum DeclaredGraph {
         }
         let all = Dictionary(nodes.map { ($0.key, $0) }) { first, _ in first }
         var erased = nodes.map { $0.erased(all) }
+        for index in nodes.indices { erased[index].rendering = nodes[index].stepRendering }
         if !(nodes[0].starts?.sitemaps.isEmpty ?? true) {
             arrows.append(WorkflowArrow(from: 0, to: erased.count))
             erased.append(DeclaredSitemap.erased(nodes[0]))

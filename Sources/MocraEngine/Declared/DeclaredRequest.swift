@@ -15,6 +15,7 @@ struct DeclaredRequest: Sendable {
     /// Nil where links lead to the node.
     var url: DeclaredTemplate?
     var method: String?
+    var downloader: String?
     var headers: [Member] = []
     var query: [Member] = []
     var body: Body?
@@ -65,6 +66,7 @@ struct DeclaredRequest: Sendable {
             target = try target.setting(name, try value.text(input, page: page), in: encoding)
         }
         var request = Request(target)
+        if let downloader { request.downloader = downloader }
         // Most links have nothing that depends on trust, and `origin` allocates.
         let isTrusted = (!headers.isEmpty || body != nil) && trustedOrigins.contains(target.origin)
         for (name, value) in headers {

@@ -7,6 +7,8 @@ package struct ModuleTraits: Sendable, Equatable {
     /// `ModuleOptions.lock`.
     package var isLocked: Bool
     package var hasRateLimit: Bool
+    /// Whether a declared step asks for a browser.
+    package var renders: Bool
     /// The registrable domains or IP literals of the module's own seeds, at most 64. A `Module` generates its
     /// seeds at run time, so its scope and trusted origins stand in for them.
     package var seedDomains: [String]
@@ -20,6 +22,7 @@ package struct ModuleTraits: Sendable, Equatable {
     private init(_ parts: ModuleParts) {
         isLocked = parts.options.lock
         hasRateLimit = parts.options.rateLimit != nil
+        renders = parts.workflow.nodes.contains { $0.rendering?.mode ?? .never != .never }
         let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }
         seedDomains = Self.domains(
             ofURLs: (parts.taskRules.seeds?() ?? listed()) + parts.options.trustedOrigins)

@@ -177,7 +177,8 @@ struct HostMachine: Sendable {
 
     /// Whether a lookup, a fetch, an address or another host depends on it, so that it must stay in memory.
     var isBusy: Bool {
-        isLoading || !tickets.isEmpty || politeness.active > 0 || address.isInUse
+        isLoading || !tickets.isEmpty || politeness.active > 0 || politeness.subrequests > 0
+            || address.isInUse
             || origins.contains { if case .fetching = $0.robots { true } else { false } }
     }
 

@@ -30,6 +30,8 @@ struct HostPoliteness: Sendable, Equatable {
     private var blockedUntil = LoopInstant(nanoseconds: 0)
     /// An operator's delay in the place of the configured one; -1: there is none. Units: milliseconds.
     private var orderedMs: Int32 = -1
+    /// Subrequests that wait or are in flight. They go before new pages.
+    var subrequests: Int32 = 0
     /// An operator's block, which is also taken back.
     private var heldUntil = LoopInstant(nanoseconds: 0)
 
@@ -44,7 +46,7 @@ struct HostPoliteness: Sendable, Equatable {
 
     /// Whether only an event can make room for another fetch.
     var isFull: Bool {
-        active >= (breaker.isTrying ? 1 : concurrency) || (isPaced && unsent > 0)
+        active + Int(subrequests) >= (breaker.isTrying ? 1 : concurrency) || (isPaced && unsent > 0)
     }
 
     /// Whether requests have to keep a distance.
@@ -64,6 +66,20 @@ struct HostPoliteness: Sendable, Equatable {
 
     /// Whether more than its delay holds it up: Retry-After, its breaker, or an operator.
     func isBlocked(at now: LoopInstant) -> Bool { now < max(blockedUntil, heldUntil) }
+
+    /// When `isBlocked` ends.
+    var blockEnd: LoopInstant { max(blockedUntil, heldUntil) }
+
+    /// When the delay since the last request has passed.
+    func delayEnd(after now: LoopInstant) -> LoopInstant {
+        max(now, lastStart?.advanced(byMs: distanceMs) ?? now)
+    }
+
+    /// A request that is not the frontier's has left, or will at `instant`.
+    mutating func noteRequest(at instant: LoopInstant) {
+        lastStart = max(lastStart ?? instant, instant)
+        startBefore = lastStart
+    }
 
     func allowsStart(at now: LoopInstant) -> Bool { !isFull && now >= nextStart }
 

@@ -13,6 +13,7 @@ struct ErasedNode: Sendable {
     let bodyBytesMax: Int?
     let lapsMax: Int
     var rules: StepRules?
+    var rendering: StepRendering?
     /// Nil for a node that each input starts.
     let join: JoinForm?
     /// Whether an input is of the node's type.

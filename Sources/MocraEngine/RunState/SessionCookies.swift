@@ -91,6 +91,18 @@ final class SessionCookies: Sendable {
         parts.flatMap { part in part.jars.withLock { $0[session]?.cookies(at: now) ?? [] } }
     }
 
+    func cookies(of session: Session, forSiteOf url: WebURL, at now: WallClockInstant) -> [Cookie] {
+        let site = CookieJar.site(of: url)
+        return part(of: site).jars.withLock { $0[session]?.cookies(ofSite: site, at: now) ?? [] }
+    }
+
+    /// Stores cookies, and returns what they and `earlier`, of the same session, have changed.
+    func put(_ cookies: [Cookie], in session: Session, after earlier: CookieChanges?) -> CookieChanges? {
+        var changes = earlier?.changed ?? []
+        for cookie in cookies { put(cookie, in: session, at: .now(), &changes) }
+        return changes.isEmpty ? nil : CookieChanges(cookies: self, session: session, changed: changes)
+    }
+
     private func part(of site: String) -> Part {
         parts[KeyLayout.lane(ofHost: site[...], count: parts.count)]
     }
@@ -153,7 +165,7 @@ final class SessionCookies: Sendable {
 final class CookieChanges: Sendable, Equatable {
     private let cookies: SessionCookies
     private let session: SessionCookies.Session
-    private let changed: [Cookie.Identity]
+    fileprivate let changed: [Cookie.Identity]
 
     fileprivate init(cookies: SessionCookies, session: SessionCookies.Session, changed: [Cookie.Identity]) {
         self.cookies = cookies

@@ -38,7 +38,7 @@ extension CrawlLane {
         let seat = seat ?? context.politeness.sharedHosts
         guard seat != nil || !context.fetchSlots.isEmpty else {
             return try await context.fetchRouter.fetch(
-                request, for: page, of: module, on: lane, saver: saver, requested: requested
+                request, for: page, of: module, on: self, saver: saver, requested: requested
             ) { () throws(FetchError) in try checkLease() }
         }
         let host = String(request.url.host)
@@ -69,7 +69,7 @@ extension CrawlLane {
         }
         defer { seat?.hosts.ended(host, delayMs: politeness(of: request.url).distanceMs) }
         return try await context.fetchRouter.fetch(
-            request, for: page, of: module, on: lane, saver: saver, requested: requested
+            request, for: page, of: module, on: self, saver: saver, requested: requested
         ) { () throws(FetchError) in try checkAfterWaiting(request.url, host: host, isPage: page != nil) }
     }
 
@@ -107,7 +107,7 @@ extension CrawlLane {
     }
 
     /// The last pages of a page budget are still fetched.
-    private var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
+    var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
 
     static var cancellation: FetchError {
         FetchError(

@@ -21,11 +21,16 @@ extension CrawlLane {
     func isInScope(_ id: RequestID) -> Bool {
         guard stepRules(id)?.reach == .beyondScope else { return true }
         let entry = frontier.entry(id)
-        let (limits, module) = (context.limits.frontier, entry.payload.moduleIndex)
-        return entry.depth <= limits.maxDepth ?? .max
-            && (context.modules[module].scope.allows(entry.url.host)
-                || context.urlRules.seedScope?.allows(entry.url, module: module) == true)
-            && (entry.payload.isStart || limits.filter.isEmpty || limits.filter.allows(entry.url))
+        return entry.depth <= context.limits.frontier.maxDepth ?? .max
+            && isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
+    }
+
+    func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
+        let filter = context.limits.frontier.filter
+        return
+            (context.modules[module].scope.allows(url.host)
+            || context.urlRules.seedScope?.allows(url, module: module) == true)
+            && (isSeed || filter.isEmpty || filter.allows(url))
     }
 
     /// In a link check, gives up a host that limits its rate, unless it is the crawled site and the wait is

@@ -80,7 +80,7 @@ extension CrawlLane {
         let response = Response(
             download, pending: pending, depth: entry.depth, fetchMs: fetchMs, fetchedAt: .now(),
             robotsPolicy: context.politeness.pageRobots[pending.moduleIndex])
-        await answered(id, response, login: login, at: now)
+        await answered(id, response, to: request, login: login, at: now)
     }
 
     /// What a fetch took. What it waited for another run at the same host is not the host's.
@@ -132,7 +132,8 @@ extension CrawlLane {
 
     /// What a page's answer asks for.
     private func answered(
-        _ id: RequestID, _ response: consuming Response, login: LoginTurn?, at now: LoopInstant
+        _ id: RequestID, _ response: consuming Response, to sent: FetchRequest, login: LoginTurn?,
+        at now: LoopInstant
     ) async {
         var response = response
         var record = FetchRecord(response)
@@ -159,6 +160,9 @@ extension CrawlLane {
         switch verdict.step {
         case .parse:
             statistics.trouble = nil
+            if context.rendering.isExpected || response.request.render != nil {
+                guard await render(id, &response, sent: sent, &record) else { break }
+            }
             // A page that is fetched again for its module's sake was counted.
             if frontier.entry(id).moduleRetries == 0 {
                 commitPath.countResponse(record, in: &statistics.counters)

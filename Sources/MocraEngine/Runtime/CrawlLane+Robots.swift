@@ -142,7 +142,7 @@ extension CrawlLane {
         return request
     }
 
-    private func robotsRequest(_ url: WebURL) -> FetchRequest {
+    func robotsRequest(_ url: WebURL) -> FetchRequest {
         var request = FetchRequest(url)
         request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         // As for a page: a second request in a row would come without the host's delay.
@@ -205,7 +205,7 @@ extension CrawlLane {
         }
     }
 
-    private func answer(_ download: borrowing Download, _ url: WebURL) -> OriginRobotsMachine.Answer {
+    func answer(_ download: borrowing Download, _ url: WebURL) -> OriginRobotsMachine.Answer {
         var location: WebURL?
         if Redirects.statuses.contains(download.status), let field = download.header("location") {
             location = Redirects.target(of: field, from: url)
@@ -215,13 +215,13 @@ extension CrawlLane {
             retryAfterMs: Self.retryAfterMs(download.status, download.header("retry-after")))
     }
 
-    private func freshMs(_ download: borrowing Download) -> Int? {
+    func freshMs(_ download: borrowing Download) -> Int? {
         RobotsFreshness.freshMs(
             cacheControl: download.header("cache-control"), expires: download.header("expires"),
             date: download.header("date"), age: download.header("age"), now: .now())
     }
 
-    private func readRules(_ download: borrowing Download) -> RobotsRules {
+    func readRules(_ download: borrowing Download) -> RobotsRules {
         download.withBody { body in
             unsafe body.withUnsafeBytes { bytes in
                 unsafe RobotsRules.parse(

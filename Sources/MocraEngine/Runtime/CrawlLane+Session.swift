@@ -29,6 +29,10 @@ extension CrawlLane {
         _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
         requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download {
+        // A downloader's own requests would otherwise wait for the slot that their page holds.
+        let lendsSlot = pending.request.downloader != nil
+        if lendsSlot { subrequests.use(-1, of: pending.request.url.host) }
+        defer { if lendsSlot { subrequests.use(1, of: pending.request.url.host) } }
         let module = pending.moduleIndex
         let download = try await fetch(
             request, for: pending.request, of: module, saver: saver, requested: requested)

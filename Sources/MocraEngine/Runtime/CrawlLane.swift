@@ -35,6 +35,10 @@ import MocraFastPath
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
     var archiver: PageArchiver?
+    var subrequests = SubrequestSlots()
+    /// The pages that are in a browser or wait for one.
+    var renderCount = 0
+    var isRenderQueueFull = false
     var workers: WorkerPool
     private var inputs = StepInputQueue()
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -138,8 +142,9 @@ import MocraFastPath
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
     func pump() {
         if !isStopping { commitPath.pageHosts(on: self) }
+        if !subrequests.waiters.isEmpty { admitSubrequests() }
         tellServed()
-        guard !isStopping, !context.isPaused, hasWork() else { return }
+        guard !isStopping, !context.isPaused, !isRenderQueueFull, hasWork() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -207,7 +212,9 @@ import MocraFastPath
 
     /// The next job, which counts as active. Nil if there is none now.
     private func nextJob() -> Job? {
-        guard !isStopping, !context.isPaused, workers.isWithinLoadLimit() else { return nil }
+        guard !isStopping, !context.isPaused, !isRenderQueueFull, workers.isWithinLoadLimit() else {
+            return nil
+        }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()

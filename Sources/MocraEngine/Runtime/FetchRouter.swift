@@ -28,6 +28,11 @@ struct FetchRouter: Sendable {
         self.timeoutMs = timeoutMs
     }
 
+    var renderer: (any PageRenderer)? {
+        guard case .registered(let downloader) = downloaders[RenderJob.rendererName] else { return nil }
+        return downloader as? any PageRenderer
+    }
+
     /// The pool for a module's fetches. A robots.txt has no module, and uses any pool so that it does not
     /// reveal the crawler's address.
     func proxies(of module: Int?) -> ProxyPool? {
@@ -42,12 +47,13 @@ struct FetchRouter: Sendable {
     ///   - page: May name a downloader, or a session, which keeps its proxy.
     ///   - check: Called right before the request is sent, and may throw to prevent that.
     func fetch(
-        _ request: FetchRequest, for page: Request?, of module: Int?, on lane: any DownloadLane,
+        _ request: FetchRequest, for page: Request?, of module: Int?, on crawlLane: CrawlLane,
         saver: BodySaver? = nil,
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         try check()
-        guard let name = page?.downloader else {
+        let lane = crawlLane.lane
+        guard let name = page?.downloader, let module else {
             return try await send(
                 request, for: page, of: module, on: lane, saver: saver, requested: requested, check: check)
         }
@@ -65,8 +71,9 @@ struct FetchRouter: Sendable {
                 try await (lane as? any AddressCheckingLane)?.checkAddress(for: request)
                 try check()
             }
-            let gateway = DownloaderGateway(self, lane, page: page, module: module, maySend: request.maySend)
-            let client = DownloaderClient { request throws(FetchError) in try await gateway.fetch(request) }
+            let client = DownloaderClient { request throws(FetchError) in
+                try await crawlLane.fetch(Subrequest(request, for: page, of: module, .downloader))
+            }
             answer = { request throws(FetchError) in try await downloader.download(request, using: client) }
         }
         requested?()

@@ -10,6 +10,10 @@ package enum Tally: Sendable, Hashable {
         case fetch, parse, generate
     }
 
+    package enum RenderOutcome: String, Sendable, CaseIterable {
+        case settled, unsettled, failed
+    }
+
     /// A page was answered for good. The class is 1 to 5, or 0 for any other status.
     case answer(module: String, statusClass: Int, isHTTP2: Bool)
     case retry(module: String, Stage, ErrorKind?)
@@ -20,6 +24,8 @@ package enum Tally: Sendable, Hashable {
     case robotsPassed(isObeyed: Bool)
     /// A name could not be resolved, for a page or a robots.txt.
     case lookupFailure
+    /// An attempt to render a page has ended.
+    case render(RenderOutcome)
 }
 
 /// The tallies and times of one lane. What every page adds to is counted by index, the rest by name.

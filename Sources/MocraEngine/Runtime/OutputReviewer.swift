@@ -37,7 +37,7 @@ final class OutputReviewer: Sendable {
         let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
         if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
             switch need {
-            case .javaScript: output.warn(.needsJavaScript(response.url))
+            case .javaScript: if response.rendering == nil { output.warn(.needsJavaScript(response.url)) }
             case .cookies: if !usesCookies { output.warn(.cookieGate(response.url)) }
             }
         }

@@ -35,9 +35,12 @@ struct RunArchive: Sendable {
     }
 
     /// Adds a response that is not a page, such as a robots.txt. Nothing waits for its record.
-    func add(_ download: borrowing Download, _ request: FetchRequest) {
+    func add(_ download: borrowing Download, _ request: FetchRequest) { _ = add(download, awaiting: request) }
+
+    /// As above, for a caller that waits.
+    func add(_ download: borrowing Download, awaiting request: FetchRequest) -> [ArchiveReceipt] {
         var page = download.archived()
         page.date = .now()
-        _ = add(page, request)
+        return add(page, request)
     }
 }

@@ -12,6 +12,7 @@ struct RunContext: Sendable {
     let urlRules: URLRules
     let sessions: RunSessions
     let fetchRouter: FetchRouter
+    let rendering: RunRendering
     /// By lane. Empty if the run has not borrowed its loops.
     let fetchSlots: [FetchSlots]
     let telemetry: RunTelemetry

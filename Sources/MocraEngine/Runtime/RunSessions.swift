@@ -69,6 +69,19 @@ struct RunSessions: Sendable {
             at: response.fetchedAt)
     }
 
+    /// The session's cookies for a page's whole site. Nil if the page has no session.
+    func siteCookies(of page: PendingRequest) -> [Cookie]? {
+        guard let cookies, cookies.applies(to: page.request.url, module: page.moduleIndex) else { return nil }
+        let session = Self.session(of: page.request, page.moduleIndex)
+        return cookies.cookies(of: session, forSiteOf: page.request.url, at: .now())
+    }
+
+    /// Stores the cookies that a browser has changed for a page, whose response made the `earlier` changes.
+    func store(_ changed: [Cookie], of page: PendingRequest, after earlier: CookieChanges?) -> CookieChanges?
+    {
+        cookies?.put(changed, in: Self.session(of: page.request, page.moduleIndex), after: earlier)
+    }
+
     // MARK: Session pools
 
     /// The request with a session from its module's pool, if the module has one.

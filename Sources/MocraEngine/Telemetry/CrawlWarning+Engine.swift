@@ -182,8 +182,10 @@ extension CrawlWarning {
     static func needsJavaScript(_ url: WebURL) -> CrawlWarning {
         CrawlWarning(
             "needs_javascript", at: url,
-            cause: "pages are almost empty without JavaScript, which mocra does not run",
-            remedy: "try --sitemap, or crawl the site's JSON API with --module")
+            cause: "pages are almost empty without JavaScript",
+            remedy:
+                "use --render auto (in a step: render = \"auto\"), try --sitemap, or crawl the site's JSON API"
+        )
     }
 
     static func robotsUnavailable(_ url: WebURL, of home: WebURL, reason: String) -> CrawlWarning {

@@ -53,6 +53,8 @@ public struct RunCounters: Sendable, Equatable {
     /// Fetches begun, retries and robots.txt included.
     public var requests = 0
     public var retries = 0
+    /// Pages that a browser rendered since this process began.
+    public var rendered = 0
     /// Items handed to the sinks.
     public var items = 0
     /// Decoded bytes of the pages.
@@ -81,6 +83,7 @@ public struct RunCounters: Sendable, Equatable {
         sum.pages += right.pages
         sum.requests += right.requests
         sum.retries += right.retries
+        sum.rendered += right.rendered
         sum.items += right.items
         sum.bytes += right.bytes
         sum.wireBytes += right.wireBytes

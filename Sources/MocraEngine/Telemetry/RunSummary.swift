@@ -59,6 +59,9 @@ extension RunSummary {
             "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
+        if progress.counters.rendered > 0 {
+            lines.append("rendered \(HumanText.count(progress.counters.rendered)) pages")
+        }
         if progress.suspended > 0 {
             lines.append("waiting  \(HumanText.count(progress.suspended)) for approval")
         }
@@ -122,6 +125,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("pages_per_second", progress.pagesPerSecond)
         writer.field("requests", requests)
         writer.field("retries", retries)
+        if progress.counters.rendered > 0 { writer.field("rendered", progress.counters.rendered) }
         writer.field("items", items)
         writer.field("items_refused", itemsRefused)
         writer.field("bytes", bytes)

@@ -11,6 +11,7 @@ public struct FixturePage: Sendable {
     public var headers: [HeaderField]
     /// Decoded.
     public var body: [UInt8]
+    package var rendering: RenderResult?
 
     public init(_ url: WebURL, status: Int = 200, headers: [HeaderField] = [], body: [UInt8]) {
         self.url = url
@@ -69,7 +70,11 @@ public struct FixturePage: Sendable {
         return order.compactMap { pages[$0] }
     }
 
-    var answer: OwnedAnswer { OwnedAnswer(status: status, headers: headers, body: body) }
+    var answer: OwnedAnswer {
+        var answer = OwnedAnswer(status: status, headers: headers, body: body)
+        answer.rendering = rendering
+        return answer
+    }
 }
 
 extension Response {

@@ -166,6 +166,10 @@ public struct CookieJar: Sendable {
         }
     }
 
+    package func cookies(ofSite site: String, at now: WallClockInstant) -> [Cookie] {
+        (sites[site]?.entries ?? []).map(\.cookie).filter { !Self.isOver($0, at: now) }
+    }
+
     package func entry(_ identity: Cookie.Identity, site: String) -> Entry? {
         sites[site]?.entries.first { $0.cookie.identity == identity }
     }

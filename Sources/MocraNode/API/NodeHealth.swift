@@ -146,7 +146,7 @@ final class NodeHealth: Sendable {
             return Component(status: "degraded", error: "\(effect) \(names): see the log")
         }
         var components = ["sinks": health(sinks, "cannot deliver items to")]
-        if !office.setup.downloaders.isEmpty {
+        if !office.setup.checkedDownloaders.isEmpty {
             components["downloaders"] = health(downloaders, "cannot fetch with")
         }
         return components

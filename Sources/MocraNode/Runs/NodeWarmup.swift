@@ -38,7 +38,7 @@ final class NodeWarmup: Sendable {
     func warmUp() async {
         let setup = office.setup
         let components =
-            setup.usedSinks.map { Component.sink($0.name) } + setup.downloaders.keys.map { .downloader($0) }
+            setup.usedSinks.map { Component.sink($0.name) } + setup.checkedDownloaders.map { .downloader($0) }
         await reach(components, attempts: setup.configuration.warmup.attempts)
         for component in unreached.keys.sorted() where !Task.isCancelled {
             let effect =

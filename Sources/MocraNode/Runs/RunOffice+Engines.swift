@@ -18,6 +18,13 @@ extension RunOffice {
         /// The content of `[downloaders]`, which a reload compares.
         var downloaderKeys: String?
 
+        /// The downloaders whose readiness counts. The browser is one only if something asks for it.
+        var checkedDownloaders: [String] {
+            let renders = configuration.download.render != .never || modules.contains(where: \.traits.renders)
+            return downloaders.filter { renders || ($0.value as? any PageRenderer)?.isConfigured != false }
+                .map(\.key)
+        }
+
         var modulesByName: [String: NodeModule] { Dictionary(modules.map { ($0.name, $0) }) { $1 } }
 
         /// What the node calls itself.

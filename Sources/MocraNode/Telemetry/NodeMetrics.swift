@@ -173,6 +173,10 @@ struct NodeMetrics {
         writer.sample(look.totals.tallies[.robotsPassed(isObeyed: true)] ?? 0, ["decision": "allowed"])
         writer.sample(look.totals.skips[.robots] ?? 0, ["decision": "disallowed"])
         writer.sample(look.totals.tallies[.robotsPassed(isObeyed: false)] ?? 0, ["decision": "ignored"])
+        writer.family("mocra_renders_total", .counter, "Attempts to render a page in a browser, by result.")
+        for outcome in Tally.RenderOutcome.allCases {
+            writer.sample(look.totals.tallies[.render(outcome)] ?? 0, ["result": outcome.rawValue])
+        }
         writer.family("mocra_frontier_urls", .gauge, "URLs in active runs, by state.")
         writer.sample(progress.reduce(0) { $0 + max(0, $1.ledger.queued - $1.blocked) }, ["state": "queued"])
         writer.sample(progress.reduce(0) { $0 + $1.blocked }, ["state": "blocked"])

@@ -43,6 +43,12 @@ package struct FileName: Sendable {
         (stem, suffix) = (isReplaced ? stem : stem + suffix, ".md")
     }
 
+    /// The name for a page's screenshot.
+    package init(screenshotOf url: WebURL) {
+        self.init(markdownOf: url)
+        suffix = ".png"
+    }
+
     private init(_ url: WebURL, name: String?) {
         source = url.fingerprint.description
         var segments = url.path.split(separator: "/", omittingEmptySubsequences: false)

@@ -1,0 +1,193 @@
+import MocraConfiguration
+import MocraFastPath
+
+/// Serves the requests of one page through mocra's client, and records what went wrong.
+actor PageNetwork {
+    struct Activity: Sendable {
+        var inFlight = 0
+        var isNavigating = false
+        var lastAt = LoopInstant.now()
+    }
+
+    private static let requestsMax: Int = 5_000
+    /// All of a page's requests and responses together may have this many bytes.
+    private static let bytesMax: Int = 256 << 20
+    private static let unneededTypes: Set<String> = ["Media", "Ping", "CSPViolationReport", "Prefetch"]
+    /// Stands in for images. A failed one would make some pages replace its URL.
+    private static let blankImage = OwnedAnswer(
+        status: 200, headers: [HeaderField("Content-Type", "image/svg+xml")],
+        body: Array("<svg xmlns='http://www.w3.org/2000/svg' width='1' height='1'/>".utf8))
+
+    private let process: BrowserProcess
+    private let job: RenderJob
+    private let mainFrame: String
+    private let patterns: [TextPattern]
+    private var fetches: [Int: Task<Void, Never>] = [:]
+    private var navigation: Int?
+    private var lastAt = LoopInstant.now()
+    private var (requestCount, byteCount) = (0, 0)
+    private var (hasDocument, isClosed) = (false, false)
+    /// A later navigation back may not commit, so `document` no longer proves whose scripts run.
+    private var hasLeftOrigin = false
+    private var captured: [(number: Int, response: RenderResult.Captured)] = []
+    private var warnings: [CrawlWarning] = []
+    private var transientFailure: String?
+    /// Whether the run cancelled a request, so that the page is incomplete.
+    private(set) var wasInterrupted = false
+    /// The main frame's last document, without its body.
+    private(set) var document: (url: WebURL, status: Int, headers: [HeaderField])
+
+    init(_ process: BrowserProcess, _ job: RenderJob, mainFrame: String) throws(RenderFailure) {
+        (self.process, self.job, self.mainFrame) = (process, job, mainFrame)
+        document = (job.request.url, job.document.status, job.document.headers)
+        do {
+            patterns = try job.options.capture.map { try TextPattern($0) }
+        } catch {
+            throw RenderFailure(.page, "capture: \(error)")
+        }
+    }
+
+    var activity: Activity {
+        Activity(inFlight: fetches.count, isNavigating: navigation != nil, lastAt: lastAt)
+    }
+
+    func serve(_ request: PausedRequest) {
+        guard !isClosed else { return }
+        requestCount += 1
+        let number = requestCount
+        let isNavigation = request.type == "Document" && request.frame == mainFrame
+        if isNavigation {
+            cancelNavigation()
+            navigation = number
+        }
+        fetches[number] = Task {
+            let answer = await answer(request, number: number, isNavigation: isNavigation)
+            await reply(to: request, with: answer)
+            fetches[number] = nil
+            if navigation == number { navigation = nil }
+            lastAt = .now()
+        }
+    }
+
+    /// Leaves the main frame at its document. Commands for the page wait while it navigates.
+    func cancelNavigation() { if let navigation { fetches[navigation]?.cancel() } }
+
+    /// Returns when no fetch is left.
+    func close() async {
+        isClosed = true
+        for fetch in fetches.values { fetch.cancel() }
+        for fetch in fetches.values { await fetch.value }
+    }
+
+    func report(to page: inout RenderedPage) {
+        page.result.captured = captured.sorted { $0.number < $1.number }.map(\.response)
+        page.warnings += warnings
+        page.transientFailure = transientFailure
+    }
+
+    func noteBlockedStream() {
+        warn(
+            "render_websocket", at: document.url,
+            "the page tried a WebSocket or an event stream, which is blocked",
+            remedy: "if content is missing, request the site's API directly")
+    }
+
+    /// Nil refuses the request.
+    private func answer(_ paused: PausedRequest, number: Int, isNavigation: Bool) async -> OwnedAnswer? {
+        if isNavigation, !hasDocument {
+            hasDocument = true
+            var first = job.document
+            first.headers.removeAll { $0.name.lowercased() == "content-disposition" }
+            return first
+        }
+        guard let url = paused.url, hasDocument, !Self.unneededTypes.contains(paused.type) else { return nil }
+        if paused.type == "Image", !job.options.takesScreenshot { return Self.blankImage }
+        if paused.type == "Font", !job.options.takesScreenshot { return nil }
+        if paused.method == "GET", paused.header("accept") == "text/event-stream" {
+            noteBlockedStream()
+            return nil
+        }
+        guard let body = paused.body else { return refuse(url, "a streamed request body is not supported") }
+        byteCount += body.count
+        guard number <= Self.requestsMax, byteCount <= Self.bytesMax else {
+            return refuse(url, "the page exceeded 5,000 requests or 256 MiB")
+        }
+        let isSameOrigin = paused.isSameOrigin(
+            mainFrame: hasLeftOrigin ? nil : mainFrame, pageOrigin: document.url.origin)
+        let isCode = paused.type == "Script" || paused.type == "Stylesheet"
+        let answer: OwnedAnswer
+        do throws(FetchError) {
+            answer = try await job.fetch(
+                paused.fetchRequest(to: url, for: job, isSameOrigin: isSameOrigin),
+                isNavigation ? .navigation : isCode ? .code : .other)
+        } catch {
+            if Task.isCancelled { return nil }
+            if error.kind == .cancelled { wasInterrupted = true }
+            return refuse(url, error.message, isTransient: error.isRetryable)
+        }
+        byteCount += answer.body.count
+        if Task.isCancelled { return nil }
+        guard !answer.isTruncated, byteCount <= Self.bytesMax else {
+            return refuse(url, "the response is truncated or too large")
+        }
+        if answer.status == 429 || answer.status >= 500 {
+            _ = refuse(url, "the server returned status \(answer.status)", isTransient: true)
+        }
+        let staysOnPage = answer.status == 204 || answer.status == 205 || (300..<400).contains(answer.status)
+        if isNavigation, !staysOnPage {
+            document = (url, answer.status, answer.headers)
+            if url.origin != job.request.url.origin { hasLeftOrigin = true }
+        }
+        capture(answer, from: url, number: number)
+        return answer
+    }
+
+    private func capture(_ answer: OwnedAnswer, from url: WebURL, number: Int) {
+        guard patterns.contains(where: { $0.firstMatch(in: url.href) != nil }),
+            // A pattern may also match scripts and preflights.
+            let json = try? JSONDocument(String(decoding: answer.body, as: UTF8.self))
+        else { return }
+        captured.append((number, RenderResult.Captured(url: url, status: answer.status, body: json.root)))
+    }
+
+    private func refuse(_ url: WebURL, _ reason: String, isTransient: Bool = false) -> OwnedAnswer? {
+        if isTransient, CookieJar.site(of: url) == CookieJar.site(of: document.url) {
+            transientFailure = "\(url.origin)\(url.path): \(reason)"
+        }
+        warn(
+            "render_request_failed", at: url, "a request of a rendered page failed: \(reason)",
+            remedy: "check whether the page needs it")
+        return nil
+    }
+
+    /// The example has no query, which may hold a token.
+    private func warn(_ code: String, at url: WebURL, _ cause: String, remedy: String) {
+        let host = String(url.host)
+        guard warnings.count < 16, !warnings.contains(where: { $0.code == code && $0.subject == host })
+        else { return }
+        warnings.append(
+            CrawlWarning(
+                code: code, subject: host, example: url.origin + url.path, cause: cause, remedy: remedy))
+    }
+
+    /// Errors are ignored: the page may have dropped the request, and the tab notices a lost browser.
+    private func reply(to request: PausedRequest, with answer: OwnedAnswer?) async {
+        if let answer {
+            let reply = try? await process.send("Fetch.fulfillRequest") { message in
+                message.field("requestId", request.id)
+                message.field("responseCode", answer.status)
+                // Without a phrase, an unusual status is rejected.
+                message.field("responsePhrase", "Status")
+                let head = answer.headers.map { "\($0.name): \($0.value)" }.joined(separator: "\0")
+                message.field("binaryResponseHeaders", Base64.encode(Array(head.utf8)))
+                message.field("body", Base64.encode(answer.body))
+            }
+            guard case .rejected? = reply else { return }
+        }
+        // Any other reason would replace the document with an error page.
+        _ = try? await process.send("Fetch.failRequest") { message in
+            message.field("requestId", request.id)
+            message.field("errorReason", request.type == "Document" ? "Aborted" : "BlockedByClient")
+        }
+    }
+}

@@ -1,0 +1,89 @@
+package import MocraFastPath
+
+/// A registered downloader that renders documents which the engine has already fetched.
+package protocol PageRenderer: NamedDownloader {
+    /// How many pages it renders at once.
+    var capacity: Int { get }
+    /// Whether the configuration has any of its keys.
+    var isConfigured: Bool { get }
+    /// Why it cannot work, as far as that is known without starting it.
+    var missingRequirement: String? { get }
+
+    /// Returns only after the last call of `job.fetch` has returned.
+    func render(_ job: RenderJob) async throws(RenderFailure) -> RenderedPage
+}
+
+/// A document to render, and the only way for its scripts to reach the network.
+package struct RenderJob: Sendable {
+    package enum RequestKind: Sendable {
+        /// A new document for the main frame.
+        case navigation
+        /// A script or a style sheet, which pages may share.
+        case code
+        case other
+    }
+
+    package typealias Fetch = @Sendable (FetchRequest, RequestKind) async throws(FetchError) -> OwnedAnswer
+
+    /// The renderer's name among the downloaders.
+    package static let rendererName: String = "browser"
+    package static let noRenderer: String =
+        "this program has no browser: use the full mocra command, or register DownloaderType.browser"
+
+    /// As it was sent, with its credentials.
+    package let request: FetchRequest
+    package let document: OwnedAnswer
+    package let options: RenderOptions
+    package let userAgent: String
+    package let bodyBytesMax: Int
+    package let fetch: Fetch
+    /// The session's cookies for the document's site. Nil without a session.
+    package var cookies: [Cookie]?
+    /// Asked when a browser is free. False cancels the job.
+    package var isWanted: @Sendable () async -> Bool = { true }
+
+    package init(
+        _ request: FetchRequest, document: OwnedAnswer, options: RenderOptions, userAgent: String,
+        bodyBytesMax: Int, fetch: @escaping Fetch
+    ) {
+        (self.request, self.document, self.options) = (request, document, options)
+        (self.userAgent, self.bodyBytesMax, self.fetch) = (userAgent, bodyBytesMax, fetch)
+    }
+}
+
+package struct RenderedPage: Sendable {
+    /// After navigations and changes of the history.
+    package var url: WebURL
+    /// The DOM as UTF-8, with the status and headers of the last document.
+    package var answer: OwnedAnswer
+    package var result: RenderResult
+    /// Those that the page added or changed. A deleted one has expired.
+    package var cookies: [Cookie] = []
+    package var warnings: [CrawlWarning] = []
+    /// Set if a request to the page's own site failed in a way that another attempt may not.
+    package var transientFailure: String?
+
+    package init(url: WebURL, answer: OwnedAnswer, result: RenderResult) {
+        (self.url, self.answer, self.result) = (url, answer, result)
+    }
+}
+
+package struct RenderFailure: Error, Sendable {
+    package enum Cause: Sendable {
+        /// No browser can start, so every page would fail.
+        case unavailable
+        /// The browser ended, which may not be the page's fault.
+        case browserLost
+        case hang
+        /// The page crashed or used too much memory, or an action failed.
+        case page
+        case cancelled
+    }
+
+    package let cause: Cause
+    package let message: String
+
+    package init(_ cause: Cause, _ message: String) { (self.cause, self.message) = (cause, message) }
+
+    package static let cancelled = RenderFailure(.cancelled, "rendering was cancelled")
+}

@@ -1,0 +1,106 @@
+/// Whether a page's HTML suggests that scripts build its content.
+enum ScriptSigns: Sendable, Equatable {
+    case none
+    /// It has little text, and a script that may add more.
+    case likely
+    /// It has a script and next to no text.
+    case blank
+
+    // Bytes of visible text, without white space.
+    private static let blankBytesMax: Int = 16
+    private static let stubBytesMax: Int = 200
+    /// Navigation and a footer around an empty container.
+    private static let frameBytesMax: Int = 3_000
+
+    /// Complexity: O(n), but it stops as soon as the page has enough text.
+    init(_ body: Span<UInt8>) {
+        var (index, textBytes) = (0, 0)
+        var (hasScript, hasHint) = (false, false)
+        while index < body.count, textBytes <= Self.frameBytesMax {
+            guard body[index] == UInt8(ascii: "<") else {
+                if !ASCII.isWhitespace(body[index]) { textBytes += 1 }
+                index += 1
+                continue
+            }
+            let isComment = body.hasPrefix(ignoringCase: "<!--", at: index)
+            let end = isComment ? Self.find("-->", in: body, from: index) + 2 : Self.tagEnd(body, from: index)
+            guard end < body.count else { break }
+            let tag = body.extracting(index + 1..<end)
+            index = end + 1
+            if isComment { continue }
+            if let closing = Self.closingOfRawText(tag) {
+                index = Self.find(closing, in: body, from: index)
+                let content = body.extracting(end + 1..<index)
+                if tag.hasPrefix(ignoringCase: "script"), !tag.contains(ignoringCase: "/json"),
+                    !tag.contains(ignoringCase: "+json")
+                {
+                    hasScript = true
+                    hasHint = hasHint || Self.buildsContent(content)
+                } else if tag.hasPrefix(ignoringCase: "noscript") {
+                    hasHint = hasHint || content.contains(ignoringCase: "javascript")
+                }
+            } else if !hasHint, body.hasPrefix(ignoringCase: "</", at: body.skippingWhitespace(from: index)) {
+                hasHint = Self.isContainer(tag)
+            }
+        }
+        self =
+            if !hasScript || textBytes > Self.frameBytesMax { .none } else if textBytes <= Self.blankBytesMax
+            {
+                .blank
+            } else if hasHint || textBytes <= Self.stubBytesMax { .likely } else { .none }
+    }
+
+    private static func closingOfRawText(_ tag: Span<UInt8>) -> StaticString? {
+        if tag.hasPrefix(ignoringCase: "script") { return "</script" }
+        if tag.hasPrefix(ignoringCase: "style") { return "</style" }
+        if tag.hasPrefix(ignoringCase: "title") { return "</title" }
+        return tag.hasPrefix(ignoringCase: "noscript") ? "</noscript" : nil
+    }
+
+    private static func buildsContent(_ script: Span<UInt8>) -> Bool {
+        script.contains(ignoringCase: "fetch(") || script.contains(ignoringCase: "xmlhttprequest")
+            || script.contains(ignoringCase: "innerhtml") || script.contains(ignoringCase: "document.write")
+    }
+
+    /// Whether a script is likely to fill this empty element: a custom element, or a block with an id.
+    private static func isContainer(_ tag: Span<UInt8>) -> Bool {
+        var length = 0
+        while length < tag.count, !ASCII.isWhitespace(tag[length]) { length += 1 }
+        let name = tag.extracting(0..<length)
+        guard length > 0, ASCII.isLetter(name[0]) else { return false }
+        if name.contains(ignoringCase: "-") || name.equals(ignoringCase: "main") { return true }
+        if name.equals(ignoringCase: "tbody") { return true }
+        let isBlock =
+            name.equals(ignoringCase: "div") || name.equals(ignoringCase: "ul")
+            || name.equals(ignoringCase: "section") || name.equals(ignoringCase: "table")
+        return isBlock && tag.contains(ignoringCase: " id=")
+    }
+
+    private static func tagEnd(_ body: Span<UInt8>, from start: Int) -> Int {
+        var index = start
+        while index < body.count, body[index] != UInt8(ascii: ">") { index += 1 }
+        return index
+    }
+
+    /// The position of `text`, or the end of the body.
+    private static func find(_ text: StaticString, in body: Span<UInt8>, from start: Int) -> Int {
+        var index = start
+        while index < body.count, !body.hasPrefix(ignoringCase: text, at: index) { index += 1 }
+        return index
+    }
+}
+
+extension Response {
+    var scriptSigns: ScriptSigns {
+        withBody { body in
+            unsafe body.withUnsafeBytes { bytes in unsafe ScriptSigns(bytes.bindMemory(to: UInt8.self).span) }
+        }
+    }
+
+    /// Whether these options call for a browser, before anything is known about the site.
+    package func needsRendering(_ options: RenderOptions) -> Bool {
+        guard options.mode != .never, isSuccess, status != 204, status != 205, bodyBytes > 0, isHTML
+        else { return false }
+        return options.mode == .always || options.needsBrowser || scriptSigns != .none
+    }
+}

@@ -1,0 +1,317 @@
+#!/usr/bin/env python3
+"""Rendered crawls give exact items, and keep the crawler's rules."""
+
+import gzip
+import os
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+from scripted import (
+    Lab,
+    Reply,
+    Seen,
+    Site,
+    Skip,
+    browser,
+    browsers_of,
+    crawl,
+    data,
+    main,
+    module,
+    page,
+    read_items,
+    run,
+    site_module,
+    wait_until,
+    wait_until_gone,
+    warnings,
+)
+
+HEADING = "--select=h=css:h1::text"
+
+
+def test_client_side_routing(lab: Lab) -> None:
+    script = """
+        const path = location.pathname;
+        if (path === '/old') history.replaceState(null, '', '/new#top');
+        if (path === '/moved') location.replace('/target');
+        else fetch('/api?' + path).then(r => r.json()).then(({title, links}) => {
+          app.innerHTML = `<h1>${title}</h1><img src=/picture.png>`
+            + links.map(l => `<a href=${l}>x</a>`).join('');
+        });"""
+    code = Reply(script, "text/javascript", headers={"Cache-Control": "max-age=600"})
+
+    def api(seen: Seen) -> Reply:
+        path = seen.path.partition("?")[2]
+        return data({"title": f"é {path}", "links": ["/a", "/old", "/moved"] if path == "/" else []})
+
+    site = Site(lab, {"/app.js": code, "/api": api, "/robots.txt": Reply(status=404)})
+    site.fallback = Reply("<meta charset=utf-8><div id=app></div><script src=/app.js></script>")
+    items, summary = crawl(lab, site.url, "--render=always", HEADING, "-o", "pages.warc.gz")
+    found = sorted((item["url"].removeprefix(site.url), item["h"]) for item in items)
+    assert found == [("/", "é /"), ("/a", "é /a"), ("/new", "é /old"), ("/target", "é /target")], found
+    assert summary["rendered"] == 4 and not warnings(summary), summary
+    assert len(site.seen("/app.js")) == len(site.seen("/a")) == 1 and not site.seen("/picture.png")
+    assert all(seen.headers["User-Agent"].startswith("mocra") for seen in site.requests)
+    assert f"{site.url}/api?/a".encode() in gzip.decompress((lab.directory / "pages.warc.gz").read_bytes())
+    _, summary = crawl(lab, site.url)
+    assert "rendered" not in summary and "--render" in summary["warnings"][0]["remedy"], summary
+
+
+def test_scroll_more_and_shadow_dom(lab: Lab) -> None:
+    script = """
+        customElements.define('x-row', class extends HTMLElement { connectedCallback() {
+          this.attachShadow({mode: 'open'}).innerHTML = '<p style="height: 500px"><b><slot></slot></b></p>';
+        }});
+        let next = 0;
+        const load = async () => {
+          const {rows} = await (await fetch('/rows?' + next++)).json();
+          app.insertAdjacentHTML('beforeend', rows.map(n => `<x-row>${n}</x-row>`).join(''));
+          if (next === 5) more.remove();
+        };
+        onscroll = () => next < 3 && scrollY + innerHeight >= document.body.scrollHeight - 30 && load();
+        more.onclick = event => event.isTrusted && load();
+        load();"""
+
+    def rows(seen: Seen) -> Reply:
+        first = 3 * int(seen.path.partition("?")[2])
+        return data({"rows": [first, first + 1, first + 2]})
+
+    site = Site(lab, {"/": page(script, "<div id=app></div><button id=more>More</button>"), "/rows": rows})
+    step = {"key": "list", "each": "css:x-row p", "fields": {"n": {"css": "b::text", "type": "int"}}}
+    render = {"actions": [{"scroll": "html"}, {"more": "#more"}]}
+    items, summary = crawl(lab, module(lab, site.url, step | {"render": render}))
+    assert items == [{"n": n} for n in range(15)] and not warnings(summary), (items, summary)
+
+    render = {"actions": [{"scroll": "html", "max": 1}], "capture": "/rows", "screenshot": "shots"}
+    fields = {
+        "rows": {"json": "$.captured[*].body.rows[*]", "type": "list", "of": "int"},
+        "shot": "json:$.screenshot",
+    }
+    [item], summary = crawl(
+        lab, module(lab, site.url, {"key": "list", "render": render, "fields": fields}), code=4
+    )
+    assert item["rows"] == list(range(6)) and warnings(summary) == {"render_limit"}, (item, summary)
+    assert (lab.directory / "shots" / item["shot"]).read_bytes().startswith(b"\x89PNG")
+
+
+def test_login_and_cookies(lab: Lab) -> None:
+    password = "p'\"`${x}</script>"
+    script = """form.onsubmit = async event => {
+          event.preventDefault();
+          await fetch('/session', {method: 'POST', body: user.value + ' ' + word.value + ' ' + kind.value});
+          document.cookie = 'script=3';
+          document.cookie = 'stale=; max-age=0';
+          location = '/account';
+        };"""
+    form = "<form id=form><input id=user value=old><input id=word type=password><button>Go</button>"
+    form += "<select id=kind><option>a<option>b</select></form>"
+    first = Reply("<a href=/login>Login</a>", headers={"Set-Cookie": "http=1", "set-cookie": "stale=0"})
+    site = Site(
+        lab, {"/": first, "/login": page(script, form), "/account": Reply("<a href=/orders>Orders</a>")}
+    )
+    site.routes["/session"] = data({}, Set_Cookie="browser=2; HttpOnly")
+    site.routes["/orders"] = lambda seen: Reply(f"<h1>{seen.headers['Cookie']}</h1>")
+    (lab.directory / "secrets").mkdir()
+    (lab.directory / "secrets/word").write_text(password)
+    actions = [
+        {"fill": "#user", "value": "ann"},
+        {"fill": "#kind", "value": "b"},
+        {"fill": "#word", "value": "{{secret.word}}"},
+        {"press": "Enter"},
+        {"wait": "a[href='/orders']"},
+    ]
+    steps = [
+        {"key": "home", "follow": [{"css": "a", "to": "login"}]},
+        {"key": "login", "render": {"actions": actions}, "follow": [{"css": "a", "to": "orders"}]},
+        {"key": "orders", "fields": {"cookies": "css:h1::text"}},
+    ]
+    [item], summary = crawl(lab, module(lab, site.url, *steps), "--delay=600")
+    assert sorted(item["cookies"].split("; ")) == ["browser=2", "http=1", "script=3"], item
+    [login] = site.seen("/session")
+    assert login.body.decode() == f"ann {password} b" and "http=1" in login.headers["Cookie"], login
+    assert site.seen("/orders")[0].at - site.seen("/account")[0].at >= 0.6
+    assert summary["rendered"] == 1, summary
+
+    other = Site(lab, {"/": page(script, form)})
+    site.routes["/login"] = page(f"location = '{other.url}/'")
+    done = run(
+        lab, "parse", site.url + "/login", "--module=module.toml", "--node=login", "--allow-private", code=1
+    )
+    assert "a secret is not sent" in done.stderr and not other.seen("/session"), done.stderr
+
+
+def test_inputs_reach_scripts_as_data(lab: Lab) -> None:
+    words = ["plain", "'); document.title = 1; ('", '"`${1}\\']
+    site = Site(lab, {"/": data(words), "/tool": page("window.twice = text => text + text")})
+    action = {"evaluate": "return twice(args.word)", "args": {"word": "{{input.word}}"}, "as": "result"}
+    steps = [
+        {"key": "list", "each": "json:$[*]", "fields": {"word": "json:$"}, "emit": False},
+        {
+            "key": "tool",
+            "request": {"url": site.url + "/tool"},
+            "render": {"actions": [action]},
+            "fields": {"result": "json:$.values.result"},
+        },
+    ]
+    edges = [{"from": "list", "to": "tool"}]
+    items, _ = crawl(lab, module(lab, site.url, *steps, edges=edges))
+    assert sorted(item["result"] for item in items) == sorted(word * 2 for word in words), items
+    action["evaluate"] = "return '{{input.word}}'"
+    done = run(lab, "crawl", module(lab, site.url, *steps, edges=edges), "--fresh", code=2)
+    assert "cannot contain a placeholder" in done.stderr, done.stderr
+
+
+def test_rules_for_a_pages_requests(lab: Lab) -> None:
+    other = Site(lab, {"/robots.txt": Reply("User-agent: *\nDisallow: /private", "text/plain")}, "127.0.0.2")
+    lock, overlaps, statuses = threading.Lock(), [], iter([429])
+
+    def slow(seen: Seen) -> Reply:
+        if not lock.acquire(blocking=False):
+            overlaps.append(seen)
+            return data({})
+        time.sleep(0.05)
+        lock.release()
+        return data({})
+
+    script = f"""
+        const get = url => fetch(url, {{mode: 'no-cors', credentials: 'include'}}).catch(() => 0);
+        await Promise.all([1, 2, 3, 4].map(n => get('/slow?' + n)));
+        for (const url of ['/limited', '/after', '/private', '{other.url}/private', '{other.url}/open'])
+          await get(url);
+        new WebSocket('ws://' + location.host);
+        alert('dialog');
+        app.innerHTML = '<h1>Done</h1><iframe src={other.url}/frame></iframe>';
+        setTimeout(() => location = '{other.url}/away', 50);"""
+    site = Site(lab, {"/": page(script), "/slow": slow, "/robots.txt": other.routes["/robots.txt"]})
+    site.routes["/limited"] = lambda _: Reply(status=next(statuses, 200), headers={"Retry-After": "1"})
+    other.routes["/frame"] = page(
+        f"""for (const referrerPolicy of ['origin', 'no-referrer'])
+          fetch('{site.url}/forged', {{mode: 'no-cors', credentials: 'include', referrerPolicy}})"""
+    )
+    flags = ["--header=Authorization: Bearer key", "--cookie=session=1", "--concurrency=1"]
+    [item], summary = crawl(lab, site.url, "--render=always", HEADING, *flags)
+    assert item["h"] == "Done" and warnings(summary) == {
+        "render_request_failed",
+        "render_websocket",
+        "out_of_scope",
+    }, summary
+    assert not overlaps and len(site.seen("/")) == 2, "the page is retried once after the 429"
+    assert site.seen("/after")[0].at - site.seen("/limited")[0].at >= 1
+    assert not site.seen("/private") and {seen.path for seen in other.requests} == {
+        "/robots.txt",
+        "/open",
+        "/frame",
+    }
+    for seen in site.seen("/slow"):
+        assert (seen.headers["Authorization"], seen.headers["Cookie"]) == ("Bearer key", "session=1")
+    assert site.seen("/forged")
+    for seen in site.seen("/forged") + other.requests:
+        assert "Authorization" not in seen.headers and "Cookie" not in seen.headers, seen.path
+
+
+def test_auto(lab: Lab) -> None:
+    paths = [
+        f"/{kind}/{number}"
+        for kind, count in [("text", 3), ("app", 2), ("short", 8)]
+        for number in range(count)
+    ]
+    site = Site(lab, {"/": Reply("".join(f"<a href={path}>link</a>" for path in paths))})
+    for path in paths:
+        site.routes[path] = {
+            "text": page("", f"<h1>{path}</h1>" + "<p>Plenty of text." * 300),
+            "app": page(
+                "app.innerHTML = `<h1>${location.pathname}</h1>`", "Menu " * 100 + "<div id=app></div>"
+            ),
+            "short": page("", f"<h1>{path}</h1>A page with a short text."),
+        }[path.split("/")[1]]
+    items, summary = crawl(lab, site.url, "--render=auto", HEADING, *browser(browsers=1), "--loops=1")
+    assert sorted(item["h"] for item in items if item["h"]) == sorted(paths), items
+    assert 5 <= summary["rendered"] <= 7 and warnings(summary) == {"render_skipped"}, summary
+
+
+def test_one_page_commands(lab: Lab) -> None:
+    text = "This sentence was written by a script, at some length and with care. " * 5
+    site = Site(lab, {"/": page("app.innerHTML = `<h1>Title</h1><p>${await (await fetch('/text')).json()}`")})
+    site.routes["/text"] = data(text)
+    assert text.strip() in run(lab, "scrape", site.url, "--allow-private", "--render=auto").stdout
+    done = run(lab, "shell", site.url, "--allow-private", "--render=always", input="css h1::text\n")
+    assert "Title" in done.stdout, done.stdout
+    flag = module(lab, site.url, {"key": "page", "fields": {"h": "css:h1::text"}})
+    assert run(lab, "parse", site.url, flag, "--allow-private", "--render=always").stdout == '{"h":"Title"}\n'
+    site.requests.clear()
+    done = run(
+        lab, "crawl", site.url, "--render=auto", "--allow-private", *browser(executable="/none"), code=2
+    )
+    assert "chromium-headless-shell" in done.stderr and not site.requests, done.stderr
+
+
+def test_python_documentation_search(lab: Lab) -> None:
+    root = Path("/usr/share/doc/python3/html")
+    if not os.path.exists(root):
+        raise Skip("python3-doc is not installed: run scripts/bootstrap --test")
+
+    def file(seen: Seen) -> Reply:
+        path = root / seen.path.partition("?")[0].lstrip("/")
+        types = {
+            ".js": "text/javascript",
+            ".css": "text/css",
+            ".html": "text/html",
+            ".json": "application/json",
+        }
+        if not path.is_file() or path.suffix not in types:
+            return Reply(status=404)
+        return Reply(path.read_text(), types[path.suffix] + "; charset=utf-8")
+
+    site = Site(lab, {})
+    site.fallback = file
+    step = {"key": "search", "each": "css:ul.search > li", "fields": {"link": "css:a::attr(href)"}}
+    render = {"actions": [{"wait": "ul.search > li"}]}
+    flag = module(lab, site.url + "/search.html?q=heappushpop", step | {"render": render})
+    items, _ = crawl(lab, flag, *browser(quiet_ms=1000))
+    pages = [path for path in root.rglob("*.html") if not path.name.startswith("genindex")]
+    expected = [str(path.relative_to(root)) for path in pages if b"heappushpop" in path.read_bytes()]
+    expected.append("library/heapq.html#heapq.heappushpop")
+    assert sorted(item["link"] for item in items) == sorted(expected), (items, expected)
+
+
+def test_swift_requests_and_a_registered_downloader(lab: Lab) -> None:
+    robots = Reply("User-agent: *\nDisallow: /private", "text/plain")
+    site = Site(lab, {"/": page(""), "/robots.txt": robots, "/slow": lambda _: time.sleep(0.2) or Reply()})
+    program = Path(lab.binary).with_name("BrowserEmbedder")
+    subprocess.run([program, site.url], cwd=lab.directory, check=True, timeout=300, stdout=subprocess.DEVNULL)
+    found = {name: value for item in read_items(lab) for name, value in item.items()}
+    assert found == {
+        "ann": "read ann=1",
+        "bob": "read bob=1",
+        "relay": "200, 200, robots.txt disallows it",
+    }, found
+    first, second = site.seen("/slow")
+    assert second.at - first.at >= 0.2 and not site.seen("/private")
+
+
+def test_node(lab: Lab) -> None:
+    site = Site(lab, {"/": page("app.innerHTML = '<h1>Rendered</h1>'")})
+    declared = site_module("app", site.url)
+    declared["nodes"][0]["render"] = "always"
+    node = lab.node("node", {"modules": [declared]}).start()
+    run_id = node.dispatch("app")
+    node.wait_for_run(run_id)
+    assert '"Rendered"' in "".join(path.read_text() for path in node.data.rglob("*.jsonl"))
+    wait_until("the metric", lambda: node.metric('mocra_renders_total{result="settled"}') == 1)
+    assert "downloaders" in str(node.request("GET", "/health").body)
+    groups = browsers_of(node.process.pid)
+    node.kill()
+    assert groups
+    wait_until_gone(groups)
+    node.configure({"downloaders": {"browser": {"executable": "/none"}}, "warmup": {"attempts": 1}})
+    node.start()
+    wait_until(
+        "the failed check", lambda: "cannot fetch with browser" in str(node.request("GET", "/health").body)
+    )
+
+
+if __name__ == "__main__":
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])
