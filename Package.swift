@@ -40,6 +40,7 @@ let package = Package(
         .library(name: "MocraFastPathTesting", targets: ["MocraFastPathTesting"]),
         .library(name: "MocraEngine", targets: ["MocraEngine"]),
         .library(name: "MocraBrowser", targets: ["MocraBrowser"]),
+        .library(name: "MocraConnectors", targets: ["MocraConnectors"]),
         .library(name: "MocraNode", targets: ["MocraNode"]),
         .executable(name: "mocra", targets: ["mocra"]),
         .executable(name: "mocra-bench", targets: ["mocra-bench"]),
@@ -151,6 +152,16 @@ let package = Package(
         // Rendering in Chromium, which it drives over the DevTools pipe.
         .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
 
+        // The Parquet file writer.
+        .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: cSettings),
+        // The client libraries of databases and message brokers, loaded on first use.
+        .target(name: "CMocraClients", cSettings: cSettings),
+        // Sinks for Parquet files, object stores, databases and message brokers.
+        .target(
+            name: "MocraConnectors",
+            dependencies: ["MocraConfiguration", "CMocraParquet", "CMocraClients", "COpenSSL"],
+            swiftSettings: swiftSettings),
+
         // Backups, restores and shard files.
         .target(
             name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
@@ -215,7 +226,8 @@ let package = Package(
         .executableTarget(
             name: "mocra",
             dependencies: [
-                "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraNode", "MocraCluster", "MocraRaft",
+                "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraConnectors", "MocraNode",
+                "MocraCluster", "MocraRaft",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),

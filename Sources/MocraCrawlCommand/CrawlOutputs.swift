@@ -148,12 +148,12 @@ extension ComponentRegistry {
     static let commandLine: ComponentRegistry = {
         var registry = ComponentRegistry()
         registry.linkBrokers(clients: nil)
-        for type in Program.downloaderTypes.withLock({ $0 }) {
-            do {
-                try registry.register(type)
-            } catch {
-                preconditionFailure("\(error)")
-            }
+        let linked = Program.linkedTypes.withLock { $0 }
+        do {
+            for type in linked.sinks { try registry.register(type) }
+            for type in linked.downloaders { try registry.register(type) }
+        } catch {
+            preconditionFailure("\(error)")
         }
         return registry
     }()

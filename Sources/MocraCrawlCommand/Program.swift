@@ -5,11 +5,13 @@ internal import Synchronization
 
 /// Prepares the process, runs a command and exits with its code.
 package enum Program {
-    /// Those that the executable links.
-    static let downloaderTypes = Mutex<[DownloaderType]>([])
+    /// The optional types that the executable links.
+    static let linkedTypes = Mutex<(sinks: [SinkType], downloaders: [DownloaderType])>(([], []))
 
-    package static func run(_ root: any ParsableCommand.Type, downloaders: [DownloaderType] = []) async {
-        downloaderTypes.withLock { $0 = downloaders }
+    package static func run(
+        _ root: any ParsableCommand.Type, sinks: [SinkType] = [], downloaders: [DownloaderType] = []
+    ) async {
+        linkedTypes.withLock { $0 = (sinks, downloaders) }
         // A reader that goes away is an error to report, not a signal to die of.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()

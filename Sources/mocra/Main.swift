@@ -1,6 +1,7 @@
 // The mocra command: arguments, signals, exit codes. What it does is in MocraEngine and MocraFastPath.
 import ArgumentParser
 internal import MocraBrowser
+internal import MocraConnectors
 internal import MocraCrawlCommand
 internal import MocraEngine
 
@@ -59,6 +60,6 @@ struct Mocra: AsyncParsableCommand {
 enum Main {
     static func main() async {
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
-        await Program.run(Mocra.self, downloaders: [.browser])
+        await Program.run(Mocra.self, sinks: SinkType.connectors, downloaders: [.browser])
     }
 }

@@ -21,6 +21,9 @@ enum ArrowChecks {
     private static let commands = ["Sources/mocra", "Sources/mocra-mini"]
     private static let aboveEngine =
         ["Sources/MocraCluster", "Sources/MocraBackup", "Sources/MocraCrawlCommand"] + aboveCluster
+    private static let besideEngine = [
+        "Sources/MocraBrokers", "Sources/MocraBrowser", "Sources/MocraConnectors",
+    ]
     /// The engine and its layers, lowest first. Each may import only those before it.
     private static let layers = [
         "MocraSupport", "MocraStore", "MocraExtraction", "MocraModel", "MocraSinks", "MocraConfiguration",
@@ -32,7 +35,7 @@ enum ArrowChecks {
         let higher = layers[(index + 1)...].map { "Sources/" + $0 }
         return ImportRule(
             module: layer, within: ["Sources"],
-            only: higher + ["Sources/MocraBrokers", "Sources/MocraBrowser"] + aboveEngine)
+            only: higher + besideEngine + aboveEngine)
     }
 
     /// Each module, and the only folders that may import it. `TestSupport` and the tests of a layer may reach
@@ -82,7 +85,7 @@ enum ArrowChecks {
             module: "COpenSSL", within: ["Sources"],
             only: [
                 "Sources/MocraFastPath/Envelope", "Sources/MocraCluster/Raft", "Sources/MocraCluster/Shards",
-                "Sources/MocraCluster/TLS",
+                "Sources/MocraCluster/TLS", "Sources/MocraConnectors",
             ]),
         ImportRule(module: "CCares", within: ["Sources", "Tests"], only: []),
         ImportRule(module: "CAllocationCount", within: ["Sources"], only: ["Sources/mocra-bench"]),
@@ -110,15 +113,16 @@ enum ArrowChecks {
         ImportRule(module: "MocraNode", within: ["Sources"], only: ["Sources/mocra"]),
         ImportRule(module: "MocraBrokers", within: ["Sources"], only: aboveEngine),
         ImportRule(module: "MocraBrowser", within: ["Sources"], only: ["Sources/mocra"]),
+        ImportRule(module: "MocraConnectors", within: ["Sources"], only: ["Sources/mocra"]),
+        ImportRule(module: "CMocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
+        ImportRule(module: "CMocraClients", within: ["Sources"], only: ["Sources/MocraConnectors/Servers"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
         ImportRule(module: "MocraCrawlCommand", within: ["Sources"], only: commands),
         ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/MocraCrawlCommand"]),
         ImportRule(
             module: "MocraFastPath", within: ["Sources"],
-            only: [
-                "Sources/MocraBrokers", "Sources/MocraBrowser", "Sources/MocraFastPathObservability",
-                "Sources/MocraFastPathTesting",
-            ] + layers.map { "Sources/" + $0 } + aboveEngine),
+            only: observing + ["Sources/MocraFastPathTesting"] + besideEngine + layers.map { "Sources/" + $0 }
+                + aboveEngine),
         // What a service may have of its own; the fast path itself brings the types of HTTP alone.
         ImportRule(
             module: "HTTPTypes", within: ["Sources"],

@@ -1,0 +1,1 @@
+#include "mocra_parquet.h"

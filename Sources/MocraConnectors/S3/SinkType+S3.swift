@@ -1,0 +1,5 @@
+internal import MocraConfiguration
+
+extension SinkType {
+    static let s3Types: [SinkType] = []
+}
