@@ -10,7 +10,7 @@ struct BrowserCommand: Sendable {
     private static let candidates: [String] = [
         "/usr/lib/chromium/chromium-headless-shell", "/usr/lib64/chromium-browser/headless_shell",
         "/usr/lib/chromium/chromium", "/usr/lib64/chromium-browser/chromium-browser",
-        "/opt/google/chrome/chrome", "/usr/bin/chromium",
+        "/usr/bin/google-chrome", "/usr/bin/chromium",
     ]
 
     /// Interception misses WebSockets, speculative loads and WebRTC. The resolver rule stops their TCP

@@ -38,7 +38,8 @@ actor Watchdog {
                 let limit = HumanText.duration(ms: limitMs)
                 return process.end(RenderFailure(.hang, "the page did not respond within \(limit)"))
             }
-            guard ticks.isMultiple(of: 2), await process.memoryBytes() > settings.memoryBytesMax, !Task.isCancelled
+            guard ticks.isMultiple(of: 2), await process.memoryBytes() > settings.memoryBytesMax,
+                !Task.isCancelled
             else { continue }
             return process.end(
                 RenderFailure(

@@ -3,6 +3,7 @@
 
 import argparse
 import contextlib
+import json
 import os
 import random
 import signal
@@ -23,10 +24,12 @@ from scripted import (
     module,
     page,
     read_items,
+    site_module,
     wait_until,
     wait_until_gone,
     warnings,
 )
+from sharding import NATS, sharded, wait_balanced
 
 SCRIPT = "app.innerHTML = await (await fetch('/api?' + location.pathname.slice(1))).json()"
 STEP = {"key": "page", "render": "always", "follow": ["css:a"], "fields": {"h": "css:h1::text"}}
@@ -90,8 +93,26 @@ def test_kills(lab: Lab) -> None:
     assert found == list(range(count)), found
 
 
+def test_sharded_run(lab: Lab) -> None:
+    """The script's host may belong to another shard than the page's."""
+    code = Site(
+        lab, {"/app.js": Reply("app.innerHTML = '<h1>Rendered</h1>'", "text/javascript")}, "127.0.0.9"
+    )
+    shell = Reply(f"<div id=app></div><script src={code.url}/app.js></script>")
+    urls = [Site(lab, {"/": shell}, f"127.0.0.{number}").url + "/" for number in range(1, 5)]
+    config = {"modules": [site_module("app", *urls)], "download_config": {"render": "auto"}}
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("app"), timeout=180)
+    paths = [path for node in cluster.nodes for path in node.data.glob("runs/*/items.jsonl")]
+    items = [json.loads(line) for path in paths for line in path.read_text().splitlines()]
+    assert sorted((item["url"], item["title"]) for item in items) == [(url, "Rendered") for url in urls], (
+        items
+    )
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--kills", type=int, default=20, help="of mocra, and as many of the browser")
     parser.add_argument("--seed", type=int, default=1)
-    main([test_hostile_pages, test_kills], parser)
+    main([test_hostile_pages, test_kills, test_sharded_run], parser)

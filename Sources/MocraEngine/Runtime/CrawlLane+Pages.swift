@@ -160,9 +160,8 @@ extension CrawlLane {
         switch verdict.step {
         case .parse:
             statistics.trouble = nil
-            if context.rendering.isExpected || response.request.render != nil {
-                guard await render(id, &response, sent: sent, &record) else { break }
-            }
+            let mayRender = context.rendering.isExpected || response.request.render != nil
+            if mayRender, await !render(id, &response, sent: sent, &record) { break }
             // A page that is fetched again for its module's sake was counted.
             if frontier.entry(id).moduleRetries == 0 {
                 commitPath.countResponse(record, in: &statistics.counters)

@@ -184,7 +184,7 @@ extension CrawlWarning {
             "needs_javascript", at: url,
             cause: "pages are almost empty without JavaScript",
             remedy:
-                "use --render auto (in a step: render = \"auto\"), try --sitemap, or crawl the site's JSON API"
+                "use --render auto (step key: render = \"auto\"), try --sitemap, or crawl the site's JSON API"
         )
     }
 
