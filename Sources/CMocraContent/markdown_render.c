@@ -227,7 +227,8 @@ static void put_mark(renderer *state, const markdown_inline *line, const markdow
         [STYLE_CODE] = {"", ""},
         [STYLE_VERBATIM] = {"", ""},
     };
-    put_string(state->out, markup[mark->style][mark->opens]);
+    for (const char *at = markup[mark->style][mark->opens]; *at != '\0'; at++)
+        put_byte(state->out, (uint8_t)*at);
     if (mark->style != STYLE_LINK) return;
     state->is_in_link = mark->opens;
     state->is_in_first_link = mark->opens && mark->at == 0 && state->place == PLACE_PARAGRAPH;

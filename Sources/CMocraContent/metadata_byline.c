@@ -7,6 +7,9 @@
 // Each candidate's text is read, so their number is limited.
 enum { CANDIDATES_MAX = 200, DATE_TEXT_BYTES_MAX = 120, NAME_WORDS_MAX = 8 };
 
+// The search ends this many texts after the headline.
+enum { DISTANCE_MAX = 600 };
+
 typedef struct finding {
     metadata_text value;
     // Zero or less means that nothing was found.
@@ -23,6 +26,8 @@ typedef struct search {
     finding author;
     finding date;
     metadata_text text;
+    tag_cache tags;
+    bool is_marker[TAG_CACHE_SLOTS + 1];
 } search;
 
 static bool may_win(search *search, finding *finding, int strength) {
@@ -35,9 +40,21 @@ static void accept(search *search, finding *finding, int strength) {
     mocra_metadata_set(&finding->value, metadata_span(&search->text));
 }
 
-static bool has_any(byte_span text, const char *const *words) {
+// A bit for each letter, whatever its case. Other bytes share these bits.
+static inline uint32_t letters_of(const uint8_t *data, size_t length) {
+    uint32_t letters = 0;
+#pragma clang loop vectorize(disable)
+    for (size_t at = 0; at < length; at++) letters |= UINT32_C(1) << (data[at] & 31);
+    return letters;
+}
+
+// Inlined, so that the lengths and letters of the words become constants.
+__attribute__((always_inline)) static inline bool has_any(byte_span text, const char *const *words) {
+    uint32_t missing = ~letters_of(text.data, text.length);
     for (; *words != NULL; words++)
-        if (span_contains(text, *words)) return true;
+        if ((letters_of((const uint8_t *)*words, strlen(*words)) & missing) == 0 &&
+            span_contains(text, *words))
+            return true;
     return false;
 }
 
@@ -99,7 +116,8 @@ static int author_strength(byte_span name, byte_span value) {
     return span_contains(value, "name") ? 105 : 95;
 }
 
-static void read_element(search *search, uint32_t node) {
+// Returns whether the tag may mark an author or a date.
+static bool read_element(search *search, uint32_t node) {
     static const char *const date_classes[] = {"date", "publish", "timestamp", "posted", NULL};
     const mocra_html_tree *tree = search->tree;
     mocra_html_range range = tree->nodes[node].attributes;
@@ -114,33 +132,46 @@ static void read_element(search *search, uint32_t node) {
         is_date |= span_is(name, "datetime") ||
                    ((span_is(name, "class") || span_is(name, "itemprop")) && has_any(value, date_classes));
     }
+    if (strength == 0 && !is_date) return false;
     // Classes such as "author-jane" on the page or article itself mark no byline.
     uint8_t element = tree->nodes[node].element;
-    if (element == MOCRA_HTML_BODY || element == MOCRA_HTML_ARTICLE || element == MOCRA_HTML_MAIN) return;
+    if (element == MOCRA_HTML_BODY || element == MOCRA_HTML_ARTICLE || element == MOCRA_HTML_MAIN)
+        return true;
     if (strength > 0 && may_win(search, &search->author, strength)) read_author(search, node, strength);
-    if (!is_date || !may_win(search, &search->date, 115)) return;
+    if (!is_date || !may_win(search, &search->date, 115)) return true;
     static const char *const holders[] = {"datetime", "content", "title"};
     for (size_t index = 0; index < 3; index++)
         if (mocra_metadata_set_attribute(&search->text, tree, node, holders[index]) &&
             try_date(search, markup, 115))
-            return;
+            return true;
     mocra_metadata_set_node(&search->text, tree, node);
     try_date(search, markup, 110);
+    return true;
+}
+
+// For use from the headline on, where the penalty only grows and so a tag that marks nothing never will.
+static void read_repeatable_element(search *search, uint32_t node) {
+    uint32_t slot;
+    if (!tag_cache_find(&search->tags, search->tree, node, &slot) || search->is_marker[slot])
+        search->is_marker[slot] = read_element(search, node);
 }
 
 static bool has_year(byte_span text) {
-    for (size_t at = 0; at < text.length; at++)
-        if (span_starts(span_from(text, at), "20") || span_starts(span_from(text, at), "19")) return true;
+    for (size_t at = 0; at + 1 < text.length; at++)
+        if (memcmp(text.data + at, "20", 2) == 0 || memcmp(text.data + at, "19", 2) == 0) return true;
     return false;
 }
 
 // `label` is the previous text, which may say what this one is.
 static void read_text(search *search, uint32_t node, byte_span text, byte_span label) {
-    static const char *const leads[] = {"by", "written by", "posted by", "author", "作者", NULL};
+    static const char *const leads[] = {"by", "written by", "posted by", "author", "作者"};
     const mocra_html_tree *tree = search->tree;
     if (label.length > 30) label.length = 0;
-    label = mocra_metadata_trim(label, " :");
-    for (const char *const *lead = leads; *lead != NULL; lead++) {
+    while (label.length > 0 && (label.data[0] == ' ' || label.data[0] == ':')) label = span_from(label, 1);
+    while (label.length > 0 && (label.data[label.length - 1] == ' ' || label.data[label.length - 1] == ':'))
+        label.length--;
+#pragma unroll
+    for (const char *const *lead = leads; lead < leads + sizeof leads / sizeof *leads; lead++) {
         size_t size = strlen(*lead);
         bool is_led = span_starts(text, *lead) && text.length > size + 1 &&
                       (text.data[size] == ':' || text.data[size] == ' ' || text.data[size] >= 0x80) &&
@@ -200,9 +231,12 @@ void mocra_metadata_read_byline(const mocra_html_tree *tree, const uint8_t *keep
         search.penalty = distance <= 40 ? (int)distance : position > anchor ? 60 : 100;
         int best = 115 - search.penalty;
         bool is_open = best > search.author.score || best > search.date.score;
-        if (!is_open && position > anchor) break;
+        if (position > anchor && (!is_open || distance > DISTANCE_MAX)) break;
         if (!tree->nodes[node].is_text) {
-            if (is_open) read_element(&search, node);
+            if (is_open && position >= anchor)
+                read_repeatable_element(&search, node);
+            else if (is_open)
+                read_element(&search, node);
             continue;
         }
         byte_span text = trimmed_text(tree, node);

@@ -7,18 +7,15 @@
 #include <string.h>
 
 #include "select_choice.h"
-#include "select_model.h"
+#include "select_sample.h"
 
 static int select_blocks(const select_outline *outline, uint8_t *keep) {
     select_layout layout;
     int result = mocra_select_layout_init(&layout, outline);
     if (result != 0) return result;
     float *probabilities = calloc(outline->block_count, sizeof *probabilities);
-    result = -ENOMEM;
-    if (probabilities != NULL) {
-        mocra_select_predict(&layout, probabilities);
-        result = mocra_select_choose(&layout, probabilities, keep);
-    }
+    result = probabilities != NULL ? mocra_select_estimate(&layout, probabilities) : -ENOMEM;
+    if (result == 0) result = mocra_select_choose(&layout, probabilities, keep);
     free(probabilities);
     mocra_select_layout_free(&layout);
     return result;

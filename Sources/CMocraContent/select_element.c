@@ -143,7 +143,7 @@ static bool is_admonition(byte_span classes) {
            span_contains(classes, "caution") || span_contains(classes, "warning");
 }
 
-void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
+static void classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
     const mocra_html_node *node = &tree->nodes[box->node];
     box->element = node->element;
     box->signature = node->element;
@@ -169,4 +169,23 @@ void mocra_select_classify(select_classifier *classifier, const mocra_html_tree 
         box->hints &= ~hidden;
     if (node->element == MOCRA_HTML_ASIDE && is_admonition(span_of_attribute(tree, box->node, "class")))
         box->hints &= ~MOCRA_HINT(ASIDE);
+}
+
+void mocra_select_classify(select_classifier *classifier, const mocra_html_tree *tree, select_box *box) {
+    uint32_t slot;
+    bool is_known = tag_cache_find(&classifier->tags, tree, box->node, &slot);
+    struct select_cached_tag *tag = &classifier->tag_results[slot];
+    if (!is_known) {
+        classify(classifier, tree, box);
+        *tag = (struct select_cached_tag){box->hints,     box->signature,         box->is_inline,
+                                          box->is_opaque, box->links_to_fragment, box->links_to_host};
+        return;
+    }
+    box->element = tree->nodes[box->node].element;
+    box->hints = tag->hints;
+    box->signature = tag->signature;
+    box->is_inline = tag->is_inline;
+    box->is_opaque = tag->is_opaque;
+    box->links_to_fragment = tag->links_to_fragment;
+    box->links_to_host = tag->links_to_host;
 }

@@ -4,6 +4,7 @@
 
 #include "select_bytes.h"
 #include "select_outline.h"
+#include "tag_cache.h"
 
 enum { SELECT_NAME_CACHE_BITS = 9 };
 
@@ -14,6 +15,15 @@ typedef struct select_classifier {
         byte_span name;
         uint64_t hints;
     } cache[1 << SELECT_NAME_CACHE_BITS];
+    tag_cache tags;
+    struct select_cached_tag {
+        uint64_t hints;
+        uint32_t signature;
+        bool is_inline;
+        bool is_opaque;
+        bool links_to_fragment;
+        bool links_to_host;
+    } tag_results[TAG_CACHE_SLOTS + 1];
 } select_classifier;
 
 // Whether the element's children are not text for a reader, as with scripts, drawings and media fallbacks.

@@ -91,7 +91,8 @@ static void put_text(feature_row *row, const select_outline *outline, const sele
     put(row, (block->inline_hints & MOCRA_HINT(CODE)) != 0);
 }
 
-static void put_box(feature_row *row, const select_layout *layout, uint32_t index, uint32_t block) {
+__attribute__((always_inline)) static inline void put_box(feature_row *row, const select_layout *layout,
+                                                          uint32_t index, uint32_t block) {
     const select_box *box = &layout->outline->boxes[index];
     const select_totals *totals = &box->totals, *page = &layout->outline->boxes[0].totals;
     put_count(row, totals->size);
@@ -108,7 +109,7 @@ static void put_box(feature_row *row, const select_layout *layout, uint32_t inde
     put_count(row, layout->boxes[index].twins);
 }
 
-static void put_wording(feature_row *row, const select_totals *totals) {
+__attribute__((always_inline)) static inline void put_wording(feature_row *row, const select_totals *totals) {
     put_ratio(row, totals->teasers, totals->blocks);
     put_ratio(row, totals->title_words, totals->words + 5);
     put_ratio(row, 8.0f * totals->first_person_words, totals->words + 5);
@@ -208,19 +209,23 @@ static void put_page(feature_row *row, const select_layout *layout) {
     put(row, select_ratio(layout->boxes[layout->core].near_prose, page->prose_size) / 32);
 }
 
+// Inlining everything makes the position of each feature a constant.
+__attribute__((flatten)) void mocra_select_describe_block(const select_layout *layout, uint32_t index,
+                                                          select_batch *batch, unsigned lane) {
+    feature_row row = {.batch = batch, .lane = lane};
+    const select_block *block = &layout->outline->blocks[index];
+    const uint8_t *strengths = select_strengths(layout, block->box);
+    for (unsigned hint = 0; hint < HINT_COUNT; hint++) put(&row, strengths[hint]);
+    put_text(&row, layout->outline, block);
+    put_ancestors(&row, layout, index);
+    put_sequence(&row, layout, index);
+    put_page(&row, layout);
+    assert(row.feature == SELECT_FEATURES);
+}
+
 unsigned mocra_select_describe(const select_layout *layout, uint32_t start, select_batch *batch) {
-    const select_outline *outline = layout->outline;
     unsigned lane = 0;
-    for (; lane < SELECT_LANES && start + lane < outline->block_count; lane++) {
-        feature_row row = {.batch = batch, .lane = lane};
-        const select_block *block = &outline->blocks[start + lane];
-        const uint8_t *strengths = select_strengths(layout, block->box);
-        for (unsigned hint = 0; hint < HINT_COUNT; hint++) put(&row, strengths[hint]);
-        put_text(&row, outline, block);
-        put_ancestors(&row, layout, start + lane);
-        put_sequence(&row, layout, start + lane);
-        put_page(&row, layout);
-        assert(row.feature == SELECT_FEATURES);
-    }
+    for (; lane < SELECT_LANES && start + lane < layout->outline->block_count; lane++)
+        mocra_select_describe_block(layout, start + lane, batch, lane);
     return lane;
 }

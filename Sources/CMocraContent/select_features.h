@@ -11,6 +11,9 @@ typedef struct select_batch {
     uint8_t values[SELECT_FEATURES][SELECT_LANES];
 } select_batch;
 
+void mocra_select_describe_block(const select_layout *layout, uint32_t index, select_batch *batch,
+                                 unsigned lane);
+
 // Describes up to SELECT_LANES blocks from `start` on, and returns their number.
 unsigned mocra_select_describe(const select_layout *layout, uint32_t start, select_batch *batch);
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PROBES_MAX = 8 };
+enum { PROBES_MAX = 32 };
 
 typedef struct entry {
     uint32_t key;

@@ -71,6 +71,11 @@ static void mark_elements(const marker *marker) {
             node = mocra_html_tree_skip(tree, node, 0);
             continue;
         }
+        if (index + 1 == outline->box_count || outline->boxes[index + 1].node != node) {
+            // It has no box, and its texts continue the block `previous`.
+            node = mocra_html_tree_skip(tree, node, 0);
+            continue;
+        }
         const select_box *box = &outline->boxes[++index];
         marker->is_amid_content[index] = is_amid_content(marker, index, previous);
         if (marker->is_amid_content[index] && box->totals.blocks == 0 &&

@@ -38,6 +38,8 @@ typedef struct select_network {
 extern const select_tree mocra_select_trees[SELECT_TREES];
 extern const select_network mocra_select_network;
 
-void mocra_select_predict(const select_layout *layout, float *probabilities);
+// Sets the probabilities, which are by block, of the `total` listed blocks. NULL lists all blocks.
+void mocra_select_predict(const select_layout *layout, const uint32_t *blocks, uint32_t total,
+                          float *probabilities);
 
 #endif

@@ -23,6 +23,8 @@ typedef struct builder {
     uint32_t new_link;
     // The outermost open `pre` or `math`, which is never split into blocks, or 0.
     uint32_t verbatim;
+    // The innermost open box that has the latest text.
+    uint32_t with_text;
     uint32_t emphasis_depth;
     uint32_t images;
 } builder;
@@ -66,6 +68,7 @@ static bool add_text(builder *builder, uint32_t node) {
         builder->new_link = 0;
     }
     block->box = builder->common;
+    builder->with_text = builder->box;
     outline->block_of[node] = outline->block_count - 1;
     return true;
 }
@@ -100,8 +103,23 @@ static void open_box(builder *builder, uint32_t node) {
     }
 }
 
+// An inline element with only a later part of a block's text is kept or left out with that text, so it needs
+// no box once it is closed. Most elements of highlighted code are such.
+static bool is_absorbed(const builder *builder, const select_box *box) {
+    return box->is_inline && builder->box + 1 == builder->outline->box_count && builder->block != NULL &&
+           builder->block->box != builder->box && builder->new_link != builder->box &&
+           box->totals.images + box->totals.headings + box->totals.controls == 0;
+}
+
 static void close_box(builder *builder) {
     const select_box *box = &builder->outline->boxes[builder->box];
+    if (builder->with_text == builder->box) {
+        builder->with_text = box->parent;
+        if (is_absorbed(builder, box)) {
+            builder->outline->boxes[box->parent].totals.links += box->totals.links;
+            builder->outline->box_count--;
+        }
+    }
     if (!box->is_inline) builder->block = NULL;
     if (builder->common == builder->box) builder->common = box->parent;
     if (builder->verbatim == builder->box) builder->verbatim = 0;

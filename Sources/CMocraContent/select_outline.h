@@ -31,7 +31,8 @@ typedef struct select_totals {
     uint32_t post_words;
 } select_totals;
 
-// Boxes are numbered in document order. Box 0 is the document.
+// Boxes are numbered in document order. Box 0 is the document. An inline element that only continues a
+// block's text has no box.
 typedef struct select_box {
     uint64_t hints;
     uint32_t node;

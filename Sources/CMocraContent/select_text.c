@@ -1,9 +1,12 @@
 // See select_text.h.
 #include "select_text.h"
 
+#include <endian.h>
 #include <string.h>
 
 enum { REFERENCE_BYTES_MAX = 10, ELLIPSIS = 0x2026 };
+
+static const uint64_t ONES = 0x0101010101010101;
 
 static bool is_letter(uint8_t byte) {
     return (uint8_t)((byte | 0x20) - 'a') < 26;
@@ -61,7 +64,9 @@ static bool is_spaced_letter(uint32_t code) {
            (code >= 0xac00 && code < 0xd7b0);
 }
 
-static void count_word(select_vocabulary *vocabulary, select_source source, uint64_t key, select_text *text) {
+__attribute__((always_inline)) static inline void count_word(select_vocabulary *vocabulary,
+                                                             select_source source, uint64_t key,
+                                                             select_text *text) {
     uint64_t hash = key * UINT64_C(0x9e3779b97f4a7c15);
     uint8_t *sources = &vocabulary->sources[hash >> (64 - SELECT_WORD_SET_BITS)];
     uint32_t pair_hash = (text->last_word_hash * 31 + (uint32_t)(hash >> 32)) * 0x9e3779b1u;
@@ -80,7 +85,7 @@ static void count_word(select_vocabulary *vocabulary, select_source source, uint
 }
 
 static void count_punctuation(uint32_t code, select_text *text) {
-    code = punctuation_as_ascii(code);
+    if (code >= 0x80) code = punctuation_as_ascii(code);
     text->ends_in_ellipsis =
         code == ELLIPSIS || (code == '.' && text->last == '.') || (code == ']' && text->ends_in_ellipsis);
     if (code == '.' || code == '!' || code == '?')
@@ -92,6 +97,29 @@ static void count_punctuation(uint32_t code, select_text *text) {
     else
         text->symbols++;
     text->last = code < 0x80 ? (uint8_t)code : '*';
+}
+
+// The high bit of each byte that is from `first` to `last`. All bytes are ASCII.
+static uint64_t bytes_between(uint64_t bytes, uint8_t first, uint8_t last) {
+    return (bytes + (0x80u - first) * ONES) & ~(bytes + (0x7fu - last) * ONES) & 0x80 * ONES;
+}
+
+// Reads an ASCII word of up to seven bytes without a branch for each. Eight bytes must be readable. Returns
+// its length, or 0 for any other word.
+static size_t read_short_word(const uint8_t *data, uint64_t *key, select_text *text) {
+    uint64_t bytes;
+    memcpy(&bytes, data, sizeof bytes);
+    bytes = le64toh(bytes);
+    uint64_t ascii = bytes & 0x7f * ONES, digits = bytes_between(ascii, '0', '9');
+    uint64_t ends = (~(digits | bytes_between(ascii | 0x20 * ONES, 'a', 'z')) | bytes) & 0x80 * ONES;
+    if (ends == 0) return 0;
+    unsigned size = (unsigned)__builtin_ctzll(ends) / 8;
+    if (data[size] >= 0x80 || data[size] == '&') return 0;
+    uint64_t mask = (UINT64_C(1) << 8 * size) - 1;
+    *key = (bytes | 0x20 * ONES) & mask;
+    text->size += size;
+    text->digits += (uint32_t)(((digits & mask) >> 7) * ONES >> 56);
+    return size;
 }
 
 // Reads a word of a script with spaces, and returns where it ends.
@@ -129,11 +157,12 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
         }
         uint32_t code = data[at];
         bool is_ascii_word = is_letter(data[at]) || is_digit(data[at]);
-        size_t size = is_ascii_word ? 1 : read_character(data + at, length - at, &code);
+        size_t size = code < 0x80 && code != '&' ? 1 : read_character(data + at, length - at, &code);
         if (is_ascii_word || is_spaced_letter(code)) {
             uint64_t key;
             text->capitalized_words += (code >= 'A' && code <= 'Z') || (code >= 0x410 && code < 0x430);
-            at = read_word(data, at, length, &key, text);
+            size = length - at >= 8 ? read_short_word(data + at, &key, text) : 0;
+            at = size > 0 ? at + size : read_word(data, at, length, &key, text);
             count_word(vocabulary, source, key, text);
             pair = 0;
             continue;
@@ -154,6 +183,7 @@ void mocra_select_count_text(select_vocabulary *vocabulary, select_source source
 bool mocra_select_is_blank(const uint8_t *data, size_t length) {
     for (size_t at = 0; at < length;) {
         uint32_t code = data[at];
+        if (code > ' ' && code < 0x80 && code != '&') return false;
         at += code <= ' ' ? 1 : read_character(data + at, length - at, &code);
         if (!is_space(code)) return false;
     }

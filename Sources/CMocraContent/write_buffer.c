@@ -51,11 +51,23 @@ static inline size_t blank_length(const uint8_t *data, size_t length, bool *is_s
     return *is_space || bytes == 0xefbbbf ? 3 : 0;
 }
 
-write_span mocra_write_trim_start(write_span text) {
+write_span mocra_write_trim_blanks(write_span text) {
     bool is_space;
     for (size_t blank; text.length > 0 && (blank = blank_length(text.data, text.length, &is_space)) > 0;)
         text = span_from(text, blank);
     return text;
+}
+
+// If the next nine bytes are printable ASCII with single spaces: the number before the last that is no space.
+// Otherwise 0.
+static inline size_t collapsed_length(const uint8_t *data) {
+    typedef int8_t bytes __attribute__((vector_size(8)));
+    bytes own, next;
+    memcpy(&own, data, sizeof(own));
+    memcpy(&next, data + 1, sizeof(next));
+    if ((uint64_t)((own < ' ') | (own == 0x7f) | (next < ' ') | (next == 0x7f) | ((own | next) == ' ')) != 0)
+        return 0;
+    return 8 - (data[8] == ' ');
 }
 
 void mocra_write_collapse(write_buffer *buffer, write_span text, bool *gap) {
@@ -73,6 +85,11 @@ void mocra_write_collapse(write_buffer *buffer, write_span text, bool *gap) {
         }
         if (has_gap && written > 0) out[written++] = ' ';
         has_gap = false;
+        for (size_t count; text.length - at > 8 && (count = collapsed_length(text.data + at)) > 0;
+             at += count) {
+            memcpy(out + written, text.data + at, 8);
+            written += count;
+        }
         // Neither printable ASCII nor a continuation byte starts a blank.
         do out[written++] = text.data[at++];
         while (at < text.length && text.data[at] > ' ' && text.data[at] < 0xc0 && text.data[at] != 0x7f);

@@ -27,7 +27,13 @@ bool mocra_write_grow(write_buffer *buffer, size_t more);
 void mocra_write_collapse(write_buffer *buffer, write_span text, bool *gap);
 
 // The text without the white space and control characters at its start.
-write_span mocra_write_trim_start(write_span text);
+write_span mocra_write_trim_blanks(write_span text);
+
+// The same, with the usual case inline.
+static inline write_span mocra_write_trim_start(write_span text) {
+    return text.length > 0 && text.data[0] > ' ' && text.data[0] < 0x7f ? text
+                                                                        : mocra_write_trim_blanks(text);
+}
 
 // Reads the character at the start of a non-empty span, and returns its length; 0 if it is not valid UTF-8.
 size_t mocra_write_character(write_span text, uint32_t *code);
@@ -59,7 +65,8 @@ static inline void put_byte(write_buffer *buffer, uint8_t byte) {
 
 static inline void put_repeated(write_buffer *buffer, uint8_t byte, size_t count) {
     if (!reserve(buffer, count)) return;
-    memset(buffer->data + buffer->length, byte, count);
+    buffer->data[buffer->length] = byte;
+    if (count > 1) memset(buffer->data + buffer->length, byte, count);
     buffer->length += count;
 }
 

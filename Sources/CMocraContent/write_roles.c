@@ -1,5 +1,6 @@
 // The first pass: decides what each node is to a reader, and notes what it contains.
 #include "mocra_content_select.h"
+#include "tag_cache.h"
 #include "write_page.h"
 
 // The siblings searched for the source of a rendered formula.
@@ -10,6 +11,8 @@ typedef struct role_pass {
     uint32_t source_start;
     uint32_t source_end;
     uint32_t pre_depth;
+    tag_cache tags;
+    write_facts tag_facts[TAG_CACHE_SLOTS + 1];
 } role_pass;
 
 static write_role role_of_other(write_span name) {
@@ -147,9 +150,13 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
     if (!is_kept(page, node)) return facts_of_unselected(pass, node);
     if (node == 0) return (write_facts){.role = ROLE_BLOCK};
     if (page->nodes[node].is_text) return facts_of_text(pass, node);
-    write_role role = role_of_element(page, node);
+    uint32_t slot;
+    if (!tag_cache_find(&pass->tags, page->tree, node, &slot))
+        pass->tag_facts[slot] =
+            (write_facts){.role = role_of_element(page, node), .hints = mocra_write_hints(page, node)};
+    write_role role = pass->tag_facts[slot].role;
     if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
-    uint8_t hints = mocra_write_hints(page, node);
+    uint8_t hints = pass->tag_facts[slot].hints;
     if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN)
         hints &= (uint8_t)~HINT_HIDDEN;
     // Only one of a set of tabs is visible at a time.
@@ -242,7 +249,7 @@ static uint16_t own_contents(const write_page *page, uint32_t node) {
                                                                                                : HAS_BLOCK;
 }
 
-static void add_to_parent(write_page *page, uint32_t node) {
+__attribute__((always_inline)) static inline void add_to_parent(write_page *page, uint32_t node) {
     write_facts *facts = &page->facts[node];
     facts->contents = facts->role == ROLE_SKIP ? 0 : facts->contents | own_contents(page, node);
     if (facts->role == ROLE_STRONG) facts->contents &= ~HAS_PLAIN_TEXT;

@@ -4,6 +4,8 @@
 // Whether the URL runs a script, holds its data or points into the reader's own machine. Browsers ignore tabs
 // and line ends in a scheme.
 static bool has_unsafe_scheme(write_span url) {
+    if (url.length == 0 || (url.data[0] > ' ' && memchr("jvdbfa", url.data[0] | 0x20, 6) == NULL))
+        return false;
     uint8_t bytes[16];
     write_span scheme = {bytes, 0};
     for (size_t at = 0; at < url.length && scheme.length < sizeof(bytes); at++)

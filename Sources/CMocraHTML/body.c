@@ -393,18 +393,26 @@ static bool end(builder *builder, mocra_html_token *token, mocra_html_element el
 }
 
 bool builder_in_body(builder *builder, mocra_html_token *token, mocra_html_element element) {
-    mocra_html_token rest = *token;
-    mocra_html_token spaces;
     switch (token->kind) {
     case MOCRA_HTML_TEXT:
-        builder_reopen_formatting(builder);
+        if (builder->formatting_count > 0) builder_reopen_formatting(builder);
         builder_insert_text(builder, token);
-        if (builder_split_spaces(builder, &rest, &spaces)) builder->allows_frameset = false;
+        if (builder->allows_frameset) {
+            mocra_html_token rest = *token, spaces;
+            builder->allows_frameset = !builder_split_spaces(builder, &rest, &spaces);
+        }
         return false;
     case MOCRA_HTML_START_TAG:
-        return start(builder, token, element);
+        // The most frequent element has no rules of its own.
+        if (element != MOCRA_HTML_SPAN) return start(builder, token, element);
+        if (builder->formatting_count > 0) builder_reopen_formatting(builder);
+        builder_insert_tag(builder, token, element);
+        return false;
     case MOCRA_HTML_END_TAG:
-        return end(builder, token, element);
+        if (element != MOCRA_HTML_SPAN || !builder_is_current(builder, element))
+            return end(builder, token, element);
+        builder_pop(builder);
+        return false;
     case MOCRA_HTML_END:
         return builder->templates_count > 0 && builder_in_template(builder, token, element);
     case MOCRA_HTML_COMMENT:

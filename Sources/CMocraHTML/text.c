@@ -44,6 +44,10 @@ static size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_htm
         if (_mm_movemask_epi8(special) != 0) break;
     }
 #endif
+    if (form != MOCRA_HTML_FORM_NAME) {
+        static const bool special[256] = {['&'] = true, ['\0'] = true, ['\r'] = true};
+        while (at < length && !special[data[at]]) at++;
+    }
     while (at < length && is_plain(data[at], form)) at++;
     return at;
 }
@@ -128,6 +132,15 @@ static size_t lower_bound(size_t low, size_t high, size_t depth, unsigned byte) 
 // Reads the longest name behind an ampersand; gives how many bytes it takes, 0 if there is none.
 static size_t take_name(const uint8_t *data, size_t length, mocra_html_form form, uint8_t *out,
                         size_t *written) {
+    // Escaped markup needs no search.
+    if (length >= 3 && (memcmp(data, "gt;", 3) == 0 || memcmp(data, "lt;", 3) == 0)) {
+        out[(*written)++] = data[0] == 'g' ? '>' : '<';
+        return 3;
+    }
+    if (length >= 4 && (memcmp(data, "amp;", 4) == 0 || (length >= 5 && memcmp(data, "quot;", 5) == 0))) {
+        out[(*written)++] = data[0] == 'a' ? '&' : '"';
+        return data[0] == 'a' ? 4 : 5;
+    }
     size_t low = 0;
     size_t high = MOCRA_HTML_REFERENCES;
     size_t matched = 0;

@@ -37,9 +37,43 @@ static bool starts_with(const mocra_html_tokenizer *tokenizer, uint32_t at, cons
 
 // Attributes
 
+// Like `find_byte`, but also fast near `end`, where it loads the bytes before `at` too.
+__attribute__((always_inline)) static inline uint32_t find_quote(const uint8_t *data, uint32_t at,
+                                                                 uint32_t end) {
+#if defined(__SSE2__)
+    for (; end >= 16 && at < end; at += 16) {
+        uint32_t from = at < end - 16 ? at : end - 16;
+        __m128i block = _mm_loadu_si128((const __m128i *)(data + from));
+        uint32_t bits = (uint32_t)_mm_movemask_epi8(_mm_cmpeq_epi8(block, _mm_set1_epi8('"'))) >> (at - from);
+        if (bits != 0) return at + (uint32_t)__builtin_ctz(bits);
+        if (from == end - 16) return end;
+    }
+#endif
+    return find_byte(data, at, end, '"');
+}
+
+// A shortcut for the usual form: one space, then name="value". False for any other, with `place` unchanged.
+__attribute__((always_inline)) static inline bool next_plain_attribute(const uint8_t *data, uint32_t *place,
+                                                                       uint32_t end,
+                                                                       mocra_html_attribute *out) {
+    uint32_t start = *place + 1, at;
+    if (end - *place < 8 || data[*place] != ' ' || !is(data[start], LETTER)) return false;
+    if (memcmp(data + *place, " class=\"", 8) == 0) {
+        at = start + 5;
+    } else {
+        at = find_end(data, start + 1, end, ENDS_ATTRIBUTE_NAME);
+        if (end - at < 2 || data[at] != '=' || data[at + 1] != '"') return false;
+    }
+    uint32_t quote = find_quote(data, at + 2, end);
+    *out = (mocra_html_attribute){{start, at}, {at + 2, quote}};
+    *place = quote < end ? quote + 1 : end;
+    return true;
+}
+
 bool mocra_html_attribute_next(const uint8_t *data, uint32_t *at, uint32_t end, mocra_html_attribute *out) {
+    if (*at == end || data[*at] == '>') return false;
     bool closes_itself;
-    return next_attribute(data, at, end, out, &closes_itself);
+    return next_plain_attribute(data, at, end, out) || next_attribute(data, at, end, out, &closes_itself);
 }
 
 // Tags
@@ -52,10 +86,10 @@ static bool take_tag(mocra_html_tokenizer *tokenizer, uint32_t name, mocra_html_
     out->content = (mocra_html_range){name, at};
     out->attributes.start = at;
     out->closes_itself = false;
-    if (at == tokenizer->length || data[at] != '>') {
-        mocra_html_attribute attribute;
-        while (next_attribute(data, &at, tokenizer->length, &attribute, &out->closes_itself)) {}
-    }
+    mocra_html_attribute attribute;
+    while (at < tokenizer->length && data[at] != '>' &&
+           (next_plain_attribute(data, &at, tokenizer->length, &attribute) ||
+            next_attribute(data, &at, tokenizer->length, &attribute, &out->closes_itself))) {}
     tokenizer->at = at;
     if (at == tokenizer->length) return false;
     tokenizer->at = out->attributes.end = at + 1;
@@ -235,11 +269,11 @@ static bool take_text(mocra_html_tokenizer *tokenizer, uint32_t end, mocra_html_
 
 static bool next_in_data(mocra_html_tokenizer *tokenizer, mocra_html_token *out) {
     uint32_t at = tokenizer->at;
+    if (tokenizer->data[at] == '<' && opens_markup(tokenizer, at)) return take_markup(tokenizer, out);
     while ((at = find_byte(tokenizer->data, at, tokenizer->length, '<')) < tokenizer->length &&
            !opens_markup(tokenizer, at))
         at++;
-    if (take_text(tokenizer, at, out)) return true;
-    return at < tokenizer->length && take_markup(tokenizer, out);
+    return take_text(tokenizer, at, out);
 }
 
 // Other text

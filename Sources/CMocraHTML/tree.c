@@ -32,7 +32,8 @@ static bool is_last(const mocra_html_tree *tree, uint32_t parent) {
     return node == parent;
 }
 
-static void link_node(mocra_html_tree *tree, uint32_t number, uint32_t parent, uint32_t sibling) {
+__attribute__((always_inline)) static inline void link_node(mocra_html_tree *tree, uint32_t number,
+                                                            uint32_t parent, uint32_t sibling) {
     mocra_html_node *nodes = tree->nodes;
     mocra_html_node *node = &nodes[number];
     // Where the sibling has been taken out meanwhile, the place above it counts.
