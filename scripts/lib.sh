@@ -171,6 +171,8 @@ cluster_tests() { process_test Cluster/quick.py; }
 queue_tests() { process_test Queues/quick.py; }
 shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
+fault_tests() { process_test Cluster/node_faults.py --only crawl_finishes; }
+journal_tests() { process_test Cluster/lost_tails.py --only running_owners; }
 content_tests() { process_test Content/content.py && process_test Content/links.py; }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
 browser_tests() {
@@ -184,6 +186,7 @@ process_test_steps() {
     step "integration tests" integration_tests
     step "clusters and task queues" side_by_side cluster_tests queue_tests
     step "sharded crawls" side_by_side shard_tests module_tests
+    step "lost brokers and journals" side_by_side fault_tests journal_tests
     step "content, files and link checks" side_by_side content_tests file_tests
     step "scrapers" scraping_tests
     step "rendering" browser_tests

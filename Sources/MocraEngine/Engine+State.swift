@@ -155,8 +155,9 @@ extension Engine {
             try opening.absent.requireNoPartialImport(in: store.path)
             if let part = options.part {
                 let steps = opening.modules.digest
-                let outbox = try ShardOutbox(run: part.run, part.shards, steps: steps, store: store) {
-                    changes in
+                let outbox = try ShardOutbox(
+                    run: part.run, part.shards, steps: steps, sequenceBase: part.linkBase, store: store
+                ) { changes in
                     // Rows that stay are sent again by the next engine, and skipped by their receiver.
                     writer.submit {
                         $0.append(contentsOf: changes)

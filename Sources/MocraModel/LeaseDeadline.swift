@@ -14,6 +14,9 @@ package final class LeaseDeadline: Sendable {
         nanoseconds.max(deadline.nanoseconds, ordering: .relaxed)
     }
 
+    /// Ends the lease until it is extended again.
+    package func expire() { nanoseconds.store(0, ordering: .relaxed) }
+
     package var isValid: Bool { LoopInstant.now() < expiresAt }
 
     package var expiresAt: LoopInstant { LoopInstant(nanoseconds: nanoseconds.load(ordering: .relaxed)) }

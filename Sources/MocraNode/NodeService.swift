@@ -186,7 +186,7 @@ public final class NodeService: Service {
         var listeners: [APIListener] = []
         do {
             try await openAPI(office, cluster, schedules, health, &listeners)
-            try await cluster?.start { await health.acceptsRuns() }
+            try await cluster?.start(health)
         } catch {
             await tasks?.close()
             await link?.close()

@@ -35,7 +35,7 @@ package enum JournalError: Error, Sendable, Equatable, CustomStringConvertible {
         case .foreign:
             "the journal belongs to another cluster with the same name: give each cluster its own name"
         case .damaged(let reason):
-            "\(reason). This node cannot open the shard until the broker has its whole journal again"
+            "\(reason). Restore the broker's data, or see mocra cluster recover-shard"
         case .store(let error): "\(error)"
         }
     }

@@ -11,7 +11,7 @@ struct ClusterCommand: ParsableCommand {
         discussion: "Example: mocra cluster status --api http://127.0.0.1:8080 --key-file keys",
         subcommands: [
             Certs.self, Init.self, Join.self, Status.self, Ping.self, WaitHealthy.self, Add.self, Remove.self,
-            Transfer.self, Recover.self,
+            Transfer.self, Recover.self, RecoverShard.self,
         ])
 
     struct Init: AsyncParsableCommand {
@@ -68,9 +68,11 @@ struct ClusterCommand: ParsableCommand {
             for warning in status["warnings"].texts { print("warning  \(warning)") }
             let members = status["nodes"].list.map { member in
                 let modules = member["modules"].names.map { "\($0)@\(member["modules"][$0].count)" }
-                return ["name", "address", "role"].map { member[$0].text ?? "" } + [
+                let state =
                     member["healthy"].number == 0
-                        ? "unreachable" : member["live"].number == 0 ? "no lease" : "up",
+                    ? "unreachable" : member["live"].number == 0 ? "no lease" : "up"
+                return ["name", "address", "role"].map { member[$0].text ?? "" } + [
+                    member["fault"].text.map { "\($0) fault" } ?? state,
                     "\(member["runs"].count)",
                 ] + (hasShards ? ["\(member["shards"].count)"] : []) + [modules.joined(separator: " ")]
             }
@@ -130,7 +132,7 @@ struct ClusterCommand: ParsableCommand {
 
     struct WaitHealthy: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Wait until there is a leader and every member is reachable and holds its lease.",
+            abstract: "Wait until there is a leader and every member is reachable and can work.",
             discussion: """
                 Use it between the steps of a rolling restart. It retries while the node's API is down, \
                 and waits for unavailable shards.
@@ -177,7 +179,10 @@ struct ClusterCommand: ParsableCommand {
             guard members.count >= nodes else { return "it has \(members.count) of \(nodes) nodes" }
             let down = members.filter { $0["healthy"].number == 0 || $0["live"].number == 0 }
             guard down.isEmpty else {
-                return "waiting for " + down.compactMap { $0["name"].text }.joined(separator: ", ")
+                let names = down.map {
+                    ($0["name"].text ?? "") + ($0["fault"].text.map { " (\($0) fault)" } ?? "")
+                }
+                return "waiting for " + names.joined(separator: ", ")
             }
             let voters = members.count { $0["role"].text != "learner" }
             if voters < min(members.count, status["voters_wanted"].count) {
@@ -192,7 +197,8 @@ struct ClusterCommand: ParsableCommand {
         private func shardProblem() async throws -> String? {
             let (code, bytes) = try await node.answer("/cluster/shards")
             guard code == 200 else { return "the state of the shards is unknown" }
-            return NodeAnswer(bytes: bytes)["shards"].list.first { $0["state"].text == "unavailable" }.map {
+            let shards = NodeAnswer(bytes: bytes)["shards"].list
+            return shards.first { $0["state"].text == "unavailable" || $0["error"].text != nil }.map {
                 "shard \($0["shard"].count) is unavailable: \($0["error"].text ?? "it is being opened")"
             }
         }

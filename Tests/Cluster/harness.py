@@ -149,11 +149,15 @@ class Node:
     def configure(self, config: Config) -> None:
         self.config = merged(self.config, config)
 
+    def write_config(self) -> Path:
+        path = self.directory / "mocra.toml"
+        path.write_text("".join(f"{key} = {toml(value)}\n" for key, value in self.config.items()))
+        return path
+
     def start(self, *arguments: str, wait: bool = True) -> "Node":
         """Starts the process and, with `wait`, waits until its API responds."""
         assert not self.is_running, f"{self} is already running"
-        path = self.directory / "mocra.toml"
-        path.write_text("".join(f"{key} = {toml(value)}\n" for key, value in self.config.items()))
+        path = self.write_config()
         with open(self.directory / "log", "ab") as log:
             self.process = subprocess.Popen(
                 [*self.prefix, self.binary, "run", str(path), *arguments],

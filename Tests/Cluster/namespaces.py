@@ -99,7 +99,8 @@ class Network:
         run(*namespace.prefix, "ip", "-batch", "-", input="\n".join(inside))
         rules = """table ip test {
             set cut { type ipv4_addr; }
-            chain input { type filter hook input priority 0; ip saddr @cut drop; }
+            set closed { type inet_service; }
+            chain input { type filter hook input priority 0; ip saddr @cut drop; tcp sport @closed drop; }
         }"""
         run(*namespace.prefix, "nft", "-f", "-", input=rules)
         self.namespaces[address] = namespace
@@ -136,6 +137,11 @@ class Network:
         self.cut(side, other)
         self.cut(other, side)
 
+    def cut_ports(self, node: Node, ports: Iterable[int]) -> None:
+        """Drops what servers send from these ports to one node."""
+        elements = ", ".join(map(str, ports))
+        run(*self.namespaces[node.host].prefix, "nft", f"add element ip test closed {{ {elements} }}")
+
     def heal(self) -> None:
         for namespace in self.namespaces.values():
-            run(*namespace.prefix, "nft", "flush set ip test cut")
+            run(*namespace.prefix, "nft", "flush set ip test cut; flush set ip test closed")

@@ -205,8 +205,8 @@ def test_an_idle_owner_notices_a_deleted_journal(lab: Lab) -> None:
     broker.delete("journal.1")
     with NATSClient(broker.port) as client:
         client.request("$JS.API.STREAM.CREATE.j", {"name": "j", "subjects": ["test.journal.1"]})
-    for shard in (0, 1):
-        wait_for_error(cluster.nodes[0], shard, "was deleted")
+    wait_for_error(cluster.nodes[0], 0, "was deleted")
+    wait_until("the repair", lambda: "the journal of shard 1 had lost records" in cluster.nodes[0].log)
 
 
 def test_a_stream_that_drops_messages_is_refused(lab: Lab) -> None:
@@ -228,27 +228,6 @@ def test_a_second_cluster_with_the_same_name_is_refused(lab: Lab) -> None:
     assert intruder.wait_exit() != 0 and "another cluster with the same name" in intruder.log, intruder.log
     node.start()
     wait_until("the tasks", lambda: [run["state"] for run in node.get("/runs")["runs"]] == ["completed"] * 3)
-
-
-def test_a_node_with_another_module_version_waits(lab: Lab) -> None:
-    postgres = lab.postgres()
-    cluster, _, web = start(lab, 3, {"sinks": [postgres.sink()]})
-    first, _, third = cluster.nodes
-
-    def restart(module: Config) -> None:
-        third.stop()
-        third.configure({"modules": [module]})
-        third.start()
-
-    restart(web.module(version=2))
-    wait_balanced(cluster)
-    run = first.dispatch("pages")
-    wait_until(
-        "the run's reason", lambda: "needs version 1 of module pages" in first.run(run).get("reason", "")
-    )
-    # The same text as on the other nodes: an explicit `version = 1` would be a different definition.
-    restart(web.module())
-    check_exact(first.wait_for_run(run), web, postgres)
 
 
 def test_nodes_with_different_seed_lists_wait(lab: Lab) -> None:

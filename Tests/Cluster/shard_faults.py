@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""One sharded crawl through many faults, while the cluster grows from 1 node to 5 and shrinks to 2.
+"""One sharded crawl through many faults, while the cluster grows from 1 node to 5 and shrinks to 3.
+
+One of those three then loses the broker for good.
 
 usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 100] [--faults 20] [--seed N]
 
@@ -11,6 +13,7 @@ import argparse
 import collections
 import contextlib
 import random
+import shutil
 import signal
 import time
 
@@ -74,6 +77,11 @@ class Faults:
             self.network.split([node], self.cluster.others(node))
             time.sleep(outage)
             self.network.heal()
+        elif fault == "broker cut":
+            self.cut_from_broker(node)
+            self.network.heal()
+        elif fault == "lost tail":
+            self.lose_tails()
         else:
             with self.network.outside() if isinstance(self.broker, Kafka) else contextlib.nullcontext():
                 self.broker.stop()
@@ -85,6 +93,36 @@ class Faults:
             assert member.is_running, f"{member} exited by itself:\n{member.log[-2000:]}"
         self.cluster.wait_healthy()
         self.counts[fault] += 1
+
+    def cut_from_broker(self, node: Node) -> None:
+        """Returns once the other nodes have all shards."""
+        if isinstance(self.broker, Kafka):
+            self.network.cut_ports(node, [int(self.broker.address.rpartition(":")[2])])
+        else:
+            self.network.cut_ports(node, [port for port, _ in self.broker.ports])
+        wait_balanced(self.cluster, self.cluster.others(node))
+
+    def lose_tails(self) -> None:
+        """All three NATS servers lose power, and with it what they wrote in the last seconds."""
+        wait_balanced(self.cluster)
+        servers = list(self.broker.processes.values())
+        stores = [self.broker.directory / f"nats{server}" for server in self.broker.processes]
+        for process in servers:
+            process.send_signal(signal.SIGSTOP)
+        for store in stores:
+            shutil.copytree(store, store.with_suffix(".synced"))
+        for process in servers:
+            process.send_signal(signal.SIGCONT)
+        time.sleep(3)
+        for _ in stores:
+            self.broker.stop()
+        for store in stores:
+            shutil.rmtree(store)
+            store.with_suffix(".synced").rename(store)
+        self.broker.start()
+        # The next fault may cost a node its copies, so an idle owner must have noticed the loss too.
+        time.sleep(31)
+        wait_balanced(self.cluster)
 
     def is_after_thaw(self, hit: Hit) -> bool:
         return any(
@@ -101,19 +139,21 @@ def test_crawl_through_faults(lab: Lab) -> None:
     wait_until("the first fetches", lambda: web.log)
     for _ in range(2):
         test.add_node()
-    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart", "partition"]
+    faults = ["kill", "kill and wipe", "stop", "freeze", "broker restart", "partition", "broker cut"]
+    first = faults + ["lost tail"] * (options.broker == "nats")
     for number in range(options.faults):
         if number in (options.faults // 4, options.faults // 4 + 1):
             test.add_node()
         before = len(web.log)
         wait_until(f"fetches before fault {number}", lambda n=before: len(web.log) > n + 10, timeout=120)
-        test.inject(faults[number] if number < len(faults) else test.chance.choice(faults))
+        test.inject(first[number] if number < len(first) else test.chance.choice(faults))
         if number % 10 == 9:
             print(f"  {number + 1} faults, {len(web.log)} requests", flush=True)
-    while len(cluster.nodes) > 2:
+    while len(cluster.nodes) > 3:
         test.remove_node()
     assert len({hit[1:3] for hit in web.log}) < total, "the crawl ended before the faults: raise --delay-ms"
     wait_balanced(cluster)
+    test.cut_from_broker(cluster.nodes[-1])
     finished = cluster.nodes[0].wait_for_run(run, timeout=300 + options.pages * options.delay_ms / 1000)
     check_exact(finished, web, test.postgres)
     early = web.early_requests(options.delay_ms)
@@ -126,7 +166,7 @@ def test_crawl_through_faults(lab: Lab) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--broker", choices=["nats", "kafka"], default="nats")
-    for name, default in {"hosts": 100, "pages": 100, "faults": 20, "shards": 8, "delay-ms": 2000}.items():
+    for name, default in {"hosts": 100, "pages": 150, "faults": 20, "shards": 8, "delay-ms": 2000}.items():
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
     main([test_crawl_through_faults], parser)

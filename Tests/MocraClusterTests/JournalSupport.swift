@@ -67,10 +67,29 @@ final class MemoryLog: JournalLog {
         }
     }
 
+    /// Like a broker that acknowledges before it syncs, after a power cut.
+    func loseTail(_ count: Int) { state.withLock { $0.records = Array($0.records.dropLast(count)) } }
+
     func storeDelayedRecord() {
         state.withLock { state in
             if let record = state.delayed.popLast() { state.records.append(record) }
         }
+    }
+}
+
+/// A journal as a node sees it that can be cut off from the broker.
+struct RemoteLog: JournalLog {
+    let base: MemoryLog
+    let isCutOff: @Sendable () -> Bool
+
+    func offsets() throws(JournalError) -> Range<Int64> { try connected().offsets() }
+    func append(_ record: [UInt8]) throws(JournalError) -> Int64 { try connected().append(record) }
+    func read(from offset: Int64) throws(JournalError) -> [[UInt8]] { try connected().read(from: offset) }
+    func trim(before offset: Int64) throws(JournalError) { try connected().trim(before: offset) }
+
+    private func connected() throws(JournalError) -> MemoryLog {
+        if isCutOff() { throw .unavailable("no route to the broker") }
+        return base
     }
 }
 
@@ -82,6 +101,10 @@ extension ShardJournal {
         var options = Options {}
         (options.chunkBytes, options.snapshotBytesMin) = (400, 2_000)
         self.init(shard: shard, cluster: cluster, log: log, local: local, options: options)
+    }
+
+    func catchUp(toAtLeast sequence: UInt64) throws(JournalError) {
+        try catchUp(with: JournalHistory(sequence: sequence))
     }
 
     /// The shard's rows in this node's copy.

@@ -8,14 +8,16 @@ import MocraRaft
 /// detection. Other nodes take steps in the middle of an append.
 ///
 /// A zombie is a node whose lease has expired. It keeps its old view of the control state, and keeps
-/// committing and sending links.
+/// committing and sending links. Nodes also lose the broker, and the broker loses the end of a journal while
+/// its owner has an intact copy.
 final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a whole simulation.
-    private final class Node {
+    private final class Node: @unchecked Sendable {  // Guard: as the simulation.
         var member: MemberID
         var disk = MemoryStore()
         var shards: [Int: (epoch: FencingToken, shard: SimulatedShard)] = [:]
         var zombieView: ShardTable?
         var isAccepting = true
+        var isCutOff = false
         /// In a call, during which it takes no other step.
         var isBusy = false
 
@@ -41,6 +43,10 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private var round: [PartObservation?] = []
     private var faultSteps: Int
     private var isNested = false
+    /// Journals that have lost records, until a node without a copy can replay them again.
+    private var shortened: Set<Int> = []
+    /// It stays cut off from the broker after the other faults have ended.
+    private var isolated: Node?
     private var violation: (any Error)?
 
     init(seed: UInt64, nodes count: Int, shards: Int, pages: Int) {
@@ -50,6 +56,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         logs = (0..<shards).map { _ in MemoryLog { [unowned self] in beforeAppend() } }
         _ = control.apply(.shards(.create(count: shards, key: [])))
         for node in nodes { renew(node) }
+        _ = control.apply(.raiseVersion(to: CommandVersion.faults))
     }
 
     /// Runs until the coordinator declares the end, and checks the result.
@@ -58,7 +65,9 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             faultSteps -= 1
             if faultSteps > 0, chance(0.06) { injectFault() }
             if isFaulty(0.05) { pick(logs).restoreTrimmed(.random(in: 1...30, using: &random)) }
-            if faultSteps == 0 { for node in nodes { recover(node) } }
+            if faultSteps == 0 { try endFaults() }
+            control.advance(toMs: control.nowMs + 200, term: 0, generation: 0)
+            if chance(0.1), case let node = pick(nodes), node.zombieView == nil { renew(node) }
             step(pick(nodes))
             if chance(0.2) { pick(logs).storeDelayedRecord() }
             if chance(0.1), let (receiver, bytes) = delayed.popLast() { _ = deliver(bytes, to: receiver) }
@@ -70,10 +79,11 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
 
     /// Reads the journals as a new node would. Each page and each link must have counted exactly once.
     private func verify() throws {
+        try recoverShortenedJournals()
         var ledger = LedgerCounts()
         for (index, log) in logs.enumerated() {
             let journal = ShardJournal(log, shard: index)
-            try journal.catchUp(toAtLeast: table.shards[index].sequence)
+            try journal.catchUp(with: table.shards[index].history)
             ledger = try ledger + SimulatedShard(journal, map(index), web).frontier.counts.ledger
             if let own = owner(of: index)?.shard.journal, own.sequence == journal.sequence,
                 try own.contents() != journal.contents()
@@ -99,6 +109,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         }
         let own = view.shards.indices.filter {
             [view.shards[$0].owner, view.shards[$0].successor].contains(node.member)
+                || view.shards[$0].epoch == nil && copy(of: $0, on: node)?.isIntact == true
         }
         guard let index = own.randomElement(using: &random) else { return }
         do {
@@ -109,6 +120,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             switch failure {
             case .fenced: counts["fenced", default: 0] += 1
             case .unavailable: break
+            case .damaged where shortened.contains(index) || node.zombieView != nil: break
             case .damaged, .foreign, .store, nil: violation = error
             }
         }
@@ -122,19 +134,41 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             if chance(0.3) { try shard.journal.snapshotStep() }
             try chance(0.4) ? shard.crawlPage() : send(from: shard, on: node)
         } else if node.zombieView == nil {
-            let journal = ShardJournal(logs[index], shard: index, local: node.disk)
-            try journal.catchUp(toAtLeast: state.sequence)
+            let journal = journal(index, on: node)
+            do {
+                try journal.catchUp(with: state.history)
+            } catch .damaged where copy(of: index, on: node)?.isIntact == true {
+                return try repair(index, on: node)
+            }
             _ = control.apply(.shards(.ready(shard: index, member: node.member)))
             guard
                 case .acquired(let epoch) = control.apply(
                     .shards(.acquire(shard: index, member: node.member)))
             else { return }
             try journal.acquire(epoch)
-            _ = control.apply(.shards(.progress(shard: index, sequence: journal.sequence)))
+            advance(index, epoch, journal.sequence)
             let shard = try SimulatedShard(journal, map(index), web)
             node.shards[index] = (epoch, shard)
             try shard.seed()
         }
+    }
+
+    private func repair(_ index: Int, on node: Node) throws {
+        let copy = copy(of: index, on: node)!
+        advance(index, copy.epoch, copy.sequence)
+        if table.shards[index].owner != node.member {
+            _ = control.apply(.journal(.assign(shard: index, member: node.member, epoch: nil, isForced: false)))
+        }
+        guard case .acquired(let epoch) = control.apply(.shards(.acquire(shard: index, member: node.member)))
+        else { return }
+        let rewrite = try JournalRewrite(
+            journal(index, on: node), epoch: epoch, history: table.shards[index].history, linkBase: nil)
+        let restart = JournalCommand.restart(
+            shard: index, rewrite.restart, sequence: rewrite.sequence, mayLackCommits: false)
+        guard control.apply(.journal(restart)) == .done else { return }
+        counts["repaired", default: 0] += 1
+        // Otherwise the node has crashed.
+        if !isFaulty(0.2) { try rewrite.finish() }
     }
 
     private func send(from shard: SimulatedShard, on node: Node) throws {
@@ -192,10 +226,11 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
 
     private func injectFault() {
         let node = pick(nodes)
-        switch Int.random(in: 0..<7, using: &random) {
+        shortened = shortened.filter { !isReadable($0) }
+        switch Int.random(in: 0..<10, using: &random) {
         case 0: expire(node)
         case 1: node.shards = [:]
-        case 2:
+        case 2 where shortened.isEmpty:
             expire(node)
             lastMember += 1
             (node.member, node.disk, node.shards) = (lastMember, MemoryStore(), [:])
@@ -203,8 +238,55 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         case 3 where node.zombieView == nil:
             node.isAccepting = false
             renew(node)
+        case 4: cutOff(node)
+        case 5: loseTail(of: .random(in: logs.indices, using: &random))
         default: recover(node)
         }
+    }
+
+    private func cutOff(_ node: Node) {
+        node.isCutOff = true
+        _ = control.apply(.setFault(member: node.member, fault: .broker))
+        counts["cut", default: 0] += 1
+    }
+
+    /// Only records that the owner has reported, since the loss of others can go unnoticed.
+    private func loseTail(of index: Int) {
+        guard let (epoch, shard) = owner(of: index), nodes.count(where: { $0.shards[index] != nil }) == 1
+        else { return }
+        advance(index, epoch, shard.journal.sequence)
+        logs[index].loseTail(.random(in: 1...8, using: &random))
+        shortened.insert(index)
+    }
+
+    private func endFaults() throws {
+        for node in nodes { recover(node) }
+        try recoverShortenedJournals()
+        guard chance(0.5) else { return }
+        isolated = pick(nodes)
+        isolated.map(cutOff)
+    }
+
+    /// What an operator does for a journal whose gap its owner cannot see, or has not seen yet.
+    private func recoverShortenedJournals() throws {
+        faultSteps = min(faultSteps, 0)
+        for node in nodes where node !== isolated { recover(node) }
+        for index in shortened.sorted() where !isReadable(index) {
+            for node in nodes { node.shards[index] = nil }
+            guard let node = nodes.first(where: { copy(of: index, on: $0)?.isIntact == true }) else {
+                throw Violation(description: "no node has an intact copy of shard \(index)")
+            }
+            let epoch = table.shards[index].epoch
+            _ = control.apply(.journal(.assign(shard: index, member: node.member, epoch: epoch, isForced: true)))
+            isNested = true
+            defer { isNested = false }
+            try repair(index, on: node)
+            counts["forced", default: 0] += 1
+        }
+    }
+
+    private func isReadable(_ index: Int) -> Bool {
+        (try? ShardJournal(logs[index], shard: index).catchUp(with: table.shards[index].history)) != nil
     }
 
     private func expire(_ node: Node) {
@@ -213,8 +295,9 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     }
 
     private func recover(_ node: Node) {
-        (node.zombieView, node.isAccepting) = (nil, true)
+        (node.zombieView, node.isAccepting, node.isCutOff) = (nil, true, false)
         renew(node)
+        _ = control.apply(.setFault(member: node.member, fault: nil))
     }
 
     private func renew(_ node: Node) {
@@ -227,6 +310,18 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     // MARK: Helpers
 
     private var table: ShardTable { control.shards! }
+
+    private func journal(_ index: Int, on node: Node) -> ShardJournal {
+        ShardJournal(RemoteLog(base: logs[index]) { node.isCutOff }, shard: index, local: node.disk)
+    }
+
+    private func copy(of index: Int, on node: Node) -> ShardCopy? {
+        try? ShardCopy(shard: index, cluster: 1, history: table.shards[index].history, in: node.disk)
+    }
+
+    private func advance(_ index: Int, _ epoch: FencingToken, _ sequence: UInt64) {
+        _ = control.apply(.journal(.advance([.init(shard: index, epoch: epoch, sequence: sequence)])))
+    }
 
     private func owner(of index: Int) -> (epoch: FencingToken, shard: SimulatedShard)? {
         let state = table.shards[index]

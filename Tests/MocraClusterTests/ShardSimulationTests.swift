@@ -12,7 +12,7 @@ import Testing
             #expect(throws: Never.self, "seed \(seed)") { try simulation.run() }
             counts.merge(simulation.counts, uniquingKeysWith: +)
         }
-        for event in ["fenced", "trimmed", "handovers"] {
+        for event in ["fenced", "trimmed", "handovers", "cut", "repaired"] {
             #expect(counts[event, default: 0] > 20, "\(counts)")
         }
     }

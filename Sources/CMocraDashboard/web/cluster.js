@@ -6,7 +6,7 @@ import { formatDuration } from './format.js';
 
 /**
  * @typedef {{id: string, name: string, address: string, role: string, healthy: boolean, live: boolean,
- *   last_contact_ms?: number, runs: number}} Member
+ *   last_contact_ms?: number, runs: number, fault?: string}} Member
  * @typedef {{node: string, role: string, term: number, leader?: string, error?: string, warnings: string[],
  *   nodes: Member[], shards?: number, handovers?: number}} Cluster
  * @typedef {{shard: number, state: string, node?: string, successor?: string, journal_records: number,
@@ -14,7 +14,8 @@ import { formatDuration } from './format.js';
  */
 
 /** @type {(member: Member) => import('./dom.js').Cell} */
-function health({ healthy, live }) {
+function health({ healthy, live, fault }) {
+  if (fault) return { text: `${fault} fault`, style: 'bad' };
   if (!healthy) return { text: 'unreachable', style: 'bad' };
   return live ? { text: 'healthy', style: 'good' } : { text: 'no lease', style: 'warn' };
 }

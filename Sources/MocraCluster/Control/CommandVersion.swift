@@ -10,6 +10,8 @@ package import MocraRaft
 package enum CommandVersion {
     /// The version of mocra 0.1.0, and of a new cluster.
     package static let initial: UInt8 = 1
+    /// Introduced nodes' faults, journal repairs, and the placement of shards by module version.
+    package static let faults: UInt8 = 2
     /// The newest version that this build understands.
     package static let supported: UInt8 = 2
 
@@ -27,6 +29,7 @@ extension ControlCommand {
             .replaceSettings, .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .removedLetters:
             CommandVersion.initial
         case .raiseVersion(let version): version
+        case .setFault, .journal: CommandVersion.faults
         }
     }
 }

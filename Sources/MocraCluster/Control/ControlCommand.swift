@@ -32,6 +32,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case removedLetters(run: String, count: Int)
     /// Lets the cluster use what a newer `CommandVersion` introduced. Older builds can no longer be members.
     case raiseVersion(to: UInt8)
+    case setFault(member: MemberID, fault: ControlNode.Fault?)
+    case journal(JournalCommand)
 }
 
 /// What a command did.

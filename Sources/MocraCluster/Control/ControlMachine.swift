@@ -109,6 +109,12 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         case .raiseVersion(let version):
             guard version > commandVersion else { return .stale }
             raisedVersion = version
+        case .setFault(let member, let fault):
+            guard let node = nodes[member], node.fault != fault else { return .stale }
+            nodes[member]?.fault = fault
+            nodes[member]?.faultChangedAtMs = nowMs
+        case .journal(let change):
+            return perform(change)
         }
         return .done
     }
@@ -206,13 +212,23 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         return shards?.apply(command, epoch: epoch) ?? .stale
     }
 
+    private mutating func perform(_ command: JournalCommand) -> ControlResult {
+        let result = shards?.apply(command) ?? .stale
+        guard result == .done, let shard = command.damagedShard else { return result }
+        for var run in runs.open where run.isSharded == true {
+            run.damagedShards = Set((run.damagedShards ?? []) + [shard]).sorted()
+            runs.put(run)
+        }
+        return result
+    }
+
     private mutating func placeShards() { shards = shardPlacement(without: []) }
 
     /// Where the shards go if the leases of these nodes expire.
     package func shardPlacement(without lost: Set<MemberID>) -> ShardTable? {
         guard var table = shards else { return nil }
         let live = nodes.filter { $0.value.isLive && !lost.contains($0.key) }
-        let accepting = live.filter { $0.value.acceptsRuns && $0.value.profile.shards == table.shards.count }
+        let accepting = ShardCandidates(self, without: lost).nodes
         table.rebalance(live: Set(live.keys), accepting: Set(accepting.keys))
         return table
     }
@@ -241,9 +257,18 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     private func withConstraints(_ submitted: ControlRun) -> ControlRun {
         var run = submitted
         var keys = Set((run.seedDomains ?? []).map { "domain:" + $0 })
+        let pinsModules = run.isSharded == true && commandVersion >= CommandVersion.faults
+        let candidates = pinsModules ? Array(ShardCandidates(self).nodes.values) : []
         for (name, version) in submitted.versions {
-            guard let module = module(name, version: version) else { continue }
+            // During an upgrade, a run can only use what the nodes with the shards have.
+            let usable = candidates.compactMap { $0.profile.modules[name] }
+            let wanted = version == 0 ? usable.map(\.version).max() ?? 0 : version
+            guard let module = module(name, version: wanted) else { continue }
             run.versions[name] = module.version
+            let definitions = Set(usable.filter { $0.version == module.version }.map(\.definition))
+            if definitions.count == 1, case let definition?? = definitions.first {
+                run.definitions = (run.definitions ?? [:]).merging([name: definition]) { $1 }
+            }
             if module.isLocked { run.quotas["module \(name) (lock)"] = 1 }
             // Runs from a module's own seeds visit the same hosts, even if its code computes those seeds.
             if module.hasRateLimit || run.seedDomains == nil { keys.insert("module:" + name) }
@@ -274,14 +299,11 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             run.cancellation == nil || run.phase == .active || report.phase == .ended
         else { return .stale }
         if run.phase == .active, report.phase == .queued, !report.hasStarted {
-            // The owner returns a run that has fetched nothing, so any node may take it.
+            // The owner returns a run that has fetched nothing, or gives it up, so any node may take it.
+            if run.hasStarted, run.owner.flatMap({ nodes[$0]?.fault }) != nil { prolongAffinity(of: run) }
             (run.owner, run.epoch) = (nil, nil)
-        } else if run.phase == .active, report.phase != .active, run.politenessDelayMs > 0,
-            let owner = run.owner
-        {
-            for key in run.affinity {
-                recentAffinity[key] = RecentAffinity(member: owner, untilMs: nowMs + run.politenessDelayMs)
-            }
+        } else if run.phase == .active, report.phase != .active {
+            prolongAffinity(of: run)
         }
         (run.phase, run.hasStarted, run.record) = (report.phase, report.hasStarted, report.record)
         (run.waitsFor, run.isReopened) = (report.phase == .active ? report.waitsFor : nil, nil)
@@ -291,6 +313,13 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil
         runs.put(run)
         return .done
+    }
+
+    private mutating func prolongAffinity(of run: ControlRun) {
+        guard run.politenessDelayMs > 0, let owner = run.owner else { return }
+        for key in run.affinity {
+            recentAffinity[key] = RecentAffinity(member: owner, untilMs: nowMs + run.politenessDelayMs)
+        }
     }
 
     /// An active run ends once its owner has aborted it, so that its locks are held until then.

@@ -32,6 +32,11 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package init(name: String) { self.name = name }
     }
 
+    /// Why a node with a lease cannot work. The names are part of the Raft log's format.
+    package enum Fault: String, Codable, Sendable {
+        case broker, disk
+    }
+
     package var profile: Profile
     /// Counts lease renewals, so that an expiry applies only if no renewal overtook it.
     package var renewals: UInt64 = 0
@@ -45,6 +50,16 @@ package struct ControlNode: Codable, Sendable, Equatable {
     package var clockOffsetMs: Int64 = 0
     /// When `profile` last changed, in cluster time.
     package var changedAtMs: Int64 = 0
+
+    package var fault: Fault?
+    /// When `fault` was last set or cleared, in cluster time.
+    package var faultChangedAtMs: Int64?
+
+    /// Whether it has been without a fault for a whole lease term. Nodes recover from a common fault at
+    /// different moments, and the first one must not attract the others' work.
+    package func isProven(atMs nowMs: Int64) -> Bool {
+        fault == nil && faultChangedAtMs.map { nowMs - $0 >= profile.leaseMs } != false
+    }
 
     package var isLive: Bool { expiredAtMs == nil }
 }

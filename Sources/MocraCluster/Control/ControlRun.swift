@@ -35,6 +35,10 @@ package struct ControlRun: Codable, Sendable, Equatable {
     /// The cluster's command version when the run was submitted, which fixes its request identities. Nil for
     /// the initial version.
     package var commandVersion: UInt8?
+    /// For a sharded run, each declared module's definition when it was submitted, if all nodes agreed.
+    package var definitions: [String: String]?
+    /// The shards that have lost commits while the run was unfinished.
+    package var damagedShards: [Int]?
     package var phase = Phase.queued
     package var owner: MemberID?
     /// Identifies the latest grant. Reports with another epoch are ignored.

@@ -83,8 +83,14 @@ package struct RunPlacementMachine {
 
     /// Available nodes with the run's module versions. Newer versions count only once no live node has the
     /// requested ones, which lets queued runs outlast a rolling upgrade. Older versions count only once
-    /// no node at all has a sufficient one, as after a rollback.
-    private func capableNodes(for run: ControlRun) -> [MemberID] {
+    /// no node at all has a sufficient one, as after a rollback. Nodes with a fault are the last resort.
+    package func capableNodes(for run: ControlRun) -> [MemberID] {
+        let available = availableNodes(for: run)
+        let working = available.filter { nodes[$0]?.fault == nil }
+        return working.isEmpty ? available : working
+    }
+
+    private func availableNodes(for run: ControlRun) -> [MemberID] {
         if let owner = run.owner { return isAvailable(owner) ? [owner] : [] }
         func members(_ matches: (Int, Int) -> Bool) -> [MemberID] {
             nodes.filter { _, node in

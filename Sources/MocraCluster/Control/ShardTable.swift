@@ -17,6 +17,15 @@ package struct ControlShard: Codable, Sendable, Equatable {
     package var restedMs: Int = 0
     /// The journal has at least this many records.
     package var sequence: UInt64 = 0
+    /// The epoch in which it reached `sequence`.
+    var writtenIn: FencingToken?
+    var restart: JournalHistory.Restart?
+    /// An operator has allowed the owner to continue from its copy, whatever that lacks.
+    package var isRecoveryForced: Bool?
+
+    package var history: JournalHistory {
+        JournalHistory(sequence: sequence, epoch: writtenIn, restart: restart)
+    }
 }
 
 /// A change to the shards. Case names and labels are part of the Raft log's format.
@@ -78,6 +87,32 @@ package struct ShardTable: Codable, Sendable, Equatable {
                 return .queueFull
             }
             overrides[host] = order
+        }
+        return .done
+    }
+
+    mutating func apply(_ command: JournalCommand) -> ControlResult {
+        switch command {
+        case .advance(let reports):
+            for report in reports {
+                guard let known = shard(report.shard),
+                    known.writtenIn.map({ ($0, known.sequence) < (report.epoch, report.sequence) }) != false
+                else { continue }
+                shards[report.shard].writtenIn = report.epoch
+                shards[report.shard].sequence = report.sequence
+                if report.epoch == known.epoch { shards[report.shard].isRecoveryForced = nil }
+            }
+        case .assign(let index, let member, let epoch, let isForced):
+            guard let known = shard(index), known.epoch == epoch else { return .stale }
+            setSuccessor(member, of: index)
+            promoteSuccessor(of: index)
+            shards[index].isRecoveryForced = isForced ? true : nil
+        case .restart(let index, let restart, let sequence, _):
+            guard shard(index)?.epoch == restart.epoch else { return .stale }
+            (shards[index].restart, shards[index].writtenIn) = (restart, restart.epoch)
+            (shards[index].sequence, shards[index].isRecoveryForced) = (sequence, nil)
+        case .noteLoss(let index):
+            guard shard(index) != nil else { return .stale }
         }
         return .done
     }
@@ -165,6 +200,8 @@ package struct ShardTable: Codable, Sendable, Equatable {
             (shards[index].formerOwner, shards[index].formerUntil) = (shards[index].owner, handovers)
         }
         (shards[index].owner, shards[index].epoch) = (shards[index].successor, nil)
+        // The operator has accepted the gaps of one node's copy only.
+        shards[index].isRecoveryForced = nil
         setSuccessor(nil, of: index)
         handovers += 1
     }

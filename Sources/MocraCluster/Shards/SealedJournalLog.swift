@@ -33,7 +33,11 @@ final class SealedJournalLog: JournalLog {
     init(_ base: any JournalLog, key: [UInt8], shard: Int) {
         (self.base, self.key, self.shard) = (base, key, UInt8(shard))
         prefix = [1] + Self.sha256(key).prefix(8)
-        cluster = prefix.dropFirst().reduce(0) { $0 << 8 | UInt64($1) }
+        cluster = Self.cluster(withKey: key)
+    }
+
+    static func cluster(withKey key: [UInt8]) -> UInt64 {
+        sha256(key).prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     func offsets() throws(JournalError) -> Range<Int64> { try base.offsets() }

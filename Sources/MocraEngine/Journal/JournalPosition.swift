@@ -38,6 +38,16 @@ struct JournalPosition: Equatable {
 }
 
 extension JournalPosition {
+    /// The position of a node's copy. Nil if there is no valid one.
+    init?(shard: Int, cluster: UInt64, history: JournalHistory, in local: any Store) throws(StoreError) {
+        // A row that cannot be decoded only costs the copy.
+        guard let row = try local.value(.meta, ShardKeys(shard: shard).positionKey),
+            let position = try? JournalPosition(row: row, cluster: cluster)
+        else { return nil }
+        if let restart = history.restart, let epoch = position.epoch, epoch < restart.epoch { return nil }
+        self = position
+    }
+
     /// Nil for a row of another format or another cluster.
     init?(row: [UInt8], cluster: UInt64) throws(RowError) {
         var reader = unsafe RowReader(row.span.bytes)

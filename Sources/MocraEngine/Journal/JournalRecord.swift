@@ -30,6 +30,23 @@ struct JournalRecord: Equatable {
         unsafe writer.append(payload.span.bytes)
         return writer.bytes
     }
+
+    /// The consecutive records that carry a payload.
+    static func pieces(
+        _ kind: Kind, _ payload: [UInt8], epoch: FencingToken, after sequence: UInt64, bytesMax: Int
+    ) -> [JournalRecord] {
+        var records: [JournalRecord] = []
+        var rest = payload[...]
+        repeat {
+            let piece = Array(rest.prefix(bytesMax))
+            rest = rest.dropFirst(piece.count)
+            records.append(
+                JournalRecord(
+                    kind: rest.isEmpty ? kind : .chunk, epoch: epoch,
+                    sequence: sequence + UInt64(records.count) + 1, payload: piece))
+        } while !rest.isEmpty
+        return records
+    }
 }
 
 extension JournalRecord {

@@ -1,3 +1,4 @@
+package import MocraFastPath
 import Synchronization
 
 /// Keeps a node's copy of one shard equal to a prefix of the shard's journal.
@@ -24,6 +25,8 @@ package final class ShardJournal: Sendable {
         var replay: JournalReplayMachine?
         /// Set by `acquire`.
         var epoch: FencingToken?
+        /// The position after the last record that counted.
+        var counted: JournalPosition?
         var snapshot: ShardScan?
         /// A snapshot is to start, however little the journal has grown.
         var isSnapshotRequested: Bool = false
@@ -39,14 +42,15 @@ package final class ShardJournal: Sendable {
 
     let keys: ShardKeys
     let local: any Store
-    private let log: any JournalLog
-    private let cluster: UInt64
-    private let options: Options
+    let log: any JournalLog
+    let cluster: UInt64
+    let options: Options
     private let state: Mutex<State> = Mutex(State())
     /// Readable while a call blocks.
     private let summary: Mutex<(sequence: UInt64, wantsSnapshot: Bool, failure: JournalError?)> = Mutex(
         (0, false, nil))
     private let isCancelled: Atomic<Bool> = Atomic(false)
+    private let writeStart: Mutex<LoopInstant?> = Mutex(nil)
 
     /// - Parameter cluster: Identifies the cluster, so that a copy from another one is not used.
     package init(shard: Int, cluster: UInt64, log: any JournalLog, local: any Store, options: Options) {
@@ -62,6 +66,15 @@ package final class ShardJournal: Sendable {
 
     /// Why nothing can be written any more. A new instance, with a new epoch, may succeed.
     package var failure: JournalError? { summary.withLock { $0.failure } }
+
+    /// Since when the broker has owed an acknowledgement.
+    package var waitingSince: LoopInstant? { writeStart.withLock { $0 } }
+
+    package func copy(_ history: JournalHistory) throws(JournalError) -> ShardCopy? {
+        try withStore { () throws(StoreError) in
+            try ShardCopy(shard: keys.shard, cluster: cluster, history: history, in: local)
+        }
+    }
 
     /// Makes the call in progress, and all later ones, fail soon.
     package func cancel() { isCancelled.store(true, ordering: .relaxed) }
@@ -82,50 +95,72 @@ package final class ShardJournal: Sendable {
 
     /// Brings the copy up to the end of the journal, without writing to it.
     ///
-    /// - Parameter sequence: One that an owner has reported. A shorter journal has lost records.
-    package func catchUp(toAtLeast sequence: UInt64) throws(JournalError) {
+    /// - Returns: Whether the copy had commits that the journal has lost, and a later owner never saw.
+    @discardableResult
+    package func catchUp(with history: JournalHistory) throws(JournalError) -> Bool {
         try state.withLock { state throws(JournalError) in
             precondition(state.epoch == nil, "an owner does not follow")
-            let (position, records) = try startingPoint()
-            state.replay = JournalReplayMachine(position)
+            let (position, records, wasAhead) = try startingPoint(history)
+            (state.replay, state.counted) = (JournalReplayMachine(position), position)
             for bytes in records { try apply(try Self.decode(bytes), &state) }
             try readToEnd(&state)
             if let damage = state.replay?.damage { throw damage }
-            guard state.position.sequence >= sequence else {
+            guard history.isReached(by: state.position) else {
                 throw .damaged(
                     "the journal was deleted or truncated: it has \(state.position.sequence) records, and"
-                        + " had at least \(sequence)")
+                        + " had at least \(history.sequence)")
             }
+            return wasAhead
         }
     }
 
     /// The copy's position if the journal continues from there. Otherwise the copy is discarded.
     ///
     /// - Returns: Also the records after that position that the check has read.
-    private func startingPoint() throws(JournalError) -> (JournalPosition, ArraySlice<[UInt8]>) {
+    private func startingPoint(_ history: JournalHistory) throws(JournalError)
+        -> (position: JournalPosition, records: ArraySlice<[UInt8]>, wasAhead: Bool)
+    {
         let stored = try log.offsets()
-        let row = try withStore { () throws(StoreError) in try local.value(.meta, keys.positionKey) }
-        // A row that cannot be decoded only costs the copy.
-        guard let row, let position = try? JournalPosition(row: row, cluster: cluster),
-            position.offset >= stored.lowerBound
-        else {
-            try discardCopy()
-            return (JournalPosition(offset: stored.lowerBound), [])
+        let first = max(stored.lowerBound, history.restart?.offset ?? 0)
+        guard first <= stored.upperBound else { throw Self.lostTail }
+        let position = try withStore { () throws(StoreError) in
+            try JournalPosition(shard: keys.shard, cluster: cluster, history: history, in: local)
         }
-        guard position.offset <= stored.upperBound else { throw Self.lostTail }
-        guard position.offset > stored.lowerBound else { return (position, []) }
+        var wasAhead = false
+        if let position, position.offset >= first {
+            if let records = try records(following: position, in: stored) {
+                return (position, records, false)
+            }
+            // Unless a later owner has continued the journal, the copy may be the best that is left.
+            guard let epoch = position.epoch, let last = history.epoch, epoch < last, !stored.isEmpty,
+                let end = try log.read(from: stored.upperBound - 1).first.map(Self.decode), end.epoch >= last
+            else { throw Self.lostTail }
+            wasAhead = true
+        } else if try copy(history)?.isIntact == true {
+            throw .damaged("the journal was truncated beyond the last record of its last owner")
+        }
+        try discardCopy()
+        return (JournalPosition(offset: first), [], wasAhead)
+    }
+
+    /// Some of the records after a position. Nil if the journal lacks the record that led to it.
+    private func records(following position: JournalPosition, in stored: Range<Int64>) throws(JournalError)
+        -> ArraySlice<[UInt8]>?
+    {
+        guard position.offset <= stored.upperBound else { return nil }
+        guard position.offset > stored.lowerBound, position.epoch != nil else { return [] }
         let records = try log.read(from: position.offset - 1)
         guard let last = try records.first.map(Self.decode),
             last.epoch == position.epoch, last.kind == .marker || last.sequence == position.sequence
-        else { throw Self.lostTail }
-        return (position, records.dropFirst())
+        else { return nil }
+        return records.dropFirst()
     }
 
     private func discardCopy() throws(JournalError) {
         try withStore { () throws(StoreError) in try Self.discard(shard: keys.shard, in: local) }
     }
 
-    private static let lostTail: JournalError = .damaged(
+    static let lostTail: JournalError = .damaged(
         "the journal was deleted or truncated: it lacks records that this node has read")
 
     private func readToEnd(_ state: inout State) throws(JournalError) {
@@ -143,6 +178,7 @@ package final class ShardJournal: Sendable {
     {
         if let epoch = state.epoch, record.kind == .marker, record.epoch > epoch { throw .fenced }
         let action = try state.replay?.read(record)
+        if state.position.sequence != state.counted?.sequence { state.counted = state.position }
         if action == .discard { try discardCopy() }
         guard case .save(let payload)? = action else { return }
         var batch: StoreBatch
@@ -153,6 +189,9 @@ package final class ShardJournal: Sendable {
         }
         batch.beginChanges(under: nil)
         batch.put(.meta, keys.positionKey, state.position.row(cluster: cluster))
+        if record.kind == .marker, record.epoch == state.epoch {
+            ShardCopy.markOwned(keys.shard, in: record.epoch, &batch)
+        }
         try withStore { [batch] () throws(StoreError) in try local.write(batch, durably: false) }
         summarize(state)
     }
@@ -234,7 +273,7 @@ package final class ShardJournal: Sendable {
     /// Returns whether the broker has dropped records that a node without a copy needs. The owner's copy
     /// still has their effects, so this requests the snapshot that makes the journal complete again.
     ///
-    /// A journal that was deleted or has lost its end cannot be repaired, and sets `failure`.
+    /// A journal that was deleted or has lost its end sets `failure`, and needs a `JournalRewrite`.
     package func repairTruncation() throws(JournalError) -> Bool {
         try state.withLock { state throws(JournalError) in
             let first: Int64
@@ -276,15 +315,9 @@ package final class ShardJournal: Sendable {
         _ kind: JournalRecord.Kind, _ payload: [UInt8], changes: StoreBatch? = nil, _ state: inout State
     ) throws(JournalError) {
         guard let epoch = state.epoch else { preconditionFailure("a journal is written before `acquire`") }
-        var rest = payload[...]
-        repeat {
-            let piece = Array(rest.prefix(options.chunkBytes))
-            rest = rest.dropFirst(piece.count)
-            let record = JournalRecord(
-                kind: rest.isEmpty ? kind : .chunk, epoch: epoch, sequence: state.position.sequence + 1,
-                payload: piece)
-            try append(record, changes: changes, &state)
-        } while !rest.isEmpty
+        let records = JournalRecord.pieces(
+            kind, payload, epoch: epoch, after: state.position.sequence, bytesMax: options.chunkBytes)
+        for record in records { try append(record, changes: changes, &state) }
     }
 
     /// Only an acknowledgement at exactly the expected offset proves that no marker came first. After any
@@ -294,28 +327,44 @@ package final class ShardJournal: Sendable {
     {
         let bytes = record.bytes
         var problem = JournalError.unavailable("the broker acknowledged a record that it does not return")
+        var isReadBack = true
+        writeStart.withLock { $0 = .now() }
+        defer { writeStart.withLock { $0 = nil } }
         for attempt in 0..<Self.attemptsMax {
             try checkCancellation()
             if attempt > 0 { options.pause() }
-            switch Result(catching: { () throws(JournalError) in try log.append(bytes) }) {
-            case .success(state.position.offset): return try apply(record, changes: changes, &state)
-            case .success(let offset) where offset < state.position.offset: throw Self.lostTail
-            case .success: break
-            case .failure(let error): problem = error
+            // Repeated blindly, the record could fill the place of lost ones and hide the loss.
+            if isReadBack {
+                switch Result(catching: { () throws(JournalError) in try log.append(bytes) }) {
+                case .success(state.position.offset): return try apply(record, changes: changes, &state)
+                case .success(let offset) where offset < state.position.offset: throw Self.lostTail
+                case .success: break
+                case .failure(let error): problem = error
+                }
             }
             do throws(JournalError) {
-                try readToEnd(&state)
+                try readBack(&state)
+                isReadBack = true
             } catch .unavailable(let reason) {
-                problem = .unavailable(reason)
+                (problem, isReadBack) = (.unavailable(reason), false)
             }
             if state.position.epoch == record.epoch, state.position.sequence >= record.sequence { return }
         }
         throw problem
     }
 
+    private func readBack(_ state: inout State) throws(JournalError) {
+        try checkCancellation()
+        let stored = try log.offsets()
+        guard state.position.offset <= stored.upperBound,
+            try records(following: state.counted ?? state.position, in: stored) != nil
+        else { throw Self.lostTail }
+        try readToEnd(&state)
+    }
+
     // MARK: Helpers
 
-    private func checkCancellation() throws(JournalError) {
+    func checkCancellation() throws(JournalError) {
         if isCancelled.load(ordering: .relaxed) { throw .unavailable("the node has released the shard") }
     }
 

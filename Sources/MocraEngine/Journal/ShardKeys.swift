@@ -11,6 +11,8 @@ struct ShardKeys: Sendable {
     /// In table `meta`, outside the shard's range: each node has its own position.
     var positionKey: [UInt8] { Array("position/\(shard)".utf8) }
 
+    var linkBaseKey: [UInt8] { lowerBound + Array("link-base".utf8) }
+
     /// Nil for a number out of range.
     func prefix(ofRun number: UInt64) -> KeyPrefix? {
         number >> Self.runBits == 0 ? KeyPrefix(number: UInt64(shard + 1) << Self.runBits | number) : nil

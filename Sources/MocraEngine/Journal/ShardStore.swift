@@ -8,6 +8,7 @@ import Synchronization
 /// the shard's own rows in table meta
 ///   "run/ID": the run's key prefix
 ///   "block/HOST": the end of the host's `Retry-After` or backoff, in decimal milliseconds since 1970
+///   "link-base": `linkBase` (8 bytes)
 /// ```
 /// Isolation: any thread. At most one view of a run may change its frontier at a time.
 package final class ShardStore: RunStoreHost {
@@ -19,6 +20,9 @@ package final class ShardStore: RunStoreHost {
     private static let compactBytesPerURL: Int = 384
 
     package let rows: any Store
+    /// Added to the sequence numbers of outgoing links. It is raised when the shard has lost commits, because
+    /// other shards would skip new links under the lost ones' numbers.
+    package let linkBase: UInt64
     private let journal: ShardJournal
     private let thread: GroupCommitter
     private let writer: StoreWriter
@@ -41,6 +45,7 @@ package final class ShardStore: RunStoreHost {
             found[id] = prefix
             return true
         }
+        linkBase = try rows.value(.meta, journal.keys.linkBaseKey)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
         (self.rows, self.journal, self.countURLs) = (rows, journal, countURLs)
         prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
         thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
@@ -53,7 +58,10 @@ package final class ShardStore: RunStoreHost {
         var options = StoreOptions()
         options.blockCacheBytes = configuration.store.blockCacheMb << 20
         options.walBytesMax = configuration.store.walBytesMax
-        return try RocksDBStore(path: path, options: options)
+        let cache = try RocksDBStore(path: path, options: options)
+        // Without the id, every crash counts as one of the machine.
+        try ShardCopy.beginSession(in: cache, bootID: try? OwnedFile.read("/proc/sys/kernel/random/boot_id"))
+        return cache
     }
 
     /// Writes what was submitted, and refuses what comes later.

@@ -124,7 +124,8 @@ extension FrontierStore {
     }
 
     private func put(_ value: [UInt8], count: Int, to shard: Int, _ batch: inout StoreBatch) {
-        let key = ShardOutbox.key(receiver: shard, sequence: sequences.nextFrontier(&counts), count: count)
+        let sequence = (remote?.outbox.sequenceBase ?? 0) + sequences.nextFrontier(&counts)
+        let key = ShardOutbox.key(receiver: shard, sequence: sequence, count: count)
         batch.put(.queue, key, value)
         remote?.unwritten.append((shard, count))
     }

@@ -23,6 +23,8 @@ package final class ShardOutbox: Sendable {
     /// A request between nodes has at most 16 MiB, and carries other rows too.
     private static let rowBytesMax: Int = 12 << 20
 
+    /// See `ShardStore.linkBase`.
+    let sequenceBase: UInt64
     private let run: String
     private let shard: Int
     private let steps: UInt64
@@ -35,7 +37,7 @@ package final class ShardOutbox: Sendable {
     ///
     /// - Parameter submit: Commits the deletion of acknowledged rows, without waiting.
     init(
-        run: String, _ shards: ShardMap, steps: UInt64, store: any Store,
+        run: String, _ shards: ShardMap, steps: UInt64, sequenceBase: UInt64, store: any Store,
         submit: @escaping @Sendable (StoreBatch) -> Void
     ) throws(StoreError) {
         (self.run, shard, self.steps, self.store) = (run, shards.own, steps, store)
@@ -49,7 +51,7 @@ package final class ShardOutbox: Sendable {
             return true
         }
         lines = Mutex(found)
-        self.submit = submit
+        (self.sequenceBase, self.submit) = (sequenceBase, submit)
     }
 
     static func key(receiver: Int, sequence: UInt64, count: Int) -> [UInt8] {

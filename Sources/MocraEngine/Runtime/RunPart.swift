@@ -70,16 +70,18 @@ package final class RunPart: Sendable {
     package let onlyDelivers: Bool
     /// False if nodes of version 0.1.0 may own other shards. All shards must compute the same identities.
     let separatesWork: Bool
+    /// See `ShardStore.linkBase`.
+    let linkBase: UInt64
     let store: any Store
     let node: Node
     private let live: Mutex<Live?> = Mutex(nil)
 
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
-        separatesWork: Bool = true
+        separatesWork: Bool = true, linkBase: UInt64 = 0
     ) {
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
-        (self.onlyDelivers, self.separatesWork) = (onlyDelivers, separatesWork)
+        (self.onlyDelivers, self.separatesWork, self.linkBase) = (onlyDelivers, separatesWork, linkBase)
     }
 
     /// Nil until the engine has resumed the part's work.

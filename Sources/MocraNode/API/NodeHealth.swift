@@ -257,7 +257,7 @@ final class NodeHealth: Sendable {
     }
 
     /// Why nothing can be written there; nil: it can. Everybody may read it, so it names no path.
-    private static func writeFault(_ path: String) -> String? {
+    static func writeFault(_ path: String) -> String? {
         FileManager.default.isWritableFile(atPath: path)
             ? nil : "the data directory cannot be written (node.data_dir)"
     }

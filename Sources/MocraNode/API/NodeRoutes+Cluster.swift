@@ -38,6 +38,7 @@ extension NodeRoutes {
                     .init("runs", .integer(nil)), .init("modules", .map(.integer(nil))),
                     .init("shards", .integer(nil), isRequired: false),
                     .init("command_version", .integer(nil), isRequired: false),
+                    .init("fault", .choice(["broker", "disk"]), isRequired: false),
                 ]))),
     ])
     private static let leader: APISchema = .object([
@@ -67,7 +68,7 @@ extension NodeRoutes {
             clusterRoute(
                 .get, "/cluster/ping", "Measure the round trip from this node to the other members.",
                 answers: .object([.init("nodes", .array(Self.ping))]), handle: Self.ping),
-        ] + [shardsRoute] + membershipRoutes
+        ] + shardRoutes + membershipRoutes
     }
 
     private var membershipRoutes: [APIRoute] {
@@ -108,7 +109,8 @@ extension NodeRoutes {
         APIRoute(
             method: method, pattern: pattern, access: method == .get ? .read : .write, text: text, body: body,
             others: [
-                (404, "Member not found."), (409, "Clustering is not configured, or the change was refused."),
+                (404, "Member or shard not found."),
+                (409, "Clustering is not configured, or the change was refused."),
                 (503, "The cluster has no quorum."),
             ], answers: (200, answers),
             handle: { call in

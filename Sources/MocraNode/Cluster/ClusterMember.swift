@@ -16,6 +16,7 @@ final class ClusterMember: Sendable {
     private let link: ClusterLink
     private let office: RunOffice
     private let lease: NodeLease
+    private let faults: FaultWatch
     private let synchronizer: RunSynchronizer
     private let loops = Mutex<[Task<Void, Never>]>([])
 
@@ -32,14 +33,17 @@ final class ClusterMember: Sendable {
         synchronizer = RunSynchronizer(control, lease)
         shards = try ShardContext(name: name, link.client, office, lease, onFailure: onFailure).map(
             ShardHost.init)
+        faults = FaultWatch(link.client, office, shards?.context.probe)
     }
 
     var raft: RaftNode { link.client.raft }
 
-    var report: ClusterReport { ClusterReport(link.client, office.setup, hasLease: lease.isValid) }
+    var report: ClusterReport {
+        ClusterReport(link.client, office.setup, hasLease: lease.isValid, fault: faults.fault)
+    }
 
     /// Returns once the member listens. It joins and acquires its lease in the background.
-    func start(acceptsRuns: @escaping @Sendable () async -> Bool) async throws(NodeError) {
+    func start(_ health: NodeHealth) async throws(NodeError) {
         do throws(ClusterError) {
             try await raft.start()
         } catch {
@@ -49,10 +53,15 @@ final class ClusterMember: Sendable {
             link.client, schedules, office.log,
             ownVersion: CommandVersion.allowed(by: office.setup.configuration.raft))
         let started = [
-            Self.repeating { [lease] in await lease.renewIfDue(acceptsRuns: await acceptsRuns()) },
+            Self.repeating { [lease] in await lease.renewIfDue(acceptsRuns: await health.acceptsRuns()) },
+            Self.repeating { [faults] in await faults.check(hasTaskBroker: health.tasks?.isConnected != false)
+            },
             Self.repeating { await duties.perform() },
             Self.repeating { [office, link] in
                 await office.abortIfLeaseLapsed()
+                if let member = link.client.raft.status.memberID {
+                    await office.giveUpRunsAfterFault(as: member, link.client.replica)
+                }
                 link.wake()
             },
             Task { [link, synchronizer] in

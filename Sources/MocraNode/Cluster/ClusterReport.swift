@@ -20,6 +20,7 @@ struct ClusterReport: Sendable {
             var modules: [String: Int]
             /// Nil until the node has reported.
             var commandVersion: UInt8?
+            var fault: ControlNode.Fault?
         }
 
         var clusterId: String?
@@ -45,6 +46,9 @@ struct ClusterReport: Sendable {
     private let status: RaftStatus
     private let setup: RunOffice.Setup
     private let hasLease: Bool
+    /// This node's own, which the control state may not have yet.
+    private let fault: ControlNode.Fault?
+    private let unsuitable: [MemberID: String]
     private let commandVersion: UInt8
     private let nodes: [MemberID: ControlNode]
     private let activeRuns: [MemberID: Int]
@@ -52,10 +56,11 @@ struct ClusterReport: Sendable {
     private let shards: ShardTable?
     private let skewsMs: [MemberID: Int64]
 
-    init(_ client: ControlClient, _ setup: RunOffice.Setup, hasLease: Bool) {
+    init(_ client: ControlClient, _ setup: RunOffice.Setup, hasLease: Bool, fault: ControlNode.Fault?) {
         status = client.raft.status
         self.setup = setup
-        self.hasLease = hasLease
+        (self.hasLease, self.fault) = (hasLease, fault)
+        unsuitable = client.replica.read { ShardCandidates($0).unsuitable }
         let (nodes, open) = client.replica.read { ($0.nodes, $0.runs.open) }
         self.nodes = nodes
         (shards, commandVersion) = client.replica.read { ($0.shards, $0.commandVersion) }
@@ -91,9 +96,23 @@ struct ClusterReport: Sendable {
             appliedIndex: status.appliedIndex, leader: status.members.first { $0.id == status.leader }?.name,
             votersWanted: setup.configuration.raft.voters, commandVersion: commandVersion,
             warnings: [status.error].compactMap(\.self) + status.warnings.filter { $0 != status.error }
-                + clocks + unsharded.sorted() + versionWarnings,
+                + clocks + unsharded.sorted() + faultWarnings + versionWarnings,
             nodes: status.members.sorted { $0.name < $1.name }.map(node), shards: shards?.shards.count,
             handovers: shards?.handovers)
+    }
+
+    private var faultWarnings: [String] {
+        status.members.sorted { $0.name < $1.name }.compactMap { member in
+            if let fault = fault(of: member) { return "node \(member.name) \(fault.effect)" }
+            return unsuitable[member.id].map {
+                "node \(member.name) takes no shards while other nodes have the module version of run \($0)"
+            }
+        }
+    }
+
+    private func fault(of member: RaftStatus.Member) -> ControlNode.Fault? {
+        if member.id == status.memberID { return fault }
+        return nodes[member.id].flatMap { $0.isLive ? $0.fault : nil }
     }
 
     /// Members that the cluster's command version may have locked out, or whose limit came too late.
@@ -111,6 +130,11 @@ struct ClusterReport: Sendable {
 
     /// Public, so it names no node or address.
     var notReadyReason: String? {
+        // The disk has its own check.
+        membershipProblem ?? fault.flatMap { $0 == .broker ? "this node \($0.effect)" : nil }
+    }
+
+    private var membershipProblem: String? {
         if status.role == .unjoined {
             return "this node is not a member of a cluster: see mocra cluster status"
         }
@@ -119,7 +143,12 @@ struct ClusterReport: Sendable {
     }
 
     var health: NodeHealth.Component {
-        if let reason = notReadyReason { return .init(status: "down", error: reason) }
+        if let reason = membershipProblem { return .init(status: "down", error: reason) }
+        if let fault { return .init(status: "degraded", error: "this node \(fault.effect)") }
+        let faulty = status.members.count { fault(of: $0) != nil }
+        if faulty > 0 {
+            return .init(status: "degraded", error: "\(faulty) of \(status.members.count) nodes cannot work")
+        }
         let missing = status.members.count { !$0.isHealthy }
         if missing > 0 {
             return .init(
@@ -141,6 +170,7 @@ struct ClusterReport: Sendable {
             ("raft_peers", "Other members, including learners.", peers.count),
             ("raft_peers_healthy", "Other members that are reachable.", peers.count(where: \.isHealthy)),
             ("cluster_nodes_live", "Nodes that hold a lease.", nodes.values.count(where: \.isLive)),
+            ("cluster_node_fault", "1 if this node has lost its broker or its disk.", fault == nil ? 0 : 1),
             ("cluster_runs_unplaced", "Queued runs that wait for a node.", unplacedRuns),
         ]
         for (name, help, value) in gauges { writer.single("mocra_" + name, .gauge, help, Double(value)) }
@@ -160,10 +190,11 @@ struct ClusterReport: Sendable {
         Summary.Node(
             id: "\(member.id)", name: member.name, address: member.address,
             role: member.id == status.leader ? "leader" : member.isVoter ? "voter" : "learner",
-            healthy: member.isHealthy, lastContactMs: member.lastContactMs, matchIndex: member.matchIndex,
+            healthy: member.isHealthy && fault(of: member) == nil, lastContactMs: member.lastContactMs,
+            matchIndex: member.matchIndex,
             live: nodes[member.id]?.isLive ?? false, runs: activeRuns[member.id] ?? 0,
             shards: shards?.shards.count { $0.owner == member.id },
             modules: nodes[member.id]?.profile.modules.mapValues(\.version) ?? [:],
-            commandVersion: nodes[member.id]?.profile.commandVersion)
+            commandVersion: nodes[member.id]?.profile.commandVersion, fault: fault(of: member))
     }
 }

@@ -73,14 +73,17 @@ extension ControlNode.Profile {
         retentionMs = Int64(configuration.store.runsKeptMs)
         commandVersion = CommandVersion.allowed(by: configuration.raft)
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
-        for module in setup.modules {
-            var entry = ControlNode.Module(version: module.version)
-            entry.definition = module.definition
-            entry.cron = module.cron
-            entry.isLocked = module.traits.isLocked
-            entry.hasRateLimit = module.traits.hasRateLimit
-            entry.seedDomains = module.traits.seedDomains
-            modules[module.name] = entry
-        }
+        for module in setup.modules { modules[module.name] = ControlNode.Module(module) }
+    }
+}
+
+extension ControlNode.Module {
+    init(_ module: NodeModule) {
+        self.init(version: module.version)
+        definition = module.definition
+        cron = module.cron
+        isLocked = module.traits.isLocked
+        hasRateLimit = module.traits.hasRateLimit
+        seedDomains = module.traits.seedDomains
     }
 }

@@ -7,6 +7,8 @@ struct RunGrants: Sendable {
     private(set) var granted: Set<String> = []
     /// Runs that ended or were given back under their current epoch. They need a new grant to continue.
     private(set) var spent: Set<String> = []
+    /// Spent runs that are to begin again on another node, because this one has a fault.
+    private(set) var givenUp: Set<String> = []
     /// Runs that arrived without local state during this process, so that their figures are complete.
     var arrivals: Set<String> = []
     /// Cluster-wide pauses.
@@ -30,7 +32,15 @@ struct RunGrants: Sendable {
 
     mutating func giveBack(_ id: String) { spent.insert(id) }
 
+    mutating func giveUp(_ id: String) {
+        spent.insert(id)
+        givenUp.insert(id)
+        leases.removeValue(forKey: id)?.expire()
+        recordChanged(id)
+    }
+
     mutating func revoke(_ id: String) {
+        givenUp.remove(id)
         arrivals.remove(id)
         granted.remove(id)
         spent.remove(id)
@@ -45,7 +55,7 @@ struct RunGrants: Sendable {
     /// The deadline for an engine that starts now. It has already passed if the grant was revoked meanwhile.
     mutating func lease(for id: String) -> LeaseDeadline {
         let lease = LeaseDeadline()
-        guard granted.contains(id) else { return lease }
+        guard granted.contains(id), !givenUp.contains(id) else { return lease }
         lease.extend(to: validUntil)
         leases[id] = lease
         return lease

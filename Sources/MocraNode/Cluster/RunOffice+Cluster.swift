@@ -42,6 +42,34 @@ extension RunOffice {
         for engine in engines.values { engine.cancel() }
     }
 
+    /// Stops the runs that a node without this one's fault can take. They begin again there.
+    func giveUpRunsAfterFault(as member: MemberID, _ replica: ControlReplica) {
+        guard let granted = grants?.granted.subtracting(grants?.givenUp ?? []), !granted.isEmpty,
+            let node = replica.read({ $0.nodes[member] }), let fault = node.fault,
+            fault == .disk || setup.hasBrokerSink
+        else { return }
+        let raft = setup.configuration.raft
+        // An operator who has raised the grace period would rather wait than lose a run's progress.
+        let waitMs = raft.graceMs > RaftConfiguration().graceMs ? raft.graceMs : raft.leaseMs
+        guard replica.clusterTimeMs - (node.faultChangedAtMs ?? 0) >= waitMs else { return }
+        let movable = replica.read { state in
+            let placement = RunPlacementMachine(state)
+            return granted.filter { id in
+                guard var run = state.runs[id] else { return false }
+                run.owner = nil
+                return placement.capableNodes(for: run).contains {
+                    state.nodes[$0]?.isProven(atMs: state.nowMs) == true
+                }
+            }
+        }
+        for id in movable {
+            guard let record = table.runs[id], !record.state.isOver else { continue }
+            log(of: record).warning("run \(id) begins again on another node, as this one \(fault.effect)")
+            grants?.giveUp(id)
+            engines[id]?.cancel()
+        }
+    }
+
     func applyClusterSettings(_ replica: ControlReplica) {
         let (replicated, scopes) = replica.read { ($0.settings, $0.paused) }
         let pauses = Set(scopes.compactMap(PauseScope.init))
@@ -151,6 +179,7 @@ extension RunOffice {
         if phase == .queued, grants?.arrivals.contains(id) == true, record.figures.requests == 0 {
             report.hasStarted = false
         }
+        if phase == .queued, grants?.givenUp.contains(id) == true { report.hasStarted = false }
         return report == run.report ? nil : .report(id: id, epoch: epoch, report)
     }
 

@@ -68,6 +68,10 @@ actor OpenShard {
         (self.idleSince, self.robots) = (idleSince, robots)
     }
 
+    nonisolated var progress: JournalCommand.Progress {
+        JournalCommand.Progress(shard: index, epoch: epoch, sequence: journal.sequence)
+    }
+
     /// The engines that are running, by run.
     var engines: [String: Engine] { parts.compactMapValues(\.engine) }
 
@@ -148,7 +152,7 @@ actor OpenShard {
         }
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
-            onlyDelivers: part.closes, separatesWork: run.commandVersion != nil)
+            onlyDelivers: part.closes, separatesWork: run.commandVersion != nil, linkBase: store.linkBase)
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))

@@ -4,28 +4,31 @@ import MocraCluster
 import MocraEngine
 
 extension RunOffice {
-    /// Why this node cannot crawl a shard of a run. As for placement, another version of a module counts
-    /// once no live node has the run's own.
+    /// Why this node cannot crawl a shard of a run. Another version of a module counts once no node that
+    /// takes shards has the run's own.
     nonisolated func missingModule(for run: ControlRun, in state: ControlMachine) -> String? {
+        let candidates = ShardCandidates(state)
         for (name, wanted) in run.versions.sorted(by: { $0.key < $1.key }) {
-            let own = setup.modules.first { $0.name == name }?.version
-            let exists = state.nodes.values.contains {
-                $0.isLive && $0.profile.modules[name]?.version == wanted
+            let own = setup.modules.first { $0.name == name }.map(ControlNode.Module.init)
+            let isOriginal = run.began(with: own, named: name)
+            if own == nil || !isOriginal && candidates.have(module: name, of: run) {
+                let found = own.map { $0.version == wanted ? "another definition" : "version \($0.version)" }
+                return "the run needs version \(wanted) of module \(name), and node \(setup.nodeID) has"
+                    + " \(found ?? "none"): give all nodes the same modules"
             }
-            guard own == nil || (own != wanted && exists) else { continue }
-            return "the run needs version \(wanted) of module \(name), and node \(setup.nodeID) has"
-                + " \(own.map { "version \($0)" } ?? "none"): give all nodes the same modules"
+            guard !isOriginal || run.definitions?[name] == nil else { continue }
+            if let conflict = conflict(in: name, among: candidates) { return conflict }
         }
-        return run.versions.keys.sorted().lazy.compactMap { self.conflict(in: $0, state) }.first
+        return nil
     }
 
     /// Each node derives a module's scope from its own seed URLs, so one with other seeds would drop links.
-    private nonisolated func conflict(in name: String, _ state: ControlMachine) -> String? {
+    private nonisolated func conflict(in name: String, among candidates: ShardCandidates) -> String? {
         guard let own = setup.modules.first(where: { $0.name == name }) else { return nil }
-        let others = state.nodes.values.filter { node in
-            guard node.isLive, node.profile.shards != nil, node.profile.name != setup.nodeID,
-                let module = node.profile.modules[name]
-            else { return false }
+        let others = candidates.nodes.values.filter { node in
+            guard node.profile.name != setup.nodeID, let module = node.profile.modules[name] else {
+                return false
+            }
             return module.version == own.version && module.definition != own.definition
         }
         return others.map(\.profile.name).min().map { other in

@@ -1,3 +1,4 @@
+import Glibc
 import Logging
 import MocraBrokers
 import MocraCluster
@@ -14,6 +15,7 @@ final class ShardContext: Sendable {
     /// The node's copies of shards.
     let cache: any Store
     let broker: JournalBroker
+    let probe: BrokerProbe
     let outputs: ShardOutputs
     let courier: LinkCourier
     let shares: LimitShares
@@ -50,6 +52,7 @@ final class ShardContext: Sendable {
             throw .store(error)
         }
         (count, self.client, self.office, self.lease) = (configuration.raft.shards, client, office, lease)
+        probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
         outputs = ShardOutputs(office)
         courier = LinkCourier(client)
         shares = LimitShares(client)
@@ -62,6 +65,31 @@ final class ShardContext: Sendable {
 
     /// Nil until the cluster has this node's number of shards.
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
+
+    var tracksEpochs: Bool { client.replica.read(\.commandVersion) >= CommandVersion.faults }
+
+    func openJournal(_ index: Int, in table: ShardTable, isFollower: Bool) async throws(JournalError)
+        -> ShardJournal
+    {
+        let (journal, warnings) = try await BlockingCall.complete { [broker, cache] () throws(JournalError) in
+            try broker.open(
+                shard: index, in: table, isFollower: isFollower, local: cache,
+                options: .init { usleep(250_000) })
+        }
+        warnOnce(warnings)
+        return journal
+    }
+
+    /// Records how far journals reach, so that a shorter one is known to have lost records.
+    func report(_ progress: [JournalCommand.Progress]) async throws(ClusterError) {
+        guard tracksEpochs else {
+            for each in progress {
+                try await client.send(.shards(.progress(shard: each.shard, sequence: each.sequence)))
+            }
+            return
+        }
+        try await client.send(.journal(.advance(progress)))
+    }
 
     /// Work cannot be added to a paused run, because it has no engines.
     func checkNotPaused(_ id: String) async throws {

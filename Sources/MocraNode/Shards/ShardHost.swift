@@ -12,6 +12,8 @@ actor ShardHost {
     /// How long a stopping node waits for others to take its shards. The files in deploy/ kill it after 40 s.
     private static let handoverMs: Int = 30_000
     private static let cleanupMs: Int = 600_000
+    /// How often the journals' lengths go to the control state.
+    private static let progressMs: Int = 2_000
 
     nonisolated let context: ShardContext
     private let runners: [ShardRunner]
@@ -32,6 +34,7 @@ actor ShardHost {
         loops = [
             ClusterMember.repeating { await self.tick() }, Task.detached { await self.context.courier.run() },
             Task.detached { await self.context.addressShares.run() },
+            Task { await self.reportProgress() },
         ]
         let setup = context.office.setup
         if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {
@@ -76,12 +79,17 @@ actor ShardHost {
     /// Call after `stop`. It can take seconds, because the cache finishes its background work.
     func close() async {
         await BlockingCall.complete { [context] in context.broker.close() }
+        // Otherwise the copies count as intact only until the machine restarts.
+        try? await BlockingCall.complete { [context] () throws(StoreError) in
+            try ShardCopy.endSession(in: context.cache)
+        }
         context.cache.close()
     }
 
     private func tick() async {
         guard context.lease.wasAcquired, let member = context.client.raft.status.memberID, await hasTable()
         else { return }
+        context.probe.tick(warn: context.warnOnce)
         await applyOverrides()
         context.isPaused.store(await context.office.ownPauses.contains(.node), ordering: .relaxed)
         let active = context.client.replica.read {
@@ -99,6 +107,23 @@ actor ShardHost {
         cleanupAt = LoopInstant.now().advanced(byMs: Self.cleanupMs)
         Task { [context] in
             await context.outputs.removeExpired { id in context.client.replica.read { $0.runs[id] != nil } }
+        }
+    }
+
+    private func reportProgress() async {
+        var rounds = 0
+        // The sleep fails only when the task is cancelled.
+        while (try? await Task.sleep(for: .milliseconds(Self.progressMs))) != nil {
+            rounds += 1
+            // Clusters of the first version need a command for each shard.
+            guard context.tracksEpochs || rounds.isMultiple(of: 15) else { continue }
+            guard let shards = context.table?.shards else { continue }
+            let changed = await openShards.map(\.progress).filter {
+                let known = shards[$0.shard].history
+                return known.sequence != $0.sequence || context.tracksEpochs && known.epoch != $0.epoch
+            }
+            // The next report makes up for a lost one.
+            if !changed.isEmpty { try? await context.report(changed) }
         }
     }
 
@@ -231,6 +256,10 @@ actor ShardHost {
         case .robots:
             guard let call = EngineCall(payload) else { return [] }
             return await shard(call.shard)?.engines[call.run]?.exportRobots() ?? []
+        case .copy:
+            guard let index = payload.first.map(Int.init), index < context.count else { return [] }
+            return (try? Array(JSONEncoder().encode([JournalRepair(index: index, context: context).copy])))
+                ?? []
         case .referrers:
             guard let call = EngineCall(payload) else { return [] }
             do {

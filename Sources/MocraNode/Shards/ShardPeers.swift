@@ -19,6 +19,8 @@ struct ShardPeers: Sendable {
         case referrers = 5
         /// An `AddressClaim`.
         case addresses = 6
+        /// A shard's number (1 byte). The response is a JSON array with the node's `ShardCopy`, or null.
+        case copy = 7
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -52,6 +54,13 @@ struct ShardPeers: Sendable {
         let response = try? await client.raft.call(
             owner, [kind.rawValue] + call.bytes, timeoutMs: timeoutMs)
         return response?.isEmpty == false ? response : nil
+    }
+
+    /// What a node's cache holds of a shard. The outer optional is nil if the node did not respond.
+    func copy(of shard: Int, on member: MemberID) async -> ShardCopy?? {
+        let payload = [Call.copy.rawValue, UInt8(shard)]
+        let response = try? await client.raft.call(member, payload, timeoutMs: Self.pollTimeoutMs)
+        return response.flatMap { try? JSONDecoder().decode([ShardCopy?].self, from: Data($0)) }?.first
     }
 
     /// The robots.txt rules that a shard's owner has for each of these runs, as far as it responds in time.

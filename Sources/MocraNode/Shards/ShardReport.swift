@@ -38,6 +38,8 @@ struct ShardReport: Codable, Sendable {
     /// Whether the owner can work in it now.
     var isOpen: Bool = false
     var problem: String?
+    /// True if its journal has lost records, or has unreadable ones.
+    var isDamaged: Bool?
     var sequence: UInt64?
     /// Links and step inputs of all runs that other shards have not acknowledged.
     var inTransit: Int = 0

@@ -1,4 +1,3 @@
-import Glibc
 import Logging
 import MocraBrokers
 import MocraCluster
@@ -20,7 +19,7 @@ actor ShardRunner {
     private static let shortPassMs: Int = 1_000
     private static let passesMax: Int = 3
     private static let backoffMs: ClosedRange<Int> = 250...4_000
-    /// How often the owner checks the journal, reports its length and deletes forgotten runs.
+    /// How often the owner checks the journal and deletes forgotten runs.
     private static let upkeepMs: Int = 30_000
     /// How long snapshots wait for a successor, which would start over if the journal were trimmed under it.
     private static let followMs: Int = 600_000
@@ -28,6 +27,8 @@ actor ShardRunner {
     private static let resumeMs: Int = 5_000
     /// How long the copy of a shard that moved away is kept, in case the shard returns.
     private static let cacheMs: Int = 600_000
+    /// How long a commit may wait for the broker before the shard stops fetching.
+    private static let stallMs: Int = 3_000
 
     private let index: Int
     private let context: ShardContext
@@ -37,6 +38,8 @@ actor ShardRunner {
     private var transition: Task<Void, Never>?
     /// The journal that `transition` reads.
     private var reading: ShardJournal?
+    /// `transition` compares the journal with this node's intact copy.
+    private var isChecking: Bool = false
     private var upkeep: Task<Void, Never>?
     private var upkeepAt: LoopInstant = .now()
     private var snapshotsFrom: LoopInstant = .now()
@@ -59,6 +62,12 @@ actor ShardRunner {
     /// Nil once the copy has been discarded.
     private var usedAt: LoopInstant? = .now()
     private var problem: String?
+    /// Whether `problem` is damage to the journal.
+    private var isDamaged: Bool = false
+    /// Gives the shard up without waiting for the broker, which `transition` may be doing.
+    private var abandoning: Task<Void, Never>?
+    /// The open shard must never fetch again.
+    private var isAbandoned: Bool = false
     private var isStopped: Bool = false
 
     init(_ index: Int, _ context: ShardContext) { (self.index, self.context) = (index, context) }
@@ -68,10 +77,16 @@ actor ShardRunner {
         !isClosing && shard?.lease.isValid == true && shard?.journal.failure == nil ? shard : nil
     }
 
+    private var isStalled: Bool { shard?.journal.waitingSince?.milliseconds(to: .now()) ?? 0 > Self.stallMs }
+
+    private var repair: JournalRepair { JournalRepair(index: index, context: context) }
+
     func report(_ poll: ShardPoll) async -> ShardReport {
         guard let open else {
+            let cause = isStalled ? "its node is waiting for the broker to acknowledge a commit" : problem
             return ShardReport(
-                shard: index, problem: context.lease.isValid ? problem : "its node has no lease")
+                shard: index, problem: context.lease.isValid ? cause : "its node has no lease",
+                isDamaged: isDamaged && shard == nil ? true : nil)
         }
         var report = ShardReport(
             shard: index, sequence: open.journal.sequence, inTransit: await open.inTransit)
@@ -102,7 +117,7 @@ actor ShardRunner {
         if isOwner || isFollower {
             usedAt = .now()
         } else {
-            reading?.cancel()
+            if !isChecking { reading?.cancel() }
             robots = [:]
         }
         if exchange(&wasOwner, with: isOwner) != isOwner {
@@ -111,34 +126,68 @@ actor ShardRunner {
             (retryAt, ownedAt) = (now, now)
             idleSince = LoopInstant(nanoseconds: now.nanoseconds - min(now.nanoseconds, restedNs))
         }
+        if isOwner, state.isSuccessorReady, isStalled || context.probe.isCutOff {
+            abandon(as: member, epoch: state.epoch)
+        }
         if let shard {
-            let isCurrent = isOwner && state.epoch == shard.epoch
-            if isCurrent { shard.lease.extend(to: deadline) } else { shard.journal.cancel() }
-            guard transition == nil else { return }
-            if !isCurrent || shard.journal.failure != nil {
-                begin { await $0.close(grace: .zero) }
-            } else if let readySince,
-                context.courier.busyRuns.isEmpty || readySince.milliseconds(to: .now()) >= Self.drainMs
-            {
-                begin { runner in
-                    await runner.close(grace: Self.handoverGrace)
-                    try await runner.release(as: member, epoch: shard.epoch)
-                }
-            } else {
-                keepUp(shard)
-                await shard.align(activeRuns: activeRuns)
-            }
-        } else if transition == nil, retryAt <= .now(), context.lease.isValid {
+            let isCurrent = isOwner && state.epoch == shard.epoch && !isAbandoned
+            await serve(shard, as: member, until: isCurrent ? deadline : nil, activeRuns: activeRuns)
+        } else if transition == nil, abandoning == nil, retryAt <= .now(), context.lease.isValid {
+            isAbandoned = false
             if isOwner, state.isSuccessorReady {
                 begin { try await $0.release(as: member, epoch: state.epoch) }
             } else if isOwner {
                 begin { try await $0.acquire(as: member, table) }
+            } else if state.epoch == nil, repair.copy?.isIntact == true {
+                begin { try await $0.checkJournal(as: member, table, activeRuns: activeRuns) }
             } else if isFollower {
                 begin { try await $0.follow(as: member, table, activeRuns: activeRuns) }
             } else if state.epoch != nil {
                 // Until another node has opened the shard, this copy may be the only complete one.
                 discardUnusedCopy()
             }
+        }
+    }
+
+    /// - Parameter deadline: Nil if this node no longer has the shard.
+    private func serve(
+        _ shard: OpenShard, as member: MemberID, until deadline: LoopInstant?, activeRuns: [String]
+    ) async {
+        if isStalled {
+            shard.lease.expire()
+            context.probe.suspect(index)
+        } else if let deadline {
+            shard.lease.extend(to: deadline)
+        }
+        if deadline == nil { shard.journal.cancel() }
+        guard transition == nil else { return }
+        if deadline == nil || shard.journal.failure != nil {
+            begin { await $0.close(grace: .zero) }
+        } else if let readySince,
+            context.courier.busyRuns.isEmpty || readySince.milliseconds(to: .now()) >= Self.drainMs
+        {
+            begin { runner in
+                await runner.close(grace: Self.handoverGrace)
+                // A successor that has caught up must not find a shorter journal.
+                if runner.context.tracksEpochs { try await runner.context.report([shard.progress]) }
+                try await runner.release(as: member, epoch: shard.epoch)
+            }
+        } else {
+            keepUp(shard)
+            await shard.align(activeRuns: activeRuns)
+        }
+    }
+
+    /// An append that still arrives is either read by the successor, or fenced by its marker.
+    private func abandon(as member: MemberID, epoch: FencingToken?) {
+        guard abandoning == nil else { return }
+        isAbandoned = true
+        shard?.lease.expire()
+        reading?.cancel()
+        abandoning = Task {
+            // The next tick tries again.
+            _ = try? await context.client.send(.shards(.release(shard: index, member: member, epoch: epoch)))
+            abandoning = nil
         }
     }
 
@@ -175,7 +224,12 @@ actor ShardRunner {
             context.fail(.configuration("shard \(index): \(error)"))
         }
         // A node that is no longer to have the shard has cancelled its own replay.
-        guard wasOwner || wasFollower else { return }
+        guard wasOwner || wasFollower else {
+            retryAt = LoopInstant.now().advanced(byMs: 1_000)
+            return
+        }
+        isDamaged = error.isJournalDamage
+        if wasOwner, case .unavailable? = error as? JournalError { context.probe.suspect(index) }
         if problem != "\(error)", !isStopped {
             context.log.error(
                 "shard \(index) \(wasOwner ? "is unavailable" : "cannot be replayed"): \(error)")
@@ -185,19 +239,49 @@ actor ShardRunner {
     }
 
     private func catchUp(_ table: ShardTable, isFollower: Bool) async throws(JournalError) -> ShardJournal {
-        let (journal, warnings) = try await BlockingCall.complete {
-            [index, context] () throws(JournalError) in
-            try context.broker.open(
-                shard: index, in: table, isFollower: isFollower, local: context.cache,
-                options: .init { usleep(250_000) })
+        let journal = try await context.openJournal(index, in: table, isFollower: isFollower)
+        watch(journal)
+        let wasAhead = try await BlockingCall.complete {
+            [history = table.shards[index].history] () throws(JournalError) in
+            try journal.catchUp(with: history)
         }
-        context.warnOnce(warnings)
+        if wasAhead { await repair.reportLoss() }
+        return journal
+    }
+
+    private func watch(_ journal: ShardJournal) {
         reading = journal
         if isStopped { journal.cancel() }
-        try await BlockingCall.complete { [sequence = table.shards[index].sequence] () throws(JournalError) in
-            try journal.catchUp(toAtLeast: sequence)
+    }
+
+    /// While the new owner has not opened the shard, this node's copy may have what the journal has lost.
+    private func checkJournal(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
+        isChecking = true
+        defer { isChecking = false }
+        do {
+            try await follow(as: member, table, activeRuns: activeRuns)
+        } catch {
+            guard error.isJournalDamage else { throw error }
+            retryAt = LoopInstant.now().advanced(byMs: 1_000)
+            try await repair.claim(as: member)
         }
-        return journal
+    }
+
+    /// A journal that is missing altogether is not repaired, since the node may be using another broker.
+    private func catchUpOrRepair(as member: MemberID, _ table: ShardTable) async throws -> ShardJournal? {
+        if table.shards[index].isRecoveryForced != true {
+            do throws(JournalError) {
+                return try await catchUp(table, isFollower: false)
+            } catch {
+                guard error.isJournalDamage, reading != nil, repair.copy?.isIntact == true else {
+                    throw error
+                }
+            }
+        }
+        guard try await repair.rewrite(as: member, watch: watch), let table = context.table else {
+            return nil
+        }
+        return try await catchUp(table, isFollower: false)
     }
 
     private func follow(as member: MemberID, _ table: ShardTable, activeRuns: [String]) async throws {
@@ -215,18 +299,18 @@ actor ShardRunner {
     }
 
     private func acquire(as member: MemberID, _ table: ShardTable) async throws {
-        let journal = try await catchUp(table, isFollower: false)
+        guard let journal = try await catchUpOrRepair(as: member, table) else { return }
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
         // From here on, an empty journal is known to have lost its records.
-        try await context.client.send(.shards(.progress(shard: index, sequence: journal.sequence)))
+        try await context.report([.init(shard: index, epoch: epoch, sequence: journal.sequence)])
         shard = try OpenShard(
             index, epoch: epoch, idleSince: idleSince, robots: exchange(&robots, with: [:]), journal, context)
         let again = problem == nil ? "" : " again"
         context.log.info(
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")
-        (problem, retryMs) = (nil, Self.backoffMs.lowerBound)
+        (problem, isDamaged, retryMs) = (nil, false, Self.backoffMs.lowerBound)
         snapshotsFrom = LoopInstant.now().advanced(byMs: Self.resumeMs)
         (upkeepAt, isTruncated) = (snapshotsFrom, false)
     }
@@ -266,11 +350,6 @@ actor ShardRunner {
                 upkeepAt = LoopInstant.now().advanced(byMs: Self.upkeepMs)
                 await checkForTruncation(shard.journal)
                 await shard.removeForgottenRuns()
-                let sequence = shard.journal.sequence
-                if sequence != context.table?.shards[index].sequence {
-                    // The next report makes up for a lost one.
-                    _ = try? await context.client.send(.shards(.progress(shard: index, sequence: sequence)))
-                }
             }
             upkeep = nil
         }
@@ -298,5 +377,11 @@ actor ShardRunner {
         } catch {
             context.fail(.store(error))
         }
+    }
+}
+
+extension Error {
+    fileprivate var isJournalDamage: Bool {
+        if case .damaged? = self as? JournalError { true } else { false }
     }
 }

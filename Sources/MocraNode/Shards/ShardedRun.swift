@@ -24,6 +24,7 @@ struct ShardedRun {
     private let bytesMax: Int?
     /// By shard. One that is unavailable keeps its last figure.
     private var spentBytes: [Int: Int] = [:]
+    private var warnings: ShardedRunWarnings
     private var rounds: Int = 0
     private var end: PartEnd?
     private var cancelledAt: LoopInstant?
@@ -43,6 +44,7 @@ struct ShardedRun {
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
         totals = Array(repeating: nil, count: context.count)
         letterCounts = Array(repeating: nil, count: context.count)
+        warnings = ShardedRunWarnings(record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
         let frontier = context.office.configuration(of: record).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
@@ -118,6 +120,7 @@ struct ShardedRun {
         guard reports.count == context.count else { return false }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
+        addWarnings(reports)
         if let cancelledAt {
             let isRunning = parts.contains { $0?.isRunning == true }
             guard !isRunning || cancelledAt.milliseconds(to: .now()) > Self.cancelMs else { return false }
@@ -169,6 +172,17 @@ struct ShardedRun {
         if let end, record.reason == nil {
             record.reason = "ending as \(end.state)" + (end.reason.map { ": \($0)" } ?? "")
         }
+    }
+
+    private mutating func addWarnings(_ reports: [ShardReport]) {
+        let running = reports.filter { $0.part?.isRunning == true }.map(\.shard)
+        let (run, crawling) = context.client.replica.read { [id = record.id] state in
+            let owners = Set(running.compactMap { state.shards?.shards[$0].owner })
+            return (state.runs[id], owners.compactMap { state.nodes[$0]?.profile })
+        }
+        guard let run else { return }
+        let all = warnings.adding(to: record.figures.warnings ?? [], of: run, crawling: crawling)
+        if !all.isEmpty { record.figures.warnings = all }
     }
 
     /// Repeats a report until the control state has decided on it. False if the task is cancelled.

@@ -1,0 +1,74 @@
+import Logging
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+import MocraRaft
+import Synchronization
+
+/// Tells the cluster when this node cannot work although it holds its lease, so that others take over.
+final class FaultWatch: Sendable {
+    private struct State {
+        var fault: ControlNode.Fault?
+        var disconnectedSince: LoopInstant?
+    }
+
+    private let client: ControlClient
+    private let office: RunOffice
+    private let probe: BrokerProbe?
+    private let state: Mutex<State> = Mutex(State())
+
+    init(_ client: ControlClient, _ office: RunOffice, _ probe: BrokerProbe?) {
+        (self.client, self.office, self.probe) = (client, office, probe)
+    }
+
+    /// How long the broker may be silent. The handover then ends within two lease terms.
+    static func silenceMs(leaseMs: Int) -> Int { max(2_000, leaseMs * 6 / 10) }
+
+    var fault: ControlNode.Fault? { state.withLock { $0.fault } }
+
+    /// - Parameter hasTaskBroker: False while the task queue is disconnected.
+    func check(hasTaskBroker: Bool) async {
+        let (before, now) = (fault, LoopInstant.now())
+        let since = state.withLock { state in
+            state.disconnectedSince = hasTaskBroker ? nil : state.disconnectedSince ?? now
+            return state.disconnectedSince
+        }
+        let limitMs = Self.silenceMs(leaseMs: office.setup.configuration.raft.leaseMs)
+        // Without shards, only a broker sink makes runs depend on the broker.
+        let isCutOff =
+            probe?.isCutOff ?? (office.setup.hasBrokerSink && since?.milliseconds(to: now) ?? 0 > limitMs)
+        let found: ControlNode.Fault? = lacksDisk(before == .disk) ? .disk : isCutOff ? .broker : nil
+        state.withLock { $0.fault = found }
+        if let found, found != before {
+            office.log.warning("this node \(found.effect): its work moves to nodes without that fault")
+        } else if found != before {
+            office.log.info("this node can work again")
+        }
+        guard let member = client.raft.status.memberID, client.raft.status.leader != nil else { return }
+        let (version, known) = client.replica.read { ($0.commandVersion, $0.nodes[member]) }
+        guard version >= CommandVersion.faults, let known, known.fault != found else { return }
+        // The next check tries again.
+        _ = try? await client.send(.setFault(member: member, fault: found))
+    }
+
+    /// A node needs a tenth more than its reserve to recover, or it would fail again at once.
+    private func lacksDisk(_ didBefore: Bool) -> Bool {
+        let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)
+        return DiskGuard.freeBytes(of: office.files.path) ?? .max < reserve + (didBefore ? reserve / 10 : 0)
+            || NodeHealth.writeFault(office.files.path) != nil
+    }
+}
+
+extension ControlNode.Fault {
+    /// Completes "this node". It names no path or server.
+    var effect: String {
+        switch self {
+        case .broker: "cannot reach the broker"
+        case .disk: "cannot write to its disk, or is below store.disk_reserve"
+        }
+    }
+}
+
+extension RunOffice.Setup {
+    var hasBrokerSink: Bool { usedSinks.contains { BrokerKind(rawValue: $0.sink.type) != nil } }
+}

@@ -1,0 +1,93 @@
+import MocraFastPath
+import Synchronization
+import Testing
+
+@testable import MocraCluster
+@testable import MocraEngine
+
+@Suite struct JournalRepairTests {
+    private let log = MemoryLog()
+
+    /// An owner that has committed ten rows, and what it has reported.
+    private func owner(on log: MemoryLog) throws -> (ShardJournal, JournalHistory) {
+        let journal = ShardJournal(log)
+        try journal.catchUp(toAtLeast: 0)
+        try journal.acquire(epoch(1))
+        for key in 0..<10 { try put(key, in: journal) }
+        return (journal, JournalHistory(sequence: journal.sequence, epoch: epoch(1)))
+    }
+
+    private func put(_ key: Int, in journal: ShardJournal) throws {
+        var batch = StoreBatch()
+        batch.put(.seen, journal.keys.lowerBound + [UInt8(key)], [1])
+        try journal.commit(batch)
+    }
+
+    private func rewrite(_ local: any Store, _ history: JournalHistory, linkBase: UInt64? = nil) throws
+        -> JournalHistory
+    {
+        let rewrite = try JournalRewrite(
+            ShardJournal(log, local: local), epoch: epoch(2), history: history, linkBase: linkBase)
+        try rewrite.finish()
+        return JournalHistory(sequence: rewrite.sequence, epoch: epoch(2), restart: rewrite.restart)
+    }
+
+    @Test(arguments: [1, 5, 11], [false, true])
+    func everyReaderGetsTheRowsOfAnIntactCopy(lost: Int, keepsOldRecords: Bool) throws {
+        let (journal, before) = try owner(on: log)
+        let follower = MemoryStore()
+        try ShardJournal(log, local: follower).catchUp(with: before)
+        #expect(try ShardJournal(log, local: follower).copy(before)?.isIntact == false)
+        log.loseTail(lost)
+        #expect(throws: JournalError.self) { try put(99, in: journal) }
+        #expect(throws: JournalError.self) { try ShardJournal(log).catchUp(with: before) }
+        #expect(try journal.copy(before)?.isIntact == true)
+        let (rows, after) = (try journal.contents(), try rewrite(journal.local, before))
+        if keepsOldRecords { log.restoreTrimmed(100) }
+        for local in [MemoryStore(), follower, journal.local] as [any Store] {
+            let reader = ShardJournal(log, local: local)
+            #expect(try reader.catchUp(with: after) == false)
+            #expect(try reader.contents() == rows)
+        }
+    }
+
+    @Test func aRepeatedAppendDoesNotHideALostRecord() throws {
+        let appends = Atomic(0)
+        let log = MemoryLog { appends.add(1, ordering: .relaxed).newValue == 12 ? .lostAcknowledgement : nil }
+        let (journal, _) = try owner(on: log)
+        log.loseTail(1)
+        #expect(throws: ShardJournal.lostTail) { try put(99, in: journal) }
+    }
+
+    @Test func aShardWithoutACopyContinuesEmptyWithNewLinkNumbers() async throws {
+        let (_, before) = try owner(on: log)
+        log.loseTail(100)
+        let after = try rewrite(MemoryStore(), before, linkBase: 7 << 32)
+        let reader = ShardJournal(log)
+        try reader.catchUp(with: after)
+        #expect(try reader.local.value(.seen, reader.keys.lowerBound + [0]) == nil)
+        let store = try ShardStore(reader)
+        #expect(store.linkBase == 7 << 32)
+        await store.close()
+    }
+
+    @Test func aFormerOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {
+        let (first, _) = try owner(on: log)
+        log.loseTail(2)
+        let second = ShardJournal(log)
+        try second.catchUp(with: JournalHistory(sequence: 5, epoch: epoch(1)))
+        try second.acquire(epoch(2))
+        let returned = ShardJournal(log, local: first.local)
+        #expect(try returned.catchUp(with: JournalHistory(sequence: second.sequence, epoch: epoch(2))))
+        #expect(try returned.contents() == second.contents())
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func onlyACrashOfTheMachineMakesACopyDoubtful(isClosed: Bool, reboots: Bool) throws {
+        let (journal, history) = try owner(on: log)
+        try ShardCopy.beginSession(in: journal.local, bootID: [1])
+        if isClosed { try ShardCopy.endSession(in: journal.local) }
+        try ShardCopy.beginSession(in: journal.local, bootID: reboots ? [2] : [1])
+        #expect(try journal.copy(history)?.isIntact == (isClosed || !reboots))
+    }
+}
