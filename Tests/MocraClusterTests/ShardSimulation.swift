@@ -157,7 +157,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         let copy = copy(of: index, on: node)!
         advance(index, copy.epoch, copy.sequence)
         if table.shards[index].owner != node.member {
-            _ = control.apply(.journal(.assign(shard: index, member: node.member, epoch: nil, isForced: false)))
+            _ = control.apply(
+                .journal(.assign(shard: index, member: node.member, epoch: nil, isForced: false)))
         }
         guard case .acquired(let epoch) = control.apply(.shards(.acquire(shard: index, member: node.member)))
         else { return }
@@ -277,7 +278,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
                 throw Violation(description: "no node has an intact copy of shard \(index)")
             }
             let epoch = table.shards[index].epoch
-            _ = control.apply(.journal(.assign(shard: index, member: node.member, epoch: epoch, isForced: true)))
+            _ = control.apply(
+                .journal(.assign(shard: index, member: node.member, epoch: epoch, isForced: true)))
             isNested = true
             defer { isNested = false }
             try repair(index, on: node)

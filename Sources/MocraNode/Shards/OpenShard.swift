@@ -23,6 +23,7 @@ actor OpenShard {
         var budget: ShardPoll.Budget?
         var end: PartEnd?
         var problem: String?
+        var changedModules: [String: Int]?
         /// The shards whose links are being committed.
         var senders: Set<Int> = []
         /// Why links are refused, by their sender.
@@ -159,6 +160,9 @@ actor OpenShard {
         }
         (part.session, part.isClosed, part.activity) = ((session, task), false, nil)
         part.starts += 1
+        if case let changed = context.office.changedModules(of: run), !changed.isEmpty {
+            part.changedModules = changed
+        }
     }
 
     private func ended(_ session: PartSession, of id: String, _ result: PartSession.Result) {
@@ -255,7 +259,7 @@ actor OpenShard {
             totals: part.session?.value.totals ?? part.totals, storedLetters: storedLetters,
             spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
-            problem: part.problem ?? part.refusals.values.min() ?? pause)
+            problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules)
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.

@@ -22,6 +22,14 @@ extension RunOffice {
         return nil
     }
 
+    /// This node's versions of the run's modules that are not the ones it began with.
+    nonisolated func changedModules(of run: ControlRun) -> [String: Int] {
+        let changed = setup.modules.filter {
+            run.versions[$0.name] != nil && !run.began(with: ControlNode.Module($0), named: $0.name)
+        }
+        return Dictionary(uniqueKeysWithValues: changed.map { ($0.name, $0.version) })
+    }
+
     /// Each node derives a module's scope from its own seed URLs, so one with other seeds would drop links.
     private nonisolated func conflict(in name: String, among candidates: ShardCandidates) -> String? {
         guard let own = setup.modules.first(where: { $0.name == name }) else { return nil }

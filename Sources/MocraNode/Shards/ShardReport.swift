@@ -32,6 +32,8 @@ struct ShardReport: Codable, Sendable {
         var spending: RunPart.Spending?
         var end: PartEnd?
         var problem: String?
+        /// The modules that its engine has in another form than the run began with, and their versions.
+        var changedModules: [String: Int]?
     }
 
     let shard: Int

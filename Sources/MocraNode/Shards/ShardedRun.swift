@@ -120,7 +120,10 @@ struct ShardedRun {
         guard reports.count == context.count else { return false }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
-        addWarnings(reports)
+        if let run {
+            let all = warnings.adding(to: record.figures.warnings ?? [], of: run, reports)
+            if !all.isEmpty { record.figures.warnings = all }
+        }
         if let cancelledAt {
             let isRunning = parts.contains { $0?.isRunning == true }
             guard !isRunning || cancelledAt.milliseconds(to: .now()) > Self.cancelMs else { return false }
@@ -172,17 +175,6 @@ struct ShardedRun {
         if let end, record.reason == nil {
             record.reason = "ending as \(end.state)" + (end.reason.map { ": \($0)" } ?? "")
         }
-    }
-
-    private mutating func addWarnings(_ reports: [ShardReport]) {
-        let running = reports.filter { $0.part?.isRunning == true }.map(\.shard)
-        let (run, crawling) = context.client.replica.read { [id = record.id] state in
-            let owners = Set(running.compactMap { state.shards?.shards[$0].owner })
-            return (state.runs[id], owners.compactMap { state.nodes[$0]?.profile })
-        }
-        guard let run else { return }
-        let all = warnings.adding(to: record.figures.warnings ?? [], of: run, crawling: crawling)
-        if !all.isEmpty { record.figures.warnings = all }
     }
 
     /// Repeats a report until the control state has decided on it. False if the task is cancelled.

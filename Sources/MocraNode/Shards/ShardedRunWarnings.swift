@@ -1,7 +1,7 @@
 import MocraCluster
 import MocraEngine
 
-/// What the control state, rather than a shard, knows about the completeness of a sharded run.
+/// The warnings about a sharded run as a whole, which outlast its shards' engines and its coordinators.
 struct ShardedRunWarnings {
     private static let upgradeCode: String = "module_changed"
     private static let lossCode: String = "shard_records_lost"
@@ -15,15 +15,14 @@ struct ShardedRunWarnings {
     }
 
     /// Returns the shards' warnings together with these.
-    ///
-    /// - Parameter crawling: The modules of the nodes on which the run has an engine now.
-    mutating func adding(to others: [CrawlWarning], of run: ControlRun, crawling: [ControlNode.Profile])
+    mutating func adding(to others: [CrawlWarning], of run: ControlRun, _ reports: [ShardReport])
         -> [CrawlWarning]
     {
         for (name, version) in run.versions where upgrades[name] == nil {
-            let modules = crawling.compactMap { $0.modules[name] }
-            guard let other = modules.first(where: { !run.began(with: $0, named: name) }) else { continue }
-            let later = other.version == version ? "a changed definition" : "version \(other.version)"
+            guard let other = reports.lazy.compactMap({ $0.part?.changedModules?[name] }).first else {
+                continue
+            }
+            let later = other == version ? "a changed definition" : "version \(other)"
             upgrades[name] = CrawlWarning(
                 code: Self.upgradeCode, subject: name,
                 cause: "the run began with version \(version) of the module and continued with \(later), so"
