@@ -125,7 +125,8 @@ def test_a_rolling_module_upgrade_does_not_stall_a_run(lab: Lab) -> None:
     first.start().cli("cluster", "wait-healthy")
     reload(second, {"modules": [web.module(version=2)]})
     wait_balanced(cluster, [third])
-    assert "takes no shards while other nodes have the module version" in first.cli("cluster", "status").stdout
+    status = first.cli("cluster", "status").stdout
+    assert "takes no shards while other nodes have the module version" in status
     wait_until("most pages", lambda: first.run(run)["figures"]["ledger"]["queued"] <= web.pages)
     wait_until("no shard to wait", lambda: not first.run(run).get("reason"))
     assert not first.run(run)["figures"].get("warnings")
