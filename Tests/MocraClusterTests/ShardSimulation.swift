@@ -137,7 +137,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             let journal = journal(index, on: node)
             do {
                 try journal.catchUp(with: state.history)
-            } catch .damaged where copy(of: index, on: node)?.isIntact == true {
+            } catch {
+                guard case .damaged = error, copy(of: index, on: node)?.isIntact == true else { throw error }
                 return try repair(index, on: node)
             }
             _ = control.apply(.shards(.ready(shard: index, member: node.member)))
