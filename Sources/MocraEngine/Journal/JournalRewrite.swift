@@ -35,7 +35,9 @@ package struct JournalRewrite: Sendable {
         }
         var changes = StoreBatch()
         if let linkBase {
-            changes.put(.meta, journal.keys.linkBaseKey, LogRow.key(linkBase))
+            var row = RowWriter(capacity: 8)
+            row.sortable(linkBase)
+            changes.put(.meta, journal.keys.linkBaseKey, row.bytes)
             try Self.append(.snapshotRows, changes.journalPayload, to: journal, &position)
         }
         try Self.append(.snapshotEnd, [], to: journal, &position)

@@ -1,7 +1,7 @@
 import MocraFastPath
 
-/// Notices links that each choose something in the session, and then redirect to one result page. That page is
-/// fetched once, like the target of any link.
+/// Notices links that each choose something in the session, and then redirect to one result page. That page
+/// is fetched once, like the target of any link.
 struct SharedRedirects {
     private static let targetsMax: Int = 1_024
 

@@ -11,7 +11,8 @@ package struct PageAsset: Sendable, Hashable {
     package let kind: Kind
 
     private static let elements =
-        "img, source, video, audio, script[src], link[href], input[src], style, [style], embed, object, track, image"
+        "img, source, video, audio, script[src], link[href], input[src], style, [style], embed,"
+        + " object, track, image"
 
     /// The assets of a page in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
