@@ -14,6 +14,11 @@ package struct BrokerSinkDeclaration: Sendable, Equatable {
     /// The connection settings of `kind`, with the defaults from `channel_config` filled in.
     package var kafka = KafkaConfiguration()
     package var nats = NATSConfiguration()
+    /// How long a batch waits for the broker. Nil, like the two below, for the default.
+    package var timeoutMs: Int?
+    /// The first and the longest delay between attempts.
+    package var retryBaseMs: Int?
+    package var retryMaxMs: Int?
 
     package init(_ kind: BrokerKind, topic: String) {
         self.kind = kind
@@ -67,6 +72,9 @@ extension BrokerSinkDeclaration {
             nats = channel.nats
             nats.enabled = true
         }
+        timeoutMs = table.count("timeout_ms", 100...900_000)
+        (retryBaseMs, retryMaxMs) = table.backoff()
+        table.acceptCommonSinkKeys()
         table.finish()
         guard faults.faults.count == before else { return nil }
         if !kafka.isEnabled, !nats.isEnabled {

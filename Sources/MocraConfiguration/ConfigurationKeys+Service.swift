@@ -67,6 +67,9 @@ extension EngineConfiguration {
             "limits.readiness_cache_ms", .number(\.limits.readinessCacheMs, 50...60_000, .milliseconds),
             "How long the result of a readiness check is cached."),
         ConfigurationKey(
+            "limits.memory_reserve", .number(\.limits.memoryReserveBytes, 0...(1 << 50), .bytes),
+            "/ready fails while the machine or the node's cgroup has less memory available."),
+        ConfigurationKey(
             "warmup.timeout_ms", .number(\.warmup.timeoutMs, 1...3_600_000, .milliseconds),
             "Timeout for each attempt to reach a sink at node start-up."),
         ConfigurationKey(
@@ -104,20 +107,20 @@ extension EngineConfiguration {
             "Service name reported in traces."),
         ConfigurationKey(
             "telemetry.sample_ratio", .ratio(\.telemetry.sampleRatio),
-            "Fraction of pages that get their own span. Every run gets one."),
+            "Fraction of pages, sink commits and Raft requests that get spans. Every run gets one."),
         ConfigurationKey(
             "logger.level",
-            .choice(LogLevel.allCases.map(\.rawValue)) {
-                $0.logger.level.rawValue
+            .choice(LoggerConfiguration.levelNames) {
+                $0.logger.levelName
             } write: {
-                $0.logger.level = LogLevel(rawValue: $1) ?? .info
+                $0.logger.levelName = $1
             }, "Minimum level to log."),
         ConfigurationKey(
             "logger.format",
-            .choice(LogFormat.allCases.map(\.rawValue)) {
-                $0.logger.format.rawValue
+            .choice(LoggerConfiguration.formatNames) {
+                $0.logger.formatName
             } write: {
-                $0.logger.format = LogFormat(rawValue: $1) ?? .text
-            }, "Log format: plain text, or one JSON object per line."),
+                $0.logger.formatName = $1
+            }, "Log format. \"pretty\" gives each field a line, and \"compact\" omits the date."),
     ]
 }

@@ -246,9 +246,17 @@ public struct ConfigurationLayers: Sendable {
         var channel = configuration.channel
         // Their own reader reports the errors in these properties.
         channel.kafka.properties = readKafkaProperties(FaultList(file: ""))
-        return tables(of: .sinks, list).compactMap {
+        let entries = tables(of: .sinks, list)
+        let sinks = entries.compactMap {
             registry.sink(for: SinkEntry(value: $0, path: $1, channel: channel, faults: list))
         }
+        // Default names depend on the position, so they are known only if every entry is valid.
+        guard sinks.count == entries.count else { return sinks }
+        var seen: Set<String> = []
+        for (entry, name) in zip(entries, sinks.names) where !seen.insert(name).inserted {
+            list.add("\(entry.path).name", at: entry.value.place, "another sink is already named \(name)")
+        }
+        return sinks
     }
 
     private func readDownloaders(_ list: FaultList) -> [String: any NamedDownloader] {
@@ -267,6 +275,7 @@ public struct ConfigurationLayers: Sendable {
     private static func isOther(_ name: Substring) -> Bool {
         let others: [Substring] = [
             "RING_DISABLE", "API", "API_KEY_FILE", "API_CA_FILE", "DEBUG_INFO", "WARNINGS_AS_ERRORS",
+            "API_CLIENT_CERT", "API_CLIENT_KEY",
         ]
         if others.contains(name) || name.hasPrefix("TEST_") {
             return true

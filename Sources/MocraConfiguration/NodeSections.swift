@@ -55,6 +55,8 @@ public struct LimitsConfiguration: Sendable, Equatable {
     /// Runs that try it then, at a time.
     public var halfOpenProbes = 1
     public var accounts: [AccountLimit] = []
+    /// The node is not ready while less memory is available. 0 turns the check off.
+    public var memoryReserveBytes = 32 << 20
 
     public init() {}
 }
@@ -125,6 +127,39 @@ public struct LoggerConfiguration: Sendable, Equatable {
     public var format = LogFormat.text
     /// Each of them gets every line.
     public var outputs: [LogOutput] = [.console]
+    /// Lowers the level `.debug` to trace. The released `LogLevel` cannot gain a case.
+    private var isTracing = false
+    private var textLayout: TextLayout?
 
     public init() {}
+}
+
+extension LoggerConfiguration {
+    /// A variant of the format `.text`.
+    package enum TextLayout: String, Sendable, CaseIterable {
+        case pretty, compact
+    }
+
+    static let levelNames = ["trace", "debug", "info", "warn", "warning", "error"]
+    static let formatNames = LogFormat.allCases.map(\.rawValue) + TextLayout.allCases.map(\.rawValue)
+
+    package var includesTrace: Bool { level == .debug && isTracing }
+    package var layout: TextLayout? { format == .text ? textLayout : nil }
+
+    /// The value of `logger.level`.
+    var levelName: String {
+        get { includesTrace ? "trace" : level.rawValue }
+        set {
+            isTracing = newValue == "trace"
+            level = isTracing ? .debug : newValue == "warn" ? .warning : LogLevel(rawValue: newValue) ?? .info
+        }
+    }
+
+    /// The value of `logger.format`.
+    var formatName: String {
+        get { layout?.rawValue ?? format.rawValue }
+        set {
+            (format, textLayout) = (LogFormat(rawValue: newValue) ?? .text, TextLayout(rawValue: newValue))
+        }
+    }
 }

@@ -34,6 +34,13 @@ public struct SinkDeclaration: Sendable, Equatable {
     public var batch: Int?
     /// For one of these; nil as above. Units: milliseconds.
     public var timeoutMs: Int?
+    /// The first and the longest delay between attempts at a server. Nil for the sink's defaults.
+    var retryBaseMs: Int?
+    var retryMaxMs: Int?
+    /// PEM files for a webhook.
+    var caFile: String?
+    var clientCert: String?
+    var clientKey: String?
 
     /// Items go to a file.
     public init(_ kind: Kind, path: String) {
@@ -69,6 +76,11 @@ public struct SinkDeclaration: Sendable, Equatable {
         headerFile = table.text("header_file")
         self.table = table.text("table")
         dsnFile = table.text("dsn_file")
+        (retryBaseMs, retryMaxMs) = table.backoff()
+        caFile = table.text("ca_file")
+        clientCert = table.text("client_cert")
+        clientKey = table.text("client_key")
+        table.acceptCommonSinkKeys()
         table.finish()
         // What is wrong for one type is right for another.
         if kind != nil { for (key, fault) in self.faults { table.fault(key, fault) } }
@@ -88,19 +100,27 @@ public struct SinkDeclaration: Sendable, Equatable {
                         + " \"items/{module}-{run}.jsonl\""
                 ))
         }
-        let others = [
+        let others: [(String, Bool, [Kind])] = [
             ("path", !path.isEmpty, [Kind.jsonl, .csv, .warc]),
             ("rotate_bytes", rotateBytes != nil, [.jsonl, .csv, .warc]),
             ("url", url != nil, [.http]), ("header_file", headerFile != nil, [.http]),
             ("table", table != nil, [.postgres]), ("dsn_file", dsnFile != nil, [.postgres]),
             ("batch", batch != nil, [.http, .postgres]),
             ("timeout_ms", timeoutMs != nil, [.http, .postgres]),
+            ("retry_base_ms", retryBaseMs != nil, [.http, .postgres]),
+            ("retry_max_ms", retryMaxMs != nil, [.http, .postgres]),
+            ("ca_file", caFile != nil, [.http]), ("client_cert", clientCert != nil, [.http]),
+            ("client_key", clientKey != nil, [.http]),
         ]
         for (key, isGiven, kinds) in others where isGiven && !kinds.contains(kind) {
             faults.append((key, "not valid for a \"\(kind.rawValue)\" sink: remove this key"))
         }
         if kind == .http, (url.flatMap { try? WebURL($0) }) == nil {
             faults.append(("url", "accepted: an http or https URL"))
+        }
+        if kind == .http, (clientCert == nil) != (clientKey == nil) {
+            let missing = clientCert == nil ? "client_cert" : "client_key"
+            faults.append((missing, "missing: client_cert and client_key must be set together"))
         }
         if kind == .postgres, table?.isEmpty ?? true { faults.append(("table", "a table name is required")) }
         return faults

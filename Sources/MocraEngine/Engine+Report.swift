@@ -14,6 +14,7 @@ extension Engine {
             for statistics in durable.statistics {
                 progress.storeWrites = progress.storeWrites + statistics.writeTimes
                 progress.storeBytes += statistics.bytes
+                progress.storeRecords += statistics.records
             }
             progress.sinks = durable.outbox.progress
         }

@@ -39,10 +39,13 @@ struct RunState: Sendable {
         return LoopInstant(nanoseconds: now - min(now, UInt64(restedMs) * 1_000_000))
     }
 
-    func durableRun(_ sinks: [any Sink], _ coordinator: RunCoordinator) -> DurableRun {
+    func durableRun(
+        _ sinks: [any Sink], _ routing: SinkRouting, _ tracer: (any StageTracer)?,
+        _ coordinator: RunCoordinator
+    ) -> DurableRun {
         let outbox = Outbox(
             sinks, of: opening.run, writer: writer, from: opening.outbox,
-            openedAt: opening.counts.outboxSequence, names: names)
+            openedAt: opening.counts.outboxSequence, names: names, routing: routing, tracer: tracer)
         return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }
 
@@ -148,7 +151,7 @@ extension Engine {
             opening, maxDepth: configuration.frontier.maxDepth,
             ordersByDepth: configuration.frontier.strategy == .breadth)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
-        frontier.trace = options.trace
+        (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
         frontier.maxURLLength = configuration.frontier.maxURLLength
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {

@@ -28,6 +28,7 @@ public final class Engine: Sendable {
     private struct State {
         var modules: [CompiledModule] = []
         var sinks: [any Sink] = []
+        var routing = SinkRouting()
         /// With the modules that they are for; nil for all.
         var middleware: [(any Middleware, modules: Set<String>?)] = []
         var cache: (kept: ResponseCache, isShared: Bool)?
@@ -99,12 +100,17 @@ public final class Engine: Sendable {
         try register(SpiderModule(spider: spider))
     }
 
-    /// Adds a sink. Every item goes to every sink; the run closes them.
-    ///
-    /// Errors: `alreadyRun` once the run began.
-    public func add(_ sink: any Sink) throws(EngineError) {
-        try change { state in state.sinks.append(sink) }
+    /// Adds a sink. `Engine+Sinks` has the public forms.
+    func add(_ sink: (any Sink)?, routing body: (inout SinkRouting) throws(EngineError) -> Void)
+        throws(EngineError)
+    {
+        try change { state throws(EngineError) in
+            try body(&state.routing)
+            if let sink { state.sinks.append(sink) }
+        }
     }
+
+    var routing: SinkRouting { state.withLock { $0.routing } }
 
     /// Lets a middleware see what modules ask for, get and make.
     ///
@@ -312,6 +318,7 @@ public final class Engine: Sendable {
         let cache = moduleCache(options)
         do throws(EngineError) {
             (modules, sinks) = try begin(options, cache)
+            try checkRoutes(of: modules)
             state = try await openState(
                 store ?? options.part?.store, modules, sinks, options, laneCount: downloader.lanes.count,
                 freeBytes)
@@ -436,7 +443,9 @@ public final class Engine: Sendable {
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         let itemSinks = RunArchive.others(sinks)
         let storage: RunStorage =
-            state.map { .persistent($0.durableRun(itemSinks, coordinator), $0.board) }
+            state.map {
+                .persistent($0.durableRun(itemSinks, routing, options.tracer, coordinator), $0.board)
+            }
             ?? .inMemory(WorkflowKeeper())
         let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         let sessions = RunSessions(modules, cookies: cookies, marks: marks)
@@ -453,12 +462,12 @@ public final class Engine: Sendable {
             fetchSlots: self.state.withLock { $0.fetchSlots },
             telemetry: RunTelemetry(
                 events: bus, fieldWatch: FieldWatch(bus), selectorWatch: SelectorWatch(marks),
-                isMetered: configuration.telemetry.metricsEnabled),
+                isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer),
             answers: AnswerMachine(
                 errors: ErrorPolicyMachine(errorPolicy, budget: RunContext.retryBudget),
                 maxRedirects: download.maxRedirects),
             seed: options.seed ?? system.next(), fence: options.lease.map { RunFence($0, coordinator) },
-            sinks: itemSinks, archive: archive,
+            sinks: itemSinks, routing: routing, archive: archive,
             parserPool: parsers ?? ParserPool(threads: Self.threads(configuration.node.parserThreads)),
             cache: cache, errorWatch: ErrorWatch(configuration.crawler, modules),
             waitsForDecisions: options.waitsForDecisions, part: options.part,

@@ -12,6 +12,8 @@ public struct ItemBatch: Sendable {
         package var page: URLFingerprint
         /// Whether the items have the site module's timing and discovery fields, which ids ignore.
         package var hasCrawlFields: Bool
+        /// The names of the sinks that take the items. Nil for all. Ids do not depend on it.
+        package var route: [String]?
 
         package init(run: RunIdentifier, page: URLFingerprint, hasCrawlFields: Bool) {
             self.run = run

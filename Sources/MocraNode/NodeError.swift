@@ -43,7 +43,7 @@ extension NodeError: CustomStringConvertible {
         case .noRun(let id): "there is no run \(id)"
         case .tooOften(let account, _):
             "account \(account.debugDescription) exceeded its limit of runs per second (limits.accounts)"
-        case .full: "the run queue is full (limits.max_queue_depth)"
+        case .full: "the run queue is full (limits.max_queue_depth, or the module's max_queue_depth)"
         case .stopping: "the node is stopping"
         }
     }

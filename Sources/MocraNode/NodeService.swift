@@ -63,48 +63,9 @@ public final class NodeService: Service {
         log: NodeLog? = nil
     ) throws {
         self.middleware = middleware
-        (name, setup) = try Self.read(layers, modules, sinkClients)
+        (name, setup) = try NodeValidation.read(layers, modules, sinkClients)
         self.log = log ?? NodeLog(setup.configuration.logger)
         (ends, end) = AsyncStream.makeStream()
-    }
-
-    /// Errors: as `init`.
-    private static func read(
-        _ layers: ConfigurationLayers, _ modules: [NodeModule], _ sinkClients: BrokerClients
-    ) throws -> (name: String, RunOffice.Setup) {
-        var layers = layers
-        layers.registry.linkBrokers(clients: sinkClients)
-        let configuration = try layers.finish()
-        guard let name = layers.name else {
-            throw NodeError.configuration(
-                "a node needs a name: set name = \"…\" at the top of the file, or MOCRA_NAME")
-        }
-        let asksForAPI = EngineConfiguration.keys.contains { key in
-            key.name.hasPrefix("api.") && layers.source(of: key.name) != .builtIn
-        }
-        if asksForAPI, configuration.api.port == nil {
-            throw NodeError.configuration("the API has no port: set api.port (0 picks a free port)")
-        }
-        if layers.source(of: "channel_config.backend") != .builtIn, configuration.channel.backend == .memory {
-            throw NodeError.configuration("a node always persists its runs: remove channel_config.backend")
-        }
-        let twice = modules.indices.first { index in
-            modules[..<index].contains { $0.name == modules[index].name }
-        }
-        if let twice {
-            throw NodeError.configuration("duplicate module name \(modules[twice].name.debugDescription)")
-        }
-        guard !modules.isEmpty else {
-            throw NodeError.configuration("a node needs a module: declare one in [[modules]], or pass it")
-        }
-        var setup = RunOffice.Setup(
-            configuration: configuration, sinks: layers.configuredSinks, modules: modules)
-        setup.proxy = layers.proxy
-        (setup.downloaders, setup.downloaderKeys) = (layers.downloaders, layers.downloaderKeys)
-        for key in EngineConfiguration.keys where layers.source(of: key.name) != .builtIn {
-            setup.sources[key.name] = layers.source(of: key.name).description
-        }
-        return (name, setup)
     }
 
     private var configuration: EngineConfiguration { setup.configuration }
@@ -146,7 +107,7 @@ public final class NodeService: Service {
             throw NodeError.store(error)
         }
         defer { OwnedFile.unlockDirectory(lock) }
-        try NodeLog.check(configuration.logger)
+        for warning in try NodeValidation.checkFiles(of: name, setup) { log.logger.warning("\(warning)") }
         let runtime: CrawlRuntime
         do throws(StoreError) {
             // RocksDB accepts no write after a failed one, so only a new process can continue.
@@ -169,6 +130,7 @@ public final class NodeService: Service {
         let files = NodeFiles(path: configuration.node.dataDirectory)
         let traces = try NodeTraces(setup, logger)
         let link = try ClusterLink(name: name, setup, logger) { [end] in end.yield(.failed($0)) }
+        link?.client.raft.tracer.callback = traces.tracer?.raftSpans
         let office = try RunOffice(
             setup, files, runtime, pulse, logger, middleware: middleware, tracer: traces.tracer,
             sharedCache: try link?.replicatedCache(configuration.cache) ?? localCache(files),
@@ -199,9 +161,7 @@ public final class NodeService: Service {
             // Without its times a node seems well, and does nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }
         }
-        for warning in configuration.warnings + [files.ownerWarning].compactMap(\.self) {
-            logger.warning("\(warning)")
-        }
+        if let warning = files.ownerWarning { logger.warning("\(warning)") }
         let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
         let reason = await waitForEnd()
         opening.cancel()
@@ -277,9 +237,11 @@ public final class NodeService: Service {
     ///
     /// Errors: as `init`, and `NodeError.keys`. The node then goes on as before.
     public func reload(_ layers: ConfigurationLayers, modules: [NodeModule]) async throws -> NodeReload {
-        var (name, setup) = try Self.read(layers, modules, sinkClients)
+        var (name, setup) = try NodeValidation.read(layers, modules, sinkClients)
         let keys = try APIKeys(setup.configuration.api)
-        if let warning = keys.warning { log.logger.warning("\(warning)") }
+        for warning in [keys.warning].compactMap(\.self) + setup.usedSinks.flatMap(\.sink.common.warnings) {
+            log.logger.warning("\(warning)")
+        }
         try NodeLog.check(setup.configuration.logger)
         guard
             case (let office?, let server, let certificate) = state.withLock({
@@ -336,11 +298,11 @@ public final class NodeService: Service {
     ) async throws {
         let logger = office.log
         let keys = try APIKeys(configuration.api)
-        if let warning = keys.warning { logger.warning("\(warning)") }
-        let meter = APIMeter()
+        let certificate = try APICertificate(configuration.api)
+        let meter = health.meter
         let routes = NodeRoutes(
             name: name, office: office, cluster: cluster, schedules: schedules, health: health, log: log,
-            meter: meter,
+            meter: meter, certificate: certificate,
             startedAt: Date.now.timeIntervalSince1970,
             reloadsNode: { [weak self] in
                 guard let self else { throw NodeError.stopping }
@@ -348,7 +310,7 @@ public final class NodeService: Service {
             })
         let audit = AuditLog(path: office.files.audit, logger)
         if let text = configuration.telemetry.metricsBind {
-            let (bind, port) = try Self.address(text)
+            let (bind, port) = try NodeValidation.address(text)
             let server = APIServer(routes.probes, keys, meter, configuration.api, audit, logger)
             let listener = try await APIListener(server, bind: bind, port: port, nil, logger)
             listeners.append(listener)
@@ -357,23 +319,11 @@ public final class NodeService: Service {
         // Peers forward requests to this node even if it has no API of its own.
         cluster?.peers.serve(routes.local, cluster?.shards, logger)
         guard let port = configuration.api.port else { return }
-        let certificate = try APICertificate(configuration.api)
         let server = APIServer(routes.all(), keys, meter, configuration.api, audit, logger)
         let api = try await APIListener(server, bind: configuration.api.bind, port: port, certificate, logger)
         state.withLock { ($0.port, $0.server, $0.certificate) = (api.port, server, certificate) }
         let scheme = certificate == nil ? "http" : "https"
         logger.info("the API listens at \(scheme)://\(configuration.api.bind):\(api.port)")
         listeners.append(api)
-    }
-
-    /// `127.0.0.1:9100`, or `[::1]:9100`.
-    private static func address(_ text: String) throws(NodeError) -> (String, Int) {
-        guard let colon = text.lastIndex(of: ":"), let port = Int(text[text.index(after: colon)...]),
-            0...65_535 ~= port, colon > text.startIndex
-        else {
-            throw .configuration(
-                "telemetry.metrics_bind: found \(text.debugDescription), accepted: ADDRESS:PORT")
-        }
-        return (text[..<colon].trimmingCharacters(in: ["[", "]"]), port)
     }
 }

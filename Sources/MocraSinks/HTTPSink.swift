@@ -38,6 +38,14 @@ public final class HTTPSink: Sink, ServerSink {
         public var allowsPrivate = false
         /// PEM file with the certificate authorities to trust instead of the system's.
         public var caFile: String?
+        /// PEM file with the certificate chain to present to the server. Requires `clientKey`.
+        public var clientCert: String?
+        /// PEM file with the private key for `clientCert`.
+        public var clientKey: String?
+        /// The delay before the first retry, which then doubles, with jitter. Nil for 1 s.
+        public var retryBaseMs: Int?
+        /// The longest delay between retries. Nil for 5 minutes.
+        public var retryMaxMs: Int?
         /// Where it is noted how batches were cut, so that one that comes again after a crash is the same;
         /// without it, such a batch may have other items, which `_mocra_id` tells apart.
         public var cutsFile: String?
@@ -70,6 +78,7 @@ public final class HTTPSink: Sink, ServerSink {
         var sending = sending
         sending.itemsMax = options.batch
         sending.refusedFile = options.refusedFile
+        sending.setBackoff(baseMs: options.retryBaseMs, maxMs: options.retryMaxMs)
         let receiver = try HTTPReceiver(url, options)
         name = "HTTPSink \(url.withoutCredentials.href)"
         sender = ItemSender(
@@ -120,6 +129,7 @@ private final class HTTPReceiver: ItemReceiver {
         configuration.usesSearchDomains = true
         configuration.userAgent = "mocra/\(Release.version)"
         configuration.caFile = options.caFile
+        (configuration.clientCert, configuration.clientKey) = (options.clientCert, options.clientKey)
         configuration.timeoutMs = options.timeoutMs
         configuration.firstByteTimeoutMs = options.timeoutMs
         configuration.poolPerHost = 2

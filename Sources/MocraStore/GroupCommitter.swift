@@ -276,6 +276,7 @@ private final class CommitRounds: @unchecked Sendable {
             statistics.writes += 1
             if isDurable { statistics.syncs += 1 }
             statistics.bytes += batch.byteCount
+            statistics.records += batch.count
             statistics.largestBatchBytes = max(statistics.largestBatchBytes, batch.byteCount)
             statistics.largestBatchSubmissions = max(
                 statistics.largestBatchSubmissions, outcomes.count { $0.error == nil })

@@ -106,6 +106,8 @@ package struct StoreWriterStatistics: Sendable, Equatable {
     package var syncs = 0
     /// Bytes of all batches.
     package var bytes = 0
+    /// Rows that those batches wrote or deleted.
+    package var records = 0
     /// The largest batch. Units: bytes.
     package var largestBatchBytes = 0
     /// The most submissions in one batch.

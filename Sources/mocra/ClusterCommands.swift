@@ -103,33 +103,6 @@ struct ClusterCommand: ParsableCommand {
         }
     }
 
-    struct Ping: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Measure the round trip from a node to the other members.",
-            discussion: """
-                Exits with 1 if a member is unreachable.
-
-                Example: mocra cluster ping
-                """)
-
-        @OptionGroup var node: NodeOptions
-
-        func run() async throws {
-            let answer = try await node.ask("/cluster/ping")
-            let members = answer["nodes"].list
-            if node.json {
-                answer.printRaw()
-            } else {
-                if members.isEmpty { Terminal.printError("mocra: this node knows no other member") }
-                for member in members {
-                    let time = "\(member["round_trip_ms"].number) ms"
-                    print(member["name"].text ?? "", member["reachable"].number == 0 ? "unreachable" : time)
-                }
-            }
-            if members.contains(where: { $0["reachable"].number == 0 }) { throw Ending(Ending.failed) }
-        }
-    }
-
     struct WaitHealthy: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until there is a leader and every member is reachable and can work.",

@@ -27,7 +27,9 @@ extension ClusterCommand {
 
         func run() throws {
             do throws(ClusterError) {
-                try ClusterCertificates.make(directory: dir, cluster: cluster, nodes: nodes, days: days)
+                let warning = try ClusterCertificates.make(
+                    directory: dir, cluster: cluster, nodes: nodes, days: days)
+                if let warning { Terminal.printError("warning: \(warning)") }
             } catch {
                 throw Ending(error)
             }
@@ -77,7 +79,7 @@ extension ClusterCommand {
 }
 
 extension Ending {
-    fileprivate init(_ error: ClusterError) {
+    init(_ error: ClusterError) {
         switch error {
         case .configuration, .refused: self.init(Self.wrongUse, error.description)
         case .storage: self.init(Self.disk, error.description)

@@ -3,6 +3,7 @@ import ArgumentParser
 internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
+internal import MocraNode
 
 struct ConfigurationCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -17,12 +18,14 @@ struct ConfigurationCommand: AsyncParsableCommand {
             """,
         subcommands: [Check.self, Show.self, Schema.self, Reference.self, Migrate.self])
 
-    struct Check: ParsableCommand {
+    struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "check",
             abstract: "Validate configuration files and report all errors.",
             discussion: """
-                Also validates the modules that each file declares. Exits with code 2 if a file is invalid.
+                Also validates the modules that each file declares. A file with a name or other node \
+                settings must pass the start-up checks of mocra run, except for free ports and stored data. \
+                Exits with code 2 if a file is invalid.
 
                 Example: mocra config check mocra.toml
                 """)
@@ -30,27 +33,39 @@ struct ConfigurationCommand: AsyncParsableCommand {
         @Argument(
             help: ArgumentHelp("TOML or YAML files. The extension selects the format.", valueName: "file"))
         var files: [String]
+        @Option(
+            name: .long, parsing: .unconditionalSingleValue,
+            help: ArgumentHelp("Override a configuration key. Repeatable.", valueName: "key=value"))
+        var set: [String] = []
+        @Flag(help: "Accept a node's file without modules, for a program that has its own.")
+        var embedded = false
 
-        func run() throws {
+        func run() async throws {
             var isRight = true
             for file in files {
-                do throws(FileFaults) {
-                    let layers = try CrawlPlan.layers(file)
-                    let modules = layers.hasModules ? try DeclaredModule.read(path: file) : []
-                    let count = EngineConfiguration.keys.count { layers.source(of: $0.name) != .builtIn }
-                    let name = layers.name.map { " \($0);" } ?? ""
-                    let hint = modules.isEmpty ? " (mocra run needs one)" : ""
-                    print("\(file): valid;\(name) keys set: \(count), modules: \(modules.count)\(hint)")
-                    for module in modules { print(module.graph) }
-                    for warning in layers.configuration.warnings {
-                        Terminal.printError("warning: \(file): \(warning)")
-                    }
+                do {
+                    try await check(file)
                 } catch {
-                    Terminal.printError(error.description)
+                    Terminal.printError((error as? Ending)?.message ?? "\(file): \(error)")
                     isRight = false
                 }
             }
             if !isRight { throw Ending(Ending.wrongUse) }
+        }
+
+        private func check(_ file: String) async throws {
+            let node = try NodeFile(file, set: set)
+            let layers = node.layers
+            let warnings =
+                node.isForNode
+                ? try await NodeValidation.check(layers, modules: node.enabledModules, isEmbedded: embedded)
+                : layers.configuration.warnings
+            let count = EngineConfiguration.keys.count { layers.source(of: $0.name) != .builtIn }
+            let name = layers.name.map { " \($0);" } ?? ""
+            let hint = node.isForNode ? "" : " (for mocra crawl; mocra run needs a name)"
+            print("\(file): valid;\(name) keys set: \(count), modules: \(node.modules.count)\(hint)")
+            for module in node.modules { print(module.graph) }
+            for warning in warnings { Terminal.printError("warning: \(file): \(warning)") }
         }
     }
 

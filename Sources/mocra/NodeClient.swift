@@ -21,6 +21,13 @@ struct NodeAddress: ParsableArguments {
             "PEM file with the CA of the node's certificate (default: $MOCRA_API_CA_FILE).",
             valueName: "file"))
     var caFile: String?
+    @Option(
+        help: ArgumentHelp(
+            "PEM certificate to present to the node (default: $MOCRA_API_CLIENT_CERT).", valueName: "file"))
+    var clientCert: String?
+    @Option(
+        help: ArgumentHelp("PEM key for --client-cert (default: $MOCRA_API_CLIENT_KEY).", valueName: "file"))
+    var clientKey: String?
 
     /// Whether a node is meant, and not a directory.
     var isGiven: Bool { api != nil || ProcessInfo.processInfo.environment["MOCRA_API"] != nil }
@@ -70,8 +77,7 @@ struct NodeAddress: ParsableArguments {
         // A command may ask more often than `api.rate_limit` allows; what is refused so was not done.
         var waitsLeft = 10
         while true {
-            let answer = try await Self.fetch(
-                request, base, caFile: caFile ?? environment["MOCRA_API_CA_FILE"])
+            let answer = try await fetch(request, base, environment)
             guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else {
                 return (answer.status, answer.bytes)
             }
@@ -94,15 +100,25 @@ struct NodeAddress: ParsableArguments {
         return [HeaderField("Authorization", "Bearer \(key)")]
     }
 
-    private static func fetch(
-        _ request: FetchRequest, _ base: String, caFile: String?
+    private func fetch(
+        _ request: FetchRequest, _ base: String, _ environment: [String: String]
     ) async throws -> (status: Int, bytes: [UInt8], retryAfter: String?) {
         var configuration = FetchConfiguration()
         configuration.usesSearchDomains = true
         // A node is on this machine more often than not.
         configuration.addressPolicy = .any
-        configuration.caFile = caFile
-        let fetcher = try Fetcher(configuration)
+        configuration.caFile = caFile ?? environment["MOCRA_API_CA_FILE"]
+        configuration.clientCert = clientCert ?? environment["MOCRA_API_CLIENT_CERT"]
+        configuration.clientKey = clientKey ?? environment["MOCRA_API_CLIENT_KEY"]
+        guard (configuration.clientCert == nil) == (configuration.clientKey == nil) else {
+            throw Ending(Ending.wrongUse, "--client-cert and --client-key must be given together")
+        }
+        let fetcher: Fetcher
+        do throws(FetchError) {
+            fetcher = try Fetcher(configuration)
+        } catch {
+            throw Ending(error.kind == .config ? Ending.wrongUse : Ending.failed, error.message)
+        }
         let result: Result<(Int, [UInt8], String?), FetchError>
         do throws(FetchError) {
             let response = try await fetcher.fetch(request)

@@ -105,43 +105,13 @@ struct RunCommand: AsyncParsableCommand {
 
     /// The file, and what goes before it.
     private func read() throws -> (ConfigurationLayers, [NodeModule]) {
-        var layers = ConfigurationLayers(file: file)
         let flags = [
             ("node.data_dir", dataDir, "--data-dir"), ("crawler.node_id", nodeId, "--node-id"),
             ("api.bind", bind, "--bind"), ("raft.peers", peers, "--peers"),
             ("logger.level", logLevel, "--log-level"),
         ]
-        do throws(ConfigurationError) {
-            // What every program with OpenTelemetry heeds, where the file does not say.
-            for (variable, key) in [
-                ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "telemetry.otlp_endpoint"),
-                ("OTEL_EXPORTER_OTLP_ENDPOINT", "telemetry.otlp_endpoint"),
-                ("OTEL_SERVICE_NAME", "telemetry.service_name"),
-            ] where layers.source(of: key) == .builtIn {
-                let value = ProcessInfo.processInfo.environment[variable] ?? ""
-                if value.hasSuffix(":4317") {
-                    Terminal.printError(
-                        "mocra: tracing is disabled: \(variable) uses the gRPC port; use 4318 for HTTP")
-                } else if !value.isEmpty {
-                    try layers.set(key, value, flag: variable)
-                }
-            }
-            for (key, value, flag) in flags {
-                if let value { try layers.set(key, value, flag: flag) }
-            }
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
-        }
-        try layers.set(set)
-        do throws(FileFaults) {
-            let modules = layers.hasModules ? try DeclaredModule.read(path: file).filter(\.isEnabled) : []
-            for warning in modules.flatMap(\.seedWarnings) {
-                Terminal.printError("warning: \(warning)")
-            }
-            return (layers, modules.map { NodeModule($0) })
-        } catch {
-            throw Self.refusal(error)
-        }
+        let node = try NodeFile(file, flags: flags, set: set)
+        return (node.layers, node.enabledModules)
     }
 
     /// Whether a signal came.

@@ -110,6 +110,13 @@ groups:
           summary: "{{ $labels.instance }} is receiving requests with invalid API keys"
           runbook: docs/guides/operations.md#mocrawrongkeys
 
+      - alert: MocraCertificateExpiry
+        expr: (mocra_certificate_expiry_timestamp_seconds - time()) / 86400 < 14
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.key }} on {{ $labels.instance }} has {{ printf "%.0f" $value }} days left'
+          runbook: docs/guides/operations.md#mocracertificateexpiry
+
       - alert: MocraLedgerImbalance
         expr: mocra_ledger_imbalance > 0
         for: 1m

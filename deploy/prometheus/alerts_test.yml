@@ -297,3 +297,25 @@ tests:
             exp_annotations:
               summary: growing has a growing backlog of 6k tasks
               runbook: docs/guides/operations.md#mocraqueuelag
+
+  # The CA expires 14 days and one hour after the start, and is replaced after three hours.
+  - interval: 1m
+    input_series:
+      - series: mocra_certificate_expiry_timestamp_seconds{instance="a", key="raft.tls_ca"}
+        values: 1213200x180 31536000x60
+      - series: mocra_certificate_expiry_timestamp_seconds{instance="a", key="raft.tls_cert"}
+        values: 31536000x240
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: MocraCertificateExpiry
+        exp_alerts: []
+      - eval_time: 70m
+        alertname: MocraCertificateExpiry
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, key: raft.tls_ca }
+            exp_annotations:
+              summary: raft.tls_ca on a has 14 days left
+              runbook: docs/guides/operations.md#mocracertificateexpiry
+      - eval_time: 200m
+        alertname: MocraCertificateExpiry
+        exp_alerts: []

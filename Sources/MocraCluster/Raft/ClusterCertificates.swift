@@ -7,8 +7,10 @@ package enum ClusterCertificates {
     /// It never overwrites a file. Keys are ECDSA P-256 and readable only by their owner.
     ///
     /// - Parameter days: The lifetime of the node certificates. A new CA lasts at least ten years.
+    /// - Returns: A warning if the existing CA expires before the new certificates.
+    @discardableResult
     package static func make(directory: String, cluster: String, nodes: [String], days: Int)
-        throws(ClusterError)
+        throws(ClusterError) -> String?
     {
         try check(directory: directory, nodes: nodes, days: days)
         do {
@@ -18,6 +20,10 @@ package enum ClusterCertificates {
         }
         let authority: Credential
         let base = directory + "/ca"
+        let secondsLeft = CertificateExpiry("ca", path: base + ".pem")?.secondsLeft ?? .max
+        guard secondsLeft > 0 else {
+            throw .configuration("\(base).pem has expired: use an empty directory for a new CA")
+        }
         if exists(base + ".pem") || exists(base + ".key") {
             authority = try Credential(reading: base)
         } else {
@@ -27,6 +33,10 @@ package enum ClusterCertificates {
         for node in nodes {
             try Credential(name: node, issuer: authority, days: days).write(to: directory + "/" + node)
         }
+        guard secondsLeft / 86_400 < days - 1 else { return nil }
+        return
+            "\(base).pem expires in \(secondsLeft / 86_400) days, and these certificates stop working then:"
+            + " use an empty directory for a new CA"
     }
 
     private static func check(directory: String, nodes: [String], days: Int) throws(ClusterError) {

@@ -1,5 +1,5 @@
 package import Logging
-import MocraEngine
+package import MocraEngine
 package import MocraRaft
 import NIOCore
 import NIOPosix
@@ -9,6 +9,9 @@ import Synchronization
 ///
 /// Isolation: every method may be called from any task. The node runs on one thread of its own.
 package final class RaftNode: Sendable {
+    /// Starts a span with the given name, and returns the function that ends it. Nil if it is not sampled.
+    package typealias SpanStart = @Sendable (String) -> (@Sendable (_ hasFailed: Bool) -> Void)?
+
     private struct Running {
         let group: MultiThreadedEventLoopGroup
         let driver: RaftDriver
@@ -25,6 +28,8 @@ package final class RaftNode: Sendable {
     private let shared = RaftShared()
     private let membership: MembershipClient
     private let phase: Mutex<Phase>
+    /// Set to trace proposals and reads.
+    package let tracer = CallbackSlot<SpanStart>()
 
     /// Checks the settings, and opens and verifies the log. `state` is not touched before `start`.
     ///
@@ -34,9 +39,7 @@ package final class RaftNode: Sendable {
         _ options: RaftOptions, state: any ReplicatedState, log: Logger,
         onFailure: @escaping @Sendable (ClusterError) -> Void
     ) throws(ClusterError) {
-        try options.validate()
-        let tls = try PeerTLS(options)
-        let address = try RaftSetup.listenAddress(options, usesTLS: tls != nil)
+        let (tls, address) = try Self.resolve(options)
         let (raftLog, contents) = try RaftDirectory.open(options)
         setup = RaftSetup(
             options: options, listenAddress: address, tls: tls, log: raftLog, state: state, logger: log,
@@ -44,6 +47,23 @@ package final class RaftNode: Sendable {
         membership = MembershipClient(inbox: shared.inbox, options: options)
         phase = Mutex(.loaded(contents))
     }
+
+    /// Checks the settings and the certificates as `init` does, without opening the log or a socket.
+    ///
+    /// - Returns: Warnings about certificates that expire soon.
+    package static func check(_ options: RaftOptions) throws(ClusterError) -> [String] {
+        try resolve(options).tls?.expiryWarnings ?? []
+    }
+
+    private static func resolve(_ options: RaftOptions) throws(ClusterError)
+        -> (tls: PeerTLS?, address: SocketAddress)
+    {
+        try options.validate()
+        let tls = try PeerTLS(options)
+        return (tls, try RaftSetup.listenAddress(options, usesTLS: tls != nil))
+    }
+
+    package var certificateExpiries: [CertificateExpiry] { setup.tls?.expiries ?? [] }
 
     // MARK: Life cycle
 
@@ -124,12 +144,21 @@ package final class RaftNode: Sendable {
     /// Errors: `unavailable` after 2.5 election timeouts. The command may still be applied, at most once.
     package func propose(_ command: [UInt8]) async throws(ClusterError) -> [UInt8] {
         try Self.checkSize(of: command)
-        return try await shared.inbox.submit { .propose(command, $0) }
+        var hasFailed = true
+        let endSpan = tracer.callback?("raft.propose")
+        defer { endSpan?(hasFailed) }
+        let result: [UInt8] = try await shared.inbox.submit { .propose(command, $0) }
+        hasFailed = false
+        return result
     }
 
     /// Returns once the local state reflects every write that completed before the call.
     package func readBarrier() async throws(ClusterError) {
+        var hasFailed = true
+        let endSpan = tracer.callback?("raft.read")
+        defer { endSpan?(hasFailed) }
         try await shared.inbox.submit { .read($0) }
+        hasFailed = false
     }
 
     // MARK: Membership

@@ -1,3 +1,5 @@
+package import MocraEngine
+
 /// The settings of a `RaftNode`, which mirror the `[raft]` section.
 package struct RaftOptions: Sendable {
     package var clusterName: String
@@ -24,6 +26,17 @@ package struct RaftOptions: Sendable {
         self.nodeName = nodeName
         self.address = address
         self.directory = directory
+    }
+
+    /// Nil unless `[raft]` is enabled.
+    package init?(_ raft: RaftConfiguration, clusterName: String, nodeName: String, directory: String) {
+        guard raft.isEnabled, let address = raft.address else { return nil }
+        self.init(clusterName: clusterName, nodeName: nodeName, address: address, directory: directory)
+        (advertise, peers) = (raft.advertise, raft.peers)
+        (heartbeatMs, electionTimeoutMs) = (raft.heartbeatMs, raft.electionTimeoutMs)
+        (snapshotInterval, votersWanted) = (raft.snapshotInterval, raft.voters)
+        (tlsCert, tlsKey, tlsCA) = (raft.tlsCert, raft.tlsKey, raft.tlsCA)
+        allowsPlaintext = raft.allowsPlaintext
     }
 
     var advertised: String { advertise ?? address }

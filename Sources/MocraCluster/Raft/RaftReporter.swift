@@ -41,7 +41,7 @@ struct RaftReporter {
                 "node \"\(member.name)\" has no raft.peers, so it would found a second cluster if it lost its"
                     + " raft directory: set raft.peers")
         }
-        if let warning = setup.tls?.expiryWarning { status.warnings.append(warning) }
+        status.warnings += setup.tls?.expiryWarnings ?? []
     }
 
     mutating func publish(

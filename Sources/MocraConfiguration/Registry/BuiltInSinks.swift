@@ -71,6 +71,9 @@ extension ConfiguredSink {
             options.batch = sink.batch ?? options.batch
             options.timeoutMs = sink.timeoutMs ?? options.timeoutMs
             options.headerFile = sink.headerFile
+            (options.retryBaseMs, options.retryMaxMs) = (sink.retryBaseMs, sink.retryMaxMs)
+            options.caFile = sink.caFile
+            (options.clientCert, options.clientKey) = (sink.clientCert, sink.clientKey)
             factory = HTTPSinkFactory(url: url, options: options)
         case .postgres:
             var options = PostgresSink.Options()
@@ -78,6 +81,7 @@ extension ConfiguredSink {
             options.timeoutMs = sink.timeoutMs ?? options.timeoutMs
             options.table = sink.table ?? ""
             options.dsnFile = sink.dsnFile
+            (options.retryBaseMs, options.retryMaxMs) = (sink.retryBaseMs, sink.retryMaxMs)
             factory = PostgresSinkFactory(options: options)
         }
         self.init(type: sink.kind.rawValue, factory, definition: sink)

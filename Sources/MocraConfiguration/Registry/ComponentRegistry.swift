@@ -80,7 +80,12 @@ public struct ComponentRegistry: Sendable {
 
     /// Reads an entry of `[[sinks]]`. Returns nil, and records the reasons, if it is invalid.
     func sink(for entry: SinkEntry) -> ConfiguredSink? {
-        if let type = sinkTypes.first(where: { $0.name == entry.typeName }) { return type.read(entry) }
+        if let type = sinkTypes.first(where: { $0.name == entry.typeName }) {
+            let common = CommonSinkSettings(entry)
+            var sink = type.read(entry)
+            sink?.common = common
+            return sink
+        }
         guard var table = TableReader(entry.value, entry.path, entry.faults) else { return nil }
         let accepted = sinkTypes.map(\.name.debugDescription).joined(separator: ", ")
         if let type = table.value("type") {

@@ -52,6 +52,7 @@ package struct ConfiguredSink: Sendable, Equatable {
     /// The name of its `SinkType`.
     package let type: String
     package var isEnabled: Bool = true
+    package internal(set) var common = CommonSinkSettings()
     package let factory: any SinkFactory
     /// What a reload compares.
     private let definition: any Equatable & Sendable
@@ -75,6 +76,6 @@ package struct ConfiguredSink: Sendable, Equatable {
 
     package static func == (left: Self, right: Self) -> Bool {
         func isEqual<Value: Equatable>(_ value: Value) -> Bool { value == right.definition as? Value }
-        return left.type == right.type && isEqual(left.definition)
+        return left.type == right.type && left.common == right.common && isEqual(left.definition)
     }
 }

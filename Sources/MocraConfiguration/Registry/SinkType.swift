@@ -16,8 +16,8 @@ public struct SinkType: Sendable {
     ///   - name: 1 to 63 of `a-z`, `0-9`, `_` and `-`.
     ///   - schemes: URL schemes, such as `ledger`. `read` gets such a destination as the key `url`.
     ///   - extensions: File extensions, such as `xml`. `read` gets such a destination as the key `path`.
-    ///   - read: Validates the keys other than `type` and `enabled`. It runs whenever the configuration is
-    ///     checked, so it must not open anything.
+    ///   - read: Validates the keys other than `type`, `enabled`, `name` and `warmup`. It runs whenever the
+    ///     configuration is checked, so it must not open anything.
     public init(
         _ name: String, schemes: [String] = [], extensions: [String] = [],
         read: @escaping @Sendable (inout ComponentSettings) -> any SinkFactory
@@ -30,6 +30,7 @@ public struct SinkType: Sendable {
             let isEnabled = settings.boolean("enabled") ?? true
             var sink = ConfiguredSink(type: name, read(&settings), definition: entry.value.content)
             sink.isEnabled = isEnabled
+            settings.table.acceptCommonSinkKeys()
             settings.table.finish()
             return entry.faults.faults.count == before ? sink : nil
         }

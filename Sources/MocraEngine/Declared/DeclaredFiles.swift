@@ -9,11 +9,14 @@ struct DeclaredFiles: Sendable {
 
     private static let itemKey = "declared_item"
     private static let pageKey = "declared_page"
+    private static let stepKey = "declared_step"
     /// Each request repeats the item, so the cost grows with the square of this.
     private static let filesMax = 1_000
 
     private let saving: FileSaving
     private var template = DeclaredRequest()
+    /// The step that makes the items, if it has its own sinks.
+    private var step: String?
 
     /// - Parameter headers: The module's.
     init(directory: String, headers: [DeclaredRequest.Member], trustedOrigins: Set<String>) {
@@ -22,6 +25,13 @@ struct DeclaredFiles: Sendable {
         self.saving = saving
         template.headers = headers.filter { $0.value.inputs.isEmpty }
         template.trustedOrigins = trustedOrigins
+    }
+
+    /// A copy whose items go to the sinks of `node`, although this step emits them.
+    func routed(as node: DeclaredNode) -> DeclaredFiles {
+        var files = self
+        files.step = node.sinks == nil ? nil : node.key.name
+        return files
     }
 
     /// Emits an item, or requests its first file. Outside a crawl, the files remain URLs.
@@ -57,7 +67,7 @@ struct DeclaredFiles: Sendable {
             }
         }
         writer.endObject()
-        try advance(writer.bytes, page: page.href, &output)
+        try advance(writer.bytes, page: page.href, step: step, &output)
     }
 
     /// The workflow with this step, if any of its nodes needs it.
@@ -112,16 +122,19 @@ struct DeclaredFiles: Sendable {
         }
         var writer = JSONWriter()
         writer.value(Outcome(url: url, result: result))
-        try advance(front + writer.bytes + back, page: request.meta[Self.pageKey], &output)
+        let origin = request.meta[Self.stepKey]
+        output.itemStep = origin.map { NodeKey($0) }
+        try advance(front + writer.bytes + back, page: request.meta[Self.pageKey], step: origin, &output)
         return output
     }
 
-    private func advance(_ item: [UInt8], page: String?, _ output: inout NodeOutput) throws {
+    private func advance(_ item: [UInt8], page: String?, step: String?, _ output: inout NodeOutput) throws {
         guard let (_, url, _) = Self.split(item) else { return output.emit(DeclaredValue.json(item)) }
         var request = try template.request(to: try WebURL(url), DeclaredInput(), page: page)
         (request.node, request.isStep, request.dontFilter) = (Self.key, false, true)
         request.meta[Self.itemKey] = String(decoding: item, as: UTF8.self)
         request.meta[Self.pageKey] = page
+        request.meta[Self.stepKey] = step
         output.follow(request)
     }
 

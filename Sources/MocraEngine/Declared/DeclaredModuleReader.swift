@@ -59,9 +59,7 @@ struct DeclaredModuleReader {
         var reader = DeclaredNodeReader(faults, secrets, path)
         reader.locale = table.locale()
         reader.namespaces = Self.namespaces(&table)
-        if let value = table.value("sinks") {
-            table.fault("sinks", value, "set outputs on the command line: mocra crawl -o FILE --module FILE")
-        }
+        options.sinks = table.sinkNames()
         table.finish()
         if name == nil { table.fault("name", "missing") }
         var nodes = reader.nodes(listed)
@@ -81,7 +79,7 @@ struct DeclaredModuleReader {
             directory: directory, headers: headers, trustedOrigins: Set(origins.map(\.origin)))
         for index in nodes.indices {
             if nodes[index].emits, nodes[index].fields.contains(where: \.isFile) {
-                nodes[index].files = files
+                nodes[index].files = files.routed(as: nodes[index])
             }
             nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
             let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
@@ -215,6 +213,8 @@ struct DeclaredModuleReader {
         }
         options.priority = table.count("priority", -1_000...1_000) ?? 0
         options.lock = table.flag("lock") ?? false
+        options.maxQueueDepth = table.count("max_queue_depth", 1...1_000_000)
+        options.overflowPolicy = table.choice("overflow_policy")
         options.session = table.flag("session")
         options.maxErrors = table.count("max_errors", 0...Int(Int32.max))
         options.robots = table.read("robots", "\"obey\" or \"ignore\"") { kind in
@@ -296,6 +296,17 @@ extension TableReader {
             fault(key, value, "\(Redaction.text(text).debugDescription): \(error)")
             return nil
         }
+    }
+
+    /// The key `sinks` of a module or a step.
+    mutating func sinkNames() -> [String]? {
+        guard let value = value("sinks") else { return nil }
+        let values = list("sinks")
+        let names = values.compactMap(\.string)
+        if names.isEmpty || names.count < values.count {
+            fault("sinks", value, "accepted: one or more names from [[sinks]], such as [\"warehouse\"]")
+        }
+        return names
     }
 
     mutating func locale() -> ValueLocale? {

@@ -19,6 +19,8 @@ struct DeclaredNode: Sendable {
     var edges: [DeclaredEdge] = []
     /// Whether its items go to the sinks.
     var emits = true
+    /// The names of those sinks. Nil for the module's.
+    var sinks: [String]?
     /// When a node that waits for parts starts; nil for any other.
     var join: JoinRule?
     /// How often work may come back to it.

@@ -66,6 +66,7 @@ struct DeclaredNodeReader {
         node.submissions = table.list("submit").compactMap { submission($0, table.path(of: "submit"), keys) }
         node.rendering = DeclaredRendering(&table, secrets)
         node.emits = table.flag("emit") ?? true
+        node.sinks = table.sinkNames()
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
         if node.wait != nil, node.join != nil {
@@ -351,7 +352,9 @@ enum DeclaredGraph {
         }
         let all = Dictionary(nodes.map { ($0.key, $0) }) { first, _ in first }
         var erased = nodes.map { $0.erased(all) }
-        for index in nodes.indices { erased[index].rendering = nodes[index].stepRendering }
+        for index in nodes.indices {
+            (erased[index].rendering, erased[index].sinks) = (nodes[index].stepRendering, nodes[index].sinks)
+        }
         if !(nodes[0].starts?.sitemaps.isEmpty ?? true) {
             arrows.append(WorkflowArrow(from: 0, to: erased.count))
             erased.append(DeclaredSitemap.erased(nodes[0]))

@@ -12,6 +12,12 @@ package struct ModuleTraits: Sendable, Equatable {
     /// The registrable domains or IP literals of the module's own seeds, at most 64. A `Module` generates its
     /// seeds at run time, so its scope and trusted origins stand in for them.
     package var seedDomains: [String]
+    /// `ModuleOptions.sinks`.
+    package var sinks: [String]?
+    /// The sinks of the steps that choose their own, by step key.
+    package var stepSinks: [String: [String]] = [:]
+    package var maxQueueDepth: Int?
+    package var overflowPolicy: OverflowPolicy?
 
     package init(_ module: DeclaredModule) { self.init(module.parts) }
 
@@ -26,6 +32,14 @@ package struct ModuleTraits: Sendable, Equatable {
         let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }
         seedDomains = Self.domains(
             ofURLs: (parts.taskRules.seeds?() ?? listed()) + parts.options.trustedOrigins)
+        sinks = parts.options.sinks
+        for step in parts.workflow.nodes { stepSinks[step.key.name] = step.sinks }
+        (maxQueueDepth, overflowPolicy) = (parts.options.maxQueueDepth, parts.options.overflowPolicy)
+    }
+
+    /// Whether any of its items can go to the sink.
+    package func usesSink(_ name: String) -> Bool {
+        sinks?.contains(name) ?? true || stepSinks.values.contains { $0.contains(name) }
     }
 
     /// The first 64 distinct registrable domains or IP literals of `seeds`. Invalid URLs are skipped.

@@ -113,6 +113,7 @@ package struct CompiledModule: Sendable {
     let maxErrors: Int?
     let media: MediaUse
     let listsPages: Bool
+    let sinks: [String]?
     let login: (any Login)?
     let preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
@@ -203,7 +204,7 @@ package struct CompiledModule: Sendable {
         proxyPool = options.proxyPool
         responseCache = options.responseCache
         robots = options.robots
-        (media, listsPages) = (options.media, options.listsPages)
+        (media, listsPages, sinks) = (options.media, options.listsPages, options.sinks)
         maxErrors = options.maxErrors
         if let maxErrors, maxErrors < 0 { throw .maxErrors(module: module.name, found: maxErrors) }
         let wantsSession = !cookies.isEmpty || login != nil || sessionPool != nil

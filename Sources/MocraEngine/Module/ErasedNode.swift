@@ -14,6 +14,7 @@ struct ErasedNode: Sendable {
     let lapsMax: Int
     var rules: StepRules?
     var rendering: StepRendering?
+    var sinks: [String]?
     /// Nil for a node that each input starts.
     let join: JoinForm?
     /// Whether an input is of the node's type.
@@ -37,6 +38,7 @@ struct ErasedNode: Sendable {
         takesNoInput = N.Input.self == NoInput.self
         bodyBytesMax = N.bodyBytesMax
         lapsMax = N.lapsMax
+        sinks = N.sinks
         join = (N.self as? any JoiningNode.Type).map { JoinForm($0) }
         takes = { $0 is N.Input }
         encode = { input in try MessagePackEncoder().encode(try Self.input(input, of: N.self)) }

@@ -103,6 +103,12 @@ public struct ModuleOptions: Sendable {
     /// A task's seeds and input never add origins. A `Module` with credentials must therefore list its
     /// origins here to accept tasks. A `Spider` need not, because its `start` names them.
     public var trustedOrigins: [WebURL] = []
+    /// The names of the sinks that take its items, unless a step has its own `Node.sinks`. Nil for all.
+    public var sinks: [String]?
+    /// The most runs of the module that may wait on a node, within `limits.max_queue_depth`.
+    public var maxQueueDepth: Int?
+    /// What happens to a run beyond `maxQueueDepth`, which it requires. Nil for `limits.overflow_policy`.
+    public var overflowPolicy: OverflowPolicy?
     var media = MediaUse.read
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     var listsPages = false

@@ -1,5 +1,5 @@
 // A step of a workflow, as an author writes it: input to requests, responses to output.
-// Must not know of the frontier, of sinks, or of the engine that runs it.
+// Must not know of the frontier, or of the engine that runs it.
 
 /// The input of a workflow's first node.
 public struct NoInput: Codable, Sendable, Hashable {
@@ -31,6 +31,9 @@ public protocol Node: Sendable {
     /// otherwise: never.
     static var lapsMax: Int { get }
 
+    /// The names of the sinks that take its items. The default, nil, stands for `ModuleOptions.sinks`.
+    static var sinks: [String]? { get }
+
     /// The requests for an input.
     func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request]
 
@@ -51,6 +54,7 @@ public protocol Node: Sendable {
 extension Node {
     public static var bodyBytesMax: Int? { nil }
     public static var lapsMax: Int { 0 }
+    public static var sinks: [String]? { nil }
 
     public func handleStatus(
         _ response: borrowing Response, _ context: ParseContext

@@ -36,6 +36,8 @@ public struct NodeOutput: Sendable {
     var repeatsAlone = false
     /// False for a response that is no page of the crawl, so that nothing about it is worth a warning.
     var needsReview = true
+    /// The step whose sinks take the items, if that is not the step that read this response.
+    var itemStep: NodeKey?
 
     /// Nothing.
     public init() {}

@@ -46,6 +46,7 @@ extension FrontierStore {
         var letter = DeadLetter(
             work, failure, id: identifiers.next(), requestID: identifiers.next(), nowMs: now)
         letter.carrier.moduleVersion = modules.version(of: work.module)
+        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = settingsVersions
         DeadLetterStore.add(try letters.row(letter), to: &batch)
     }
 
@@ -121,6 +122,7 @@ extension FrontierStore {
         var letter = DeadLetter(
             work, failure, id: identifiers.next(), taskID: identifiers.next(), nowMs: nowMs)
         letter.carrier.moduleVersion = modules.version(of: work.module)
+        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = settingsVersions
         DeadLetterStore.add(try letters.row(letter), to: &batch)
         batch.delete(.tasks, StoredTask.key(sequence))
     }

@@ -44,6 +44,8 @@ final class FrontierStore: @unchecked Sendable {
     let letters: DeadLetterStore
     /// As `RunOptions.trace`. Before the first change.
     var trace: TraceContext?
+    /// As `RunOptions.settingsVersions`.
+    var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
     /// `frontier.max_url_length`, for warnings. Before the first change.
     var maxURLLength = FrontierConfiguration().maxURLLength
     var workflow: StoredWorkflow
@@ -110,7 +112,7 @@ final class FrontierStore: @unchecked Sendable {
                 : FrontierStore(
                     opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth, letters: letters,
                     sequences: sequences)
-            (part.trace, part.maxURLLength) = (trace, maxURLLength)
+            (part.trace, part.maxURLLength, part.settingsVersions) = (trace, maxURLLength, settingsVersions)
             part.router = wholeRouter.assigned(to: index, of: count)
             part.countsKey = PartitionRows.countsKey(index)
             if index > 0 { part.earlierCounts = whole }

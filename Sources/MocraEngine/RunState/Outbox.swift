@@ -45,6 +45,8 @@ final class Outbox: Sendable {
 
         mutating func add(_ entry: Entry) {
             guard !hasFailed else { return }
+            // The rows that a stalled sink skips must not pile up in memory.
+            if entry.items.isEmpty, entries.last?.items.isEmpty == true { entries.removeLast() }
             entries.append(entry)
             progress.waitingBytes += entry.items.lines.count
             if hasGatheredEnough { pause.take()?.cancel() }
@@ -99,6 +101,8 @@ final class Outbox: Sendable {
     /// One that takes everything and does nothing stands where there is none.
     private let sinks: [any Sink]
     private let names: [String]
+    private let routing: SinkRouting
+    private let tracer: (any StageTracer)?
     /// The last row that was there when this process began.
     let openedAt: UInt64
     private let run: RunIdentifier
@@ -112,8 +116,10 @@ final class Outbox: Sendable {
     ///   - names: What the store calls sinks.
     init(
         _ sinks: [any Sink], of run: RunIdentifier, writer: StoreWriter, from opening: Position = Position(),
-        openedAt: UInt64 = 0, names: SinkNames
+        openedAt: UInt64 = 0, names: SinkNames, routing: SinkRouting = SinkRouting(),
+        tracer: (any StageTracer)? = nil
     ) {
+        (self.routing, self.tracer) = (routing, tracer)
         self.sinks = sinks.isEmpty ? [NoSink()] : sinks
         self.names = names.names(of: self.sinks)
         self.openedAt = openedAt
@@ -131,7 +137,7 @@ final class Outbox: Sendable {
     func push(_ sequence: UInt64, _ items: ItemBatch) {
         let drains = state.withLock { state in
             state.lines.indices.compactMap { index in
-                state.lines[index].add(Entry(sequence: sequence, items: items))
+                state.lines[index].add(entry(sequence, items, for: index))
                 return state.lines[index].drain.take()
             }
         }
@@ -144,12 +150,18 @@ final class Outbox: Sendable {
             state.lines.indices.compactMap { index in
                 let known = state.position.sinks[names[index]]?.sequence ?? 0
                 for row in rows where row.sequence > known {
-                    state.lines[index].add(Entry(sequence: row.sequence, items: row.items))
+                    state.lines[index].add(entry(row.sequence, row.items, for: index))
                 }
                 return state.lines[index].drain.take()
             }
         }
         for drain in drains { drain.resume() }
+    }
+
+    /// A sink gets an empty entry for items that are routed elsewhere: its commit point must still pass the
+    /// row, or the row would never be deleted.
+    private func entry(_ sequence: UInt64, _ items: ItemBatch, for index: Int) -> Entry {
+        Entry(sequence: sequence, items: routing.sink(at: index, takes: items) ? items : ItemBatch())
     }
 
     /// Whether `waitForRoom` would return at once.
@@ -280,7 +292,7 @@ final class Outbox: Sendable {
                     continue
                 }
                 if last > 0 {
-                    try await commit(last, index)
+                    try await commit(last, index, hasItems: uncommitted > 0)
                     committedAt = .now()
                     await gather(index)
                 }
@@ -291,7 +303,9 @@ final class Outbox: Sendable {
             }
             for entry in entries {
                 do throws(SinkError) {
-                    try await sink.write(mayRepeat ? identified(entry) : entry.items)
+                    if !entry.items.isEmpty {
+                        try await sink.write(mayRepeat ? identified(entry) : entry.items)
+                    }
                 } catch {
                     throw .sink(error)
                 }
@@ -299,7 +313,7 @@ final class Outbox: Sendable {
                 uncommitted += entry.items.lines.count
                 last = entry.sequence
                 guard uncommitted >= sink.commitBytes.upperBound else { continue }
-                try await commit(last, index)
+                try await commit(last, index, hasItems: uncommitted > 0)
                 committedAt = .now()
                 (last, uncommitted) = (0, 0)
             }
@@ -358,12 +372,18 @@ final class Outbox: Sendable {
     }
 
     /// Makes the sink's items durable, then writes down that it has them.
-    private func commit(_ sequence: UInt64, _ index: Int) async throws(EngineError) {
-        let end: UInt64?
-        do throws(SinkError) {
-            end = try await sinks[index].commit()
-        } catch {
-            throw .sink(error)
+    private func commit(_ sequence: UInt64, _ index: Int, hasItems: Bool) async throws(EngineError) {
+        var end = state.withLock { $0.position.sinks[names[index]]?.position }
+        if hasItems {
+            let endSpan = tracer?.begin(.delivery(sink: routing.names.dropFirst(index).first ?? nil))
+            do throws(SinkError) {
+                end = try await sinks[index].commit()
+                endSpan?(false)
+            } catch {
+                endSpan?(true)
+                throw .sink(error)
+            }
+            state.withLock { $0.lines[index].progress.checkpoints += 1 }
         }
         try await write([names[index]: Position.Place(sequence: sequence, position: end)])
     }

@@ -6,6 +6,7 @@ import MocraFastPath
 ///
 /// ```
 /// key:   sequence (8 bytes, big-endian), from 1 | page identity (16 bytes) | has crawl fields (1 byte)
+///        | for items that go to some sinks only: count | their names
 /// value: count | lines, each with its line feed, to the row's end
 /// ```
 /// Earlier versions wrote the sequence alone. The items of such a row keep the ids `RUN-SEQUENCE-POSITION`.
@@ -17,6 +18,10 @@ enum OutboxRow {
             writer.sortable(source.page.high)
             writer.sortable(source.page.low)
             writer.byte(source.hasCrawlFields ? 1 : 0)
+            if let route = source.route {
+                writer.number(route.count)
+                for name in route { writer.text(name) }
+            }
         }
         return writer.bytes
     }
@@ -30,6 +35,11 @@ enum OutboxRow {
         if !reader.isAtEnd {
             let page = URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64())
             items.source = ItemBatch.Source(run: run, page: page, hasCrawlFields: try reader.byte() != 0)
+        }
+        if !reader.isAtEnd {
+            var route: [String] = []
+            for _ in 0..<(try reader.count()) { route.append(try reader.text()) }
+            items.source?.route = route
         }
         return (sequence, items)
     }

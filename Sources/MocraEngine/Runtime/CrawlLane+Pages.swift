@@ -410,13 +410,16 @@ extension CrawlLane {
         let slot = await mark(pending)
         deadlines.begin(.page(id, record, mark: slot, turn: turn))
         let begunAt = statistics.meter.parseStart()
+        let endSpan = context.telemetry.tracer?.begin(.parse(eventPage(id)))
         do {
             output = try await run(pending, work, response, parseContext, turn)
             statistics.meter.parsed(pending, since: begunAt)
+            endSpan?(false)
             guard endCall() else { return }
             if isAborted { return frontier.putBack(id) }
             if work == .parse { context.errorWatch.succeeded(module: pending.moduleIndex) }
         } catch {
+            endSpan?(true)
             guard endCall() else { return }
             // It may have heeded its cancellation.
             if isClosing { return frontier.putBack(id) }

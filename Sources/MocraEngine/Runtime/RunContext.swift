@@ -25,6 +25,7 @@ struct RunContext: Sendable {
 
     /// The sinks that take items.
     let sinks: [any Sink]
+    let routing: SinkRouting
     /// The sinks that take raw responses. Nil in most runs.
     let archive: RunArchive?
 
@@ -53,9 +54,13 @@ struct RunContext: Sendable {
         if case .persistent(let durable, _) = storage { durable } else { nil }
     }
 
-    func itemSource(_ page: PendingRequest) -> ItemBatch.Source {
+    func itemSource(_ page: PendingRequest, _ output: NodeOutput) -> ItemBatch.Source {
         let module = modules[page.moduleIndex]
-        return ItemBatch.Source(run: run, page: module.identity(of: page), hasCrawlFields: module.listsPages)
+        var source = ItemBatch.Source(
+            run: run, page: module.identity(of: page), hasCrawlFields: module.listsPages)
+        source.route = routing.route(
+            ofStep: output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex, in: module)
+        return source
     }
 
     /// A worker holds a page from its request to its commit. This many serve 6,000 pages/s at 250 ms each;
@@ -96,4 +101,5 @@ struct RunTelemetry: Sendable {
     let selectorWatch: SelectorWatch
     /// Whether pages are timed and counted for metrics.
     let isMetered: Bool
+    let tracer: (any StageTracer)?
 }

@@ -20,6 +20,10 @@ public struct RunOptions: Sendable, Equatable {
     package var run: RunIdentifier?
     /// The span that the run is part of; dead letters carry it.
     package var trace: TraceContext?
+    /// Nil if the run is not traced.
+    package var tracer: (any StageTracer)?
+    /// The versions of the node's settings for the run, which dead letters carry. 0 for none.
+    package var settingsVersions: (profile: UInt32, configuration: UInt32) = (0, 0)
     /// What operators want of hosts.
     package var hostOrders: HostOrders?
     /// What is moved and backed up as a whole, with this run in it.

@@ -106,6 +106,8 @@ package struct SinkProgress: Sendable, Equatable {
     package var items = 0
     /// Pages that had to wait for it.
     package var waits = 0
+    /// Commits that made its items durable.
+    package var checkpoints = 0
 
     package init() {}
 }
@@ -150,6 +152,7 @@ public struct RunProgress: Sendable, Equatable {
     package var tallies: [Tally: Int] = [:]
     package var storeWrites = DurationHistogram()
     package var storeBytes = 0
+    package var storeRecords = 0
     /// The sinks of a kept run that take items, in their order.
     package var sinks: [SinkProgress] = []
     /// Queued URLs in memory whose hosts rest, or were told to wait beyond their delay.

@@ -7,9 +7,10 @@ import Synchronization
 ///
 /// Isolation: any thread.
 final class APICertificate: Sendable {
-    private let current: Mutex<TLSContext>
+    private let current: Mutex<(context: TLSContext, expiries: [CertificateExpiry])>
     /// Changing these keys needs a restart.
     private let trust: TLSContext.Trust?
+    private let authorityPath: String?
 
     /// Returns nil if the API does not use TLS.
     ///
@@ -17,11 +18,26 @@ final class APICertificate: Sendable {
     init?(_ settings: APIConfiguration) throws(NodeError) {
         trust = settings.tlsClientCA.map { .init(path: $0, requiresCertificate: settings.requireClientCert) }
         guard let context = try Self.read(settings, trust) else { return nil }
-        current = Mutex(context)
+        authorityPath = settings.tlsClientCA
+        current = Mutex((context, Self.expiries(settings.tlsCert, settings.tlsClientCA)))
+    }
+
+    /// Of the files as they were last read.
+    var expiries: [CertificateExpiry] { current.withLock { $0.expiries } }
+
+    var expiryWarnings: [String] {
+        expiries.compactMap { $0.warning(remedy: "replace it and reload the node") }
+    }
+
+    private static func expiries(_ certificate: String?, _ authority: String?) -> [CertificateExpiry] {
+        [
+            CertificateExpiry("api.tls_cert", path: certificate),
+            CertificateExpiry("api.tls_client_ca", path: authority),
+        ].compactMap(\.self)
     }
 
     func makeHandler() -> TLSHandler {
-        TLSHandler(current.withLock { $0 }, isClient: false, closeTimeout: .seconds(5))
+        TLSHandler(current.withLock { $0.context }, isClient: false, closeTimeout: .seconds(5))
     }
 
     /// Makes new connections use what the files hold now.
@@ -29,7 +45,8 @@ final class APICertificate: Sendable {
     /// Errors: as `init`; the API then keeps what it has.
     func read(again settings: APIConfiguration) throws(NodeError) {
         guard let context = try Self.read(settings, trust) else { return }
-        current.withLock { $0 = context }
+        let expiries = Self.expiries(settings.tlsCert, authorityPath)
+        current.withLock { $0 = (context, expiries) }
     }
 
     private static func read(

@@ -87,6 +87,7 @@ private final class APIConnection: ChannelDuplexHandler {
 
     /// Closes the socket itself: TLS would wait for a peer that reads nothing.
     func drop() {
+        server.meter.enforced(.connections)
         let tls = try? channel.pipeline.syncOperations.context(handlerType: TLSHandler.self)
         if let tls { tls.close(promise: nil) } else { channel.close(promise: nil) }
     }
@@ -94,6 +95,19 @@ private final class APIConnection: ChannelDuplexHandler {
     func handlerAdded(context: ChannelHandlerContext) { connections.add(self) }
 
     func handlerRemoved(context: ChannelHandlerContext) { connections.remove(self) }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        // Hummingbird's idle timer tells nobody that it has closed a connection.
+        if unanswered == 0, .now() - usedAt >= .seconds(APIListener.idleS - 1) {
+            server.meter.enforced(.idleTimeout)
+        }
+        context.fireChannelInactive()
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if case .headerOverflow? = error as? HTTPParserError { server.meter.enforced(.headerSize) }
+        context.fireErrorCaught(error)
+    }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard case .head(var head) = Self.unwrapInboundIn(data) else {

@@ -15,7 +15,7 @@ final class APIListener: Sendable {
     /// for, which may still need the loop.
     private static let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// An unused connection is closed after so long. Units: seconds.
-    private static let idleS: Int64 = 60
+    static let idleS: Int64 = 60
 
     let port: Int
     private let group: ServiceGroup
@@ -94,8 +94,13 @@ private struct CountedConnections: AvailableConnectionsDelegate {
     mutating func connectionClosed() { change(by: -1) }
     func isAcceptingNewConnections() -> Bool { count < max }
 
+    /// 1 from the count down to which `APIConnections` closes idle ones.
+    private var crowding: Int { count >= max - max / 8 * 2 ? 1 : 0 }
+
     private mutating func change(by step: Int) {
+        let before = crowding
         count += step
-        meter.connections(step)
+        meter.connections(step, crowding: crowding - before)
+        if count >= max { meter.enforced(.connections) }
     }
 }

@@ -17,10 +17,27 @@ final class APIMeter: Sendable {
         var result: String
     }
 
+    /// A limit that makes the API refuse a request or close a connection.
+    enum Limit: String, Sendable, CaseIterable {
+        case rate = "rate_limit"
+        case concurrency = "max_concurrency"
+        case eventStreams = "event_streams"
+        case headerSize = "header_size"
+        case bodySize = "body_size"
+        case bodyTimeout = "body_timeout"
+        case writeTimeout = "write_timeout"
+        case idleTimeout = "idle_timeout"
+        case connections
+    }
+
     struct Reading: Sendable {
         var requests: [Answer: DurationHistogram] = [:]
         var inFlight = 0
         var connections = 0
+        var acceptedConnections = 0
+        /// Listeners that are near their connection limit.
+        var crowdedListeners = 0
+        var enforced = Dictionary(uniqueKeysWithValues: Limit.allCases.map { ($0, 0) })
         /// Streams of events that somebody reads.
         var streams = 0
         var authentications: [Authentication: Int] = [:]
@@ -31,7 +48,10 @@ final class APIMeter: Sendable {
     /// Begins a request. False: so many are under way already.
     func begin(max: Int) -> Bool {
         state.withLock { state in
-            guard state.inFlight < max else { return false }
+            guard state.inFlight < max else {
+                state.enforced[.concurrency, default: 0] += 1
+                return false
+            }
             state.inFlight += 1
             return true
         }
@@ -40,12 +60,27 @@ final class APIMeter: Sendable {
     func end() { state.withLock { $0.inFlight -= 1 } }
 
     /// A connection of a caller, more or less.
-    func connections(_ change: Int) { state.withLock { $0.connections += change } }
+    ///
+    /// - Parameter crowding: 1 if its listener is now near the limit, and -1 if it no longer is.
+    func connections(_ change: Int, crowding: Int) {
+        state.withLock { state in
+            state.connections += change
+            state.acceptedConnections += max(0, change)
+            state.crowdedListeners += crowding
+        }
+    }
+
+    var isNearConnectionLimit: Bool { state.withLock { $0.crowdedListeners > 0 } }
+
+    func enforced(_ limit: Limit) { state.withLock { $0.enforced[limit, default: 0] += 1 } }
 
     /// Begins a stream of events. False: so many are read already.
     func beginStream(max: Int) -> Bool {
         state.withLock { state in
-            guard state.streams < max else { return false }
+            guard state.streams < max else {
+                state.enforced[.eventStreams, default: 0] += 1
+                return false
+            }
             state.streams += 1
             return true
         }

@@ -17,6 +17,11 @@ final class APIServer: Sendable {
     /// A reader who takes nothing for so long is cut off. Units: seconds.
     private static let writeS: Int64 = 30
 
+    /// By the code of their fault. The meter counts the others where it applies them.
+    private static let limits: [String: APIMeter.Limit] = [
+        "rate": .rate, "body_size": .bodySize, "body_late": .bodyTimeout,
+    ]
+
     /// What becomes known of a request on its way.
     private struct Exchange {
         var route: APIRoute?
@@ -77,6 +82,7 @@ final class APIServer: Sendable {
             apiKey: fields.first(name: "x-api-key"))
         guard admission.refusesAtOnce(credentials, to: route.access) else { return nil }
         meter.answered(APIMeter.Answer(route: route.pattern, status: 429), tookUs: 0)
+        meter.enforced(.rate)
         let now = time(nil)
         return lastRefusal.withLock { last in
             if last?.madeAt != now { last = refusal(at: now) }
@@ -106,7 +112,9 @@ final class APIServer: Sendable {
             let found = self.fault(for: error, request)
             fault = found
             answer = found.answer
+            if let limit = Self.limits[found.code] { meter.enforced(limit) }
         }
+        log.trace("API request: \(request.method) \(exchange.route?.pattern ?? "none") \(answer.status)")
         let tookUs = Int((LoopInstant.now().nanoseconds - startedAt.nanoseconds) / 1_000)
         meter.answered(
             APIMeter.Answer(route: exchange.route?.pattern ?? "none", status: answer.status), tookUs: tookUs)
@@ -253,14 +261,14 @@ final class APIServer: Sendable {
         let response = HTTPResponse(status: .init(code: answer.status), headerFields: headers)
         switch answer.content {
         case .bytes(let bytes) where !isHead:
-            let limit = Self.writeLimit(channel)
+            let limit = self.writeLimit(channel)
             defer { limit.cancel() }
             try await writer.write(
                 response: response, body: ResponseBody(byteBuffer: ByteBuffer(bytes: bytes)))
         case .stream(let stream) where !isHead:
             let body = ResponseBody { writer in
                 for await piece in stream {
-                    let limit = Self.writeLimit(channel)
+                    let limit = self.writeLimit(channel)
                     defer { limit.cancel() }
                     try await writer.write(ByteBuffer(bytes: piece))
                 }
@@ -272,8 +280,11 @@ final class APIServer: Sendable {
     }
 
     /// Ends a connection unless it is cancelled before.
-    private static func writeLimit(_ channel: any Channel) -> Scheduled<Void> {
-        channel.eventLoop.scheduleTask(in: .seconds(writeS)) { channel.close(promise: nil) }
+    private func writeLimit(_ channel: any Channel) -> Scheduled<Void> {
+        channel.eventLoop.scheduleTask(in: .seconds(Self.writeS)) { [meter] in
+            meter.enforced(.writeTimeout)
+            channel.close(promise: nil)
+        }
     }
 
     /// As RFC 9110 §5.6.7 writes it.

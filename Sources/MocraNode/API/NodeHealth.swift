@@ -66,6 +66,7 @@ final class NodeHealth: Sendable {
 
     /// Nil without a broker.
     let tasks: TaskQueue?
+    let meter = APIMeter()
     private let office: RunOffice
     private let warmup: NodeWarmup
     private let cluster: ClusterMember?
@@ -94,14 +95,10 @@ final class NodeHealth: Sendable {
     /// How its parts are. Everybody may read it, so it names no path and no server.
     func report() -> Report {
         var components: [String: Component] = [:]
-        let reserve = office.setup.configuration.store.diskReserveBytes
-        let free = DiskGuard.freeBytes(of: office.files.path)
         if let error = Self.writeFault(office.files.path) {
             components["store"] = Component(status: "down", error: error)
-        } else if let free, free < UInt64(reserve) {
-            components["store"] = Component(
-                status: "degraded", error: "free disk space is below store.disk_reserve: fetching is paused"
-            )
+        } else if let error = diskFault {
+            components["store"] = Component(status: "degraded", error: error)
         } else {
             components["store"] = Component(status: "up")
         }
@@ -120,6 +117,9 @@ final class NodeHealth: Sendable {
         part(
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
+        part(
+            "api", isDegraded: meter.isNearConnectionLimit,
+            "three quarters of the API's connections are in use: raise the limit of open files")
         components["raft"] = cluster?.report.health ?? Component(status: "not_configured")
         if office.setup.configuration.cache.backend == .raftRocksDB, cluster?.raft.status.leader == nil {
             part("cache", isDegraded: true, "the shared cache is unavailable without a Raft leader")
@@ -129,6 +129,29 @@ final class NodeHealth: Sendable {
         return Report(
             status: status, version: Engine.version,
             uptimeSeconds: startedAt.milliseconds(to: .now()) / 1_000, components: components)
+    }
+
+    /// Why the disk counts as low. Nil if it does not.
+    var diskFault: String? { NodeResources.diskFault(at: office.files.path, office.setup.configuration) }
+
+    /// The state of each enabled sink, by name. A sink that is down does not make the node unready, because
+    /// its items wait on disk.
+    var sinkChecks: [String: Check] {
+        let (failing, unreached) = (
+            Set(office.pulse.last.runs.values.flatMap(\.failingSinks)), warmup.unreached
+        )
+        let isWarmingUp = state.withLock { $0.phase == .warmingUp }
+        var checks: [String: Check] = [:]
+        for (name, _) in office.setup.usedSinks {
+            let (attempts, durationMs) = (unreached[.sink(name)], warmup.durationMs(of: .sink(name)))
+            let isDown = attempts != nil || failing.contains(name)
+            checks[name] = Check(
+                status: isDown ? "degraded" : isWarmingUp && durationMs == nil ? "checking" : "ok",
+                durationMs: Double(durationMs ?? 0),
+                error: isDown ? "cannot deliver items: see the log" : nil,
+                attempts: attempts)
+        }
+        return checks
     }
 
     /// The health of the sinks, and of the downloaders if the node has any.
@@ -177,6 +200,8 @@ final class NodeHealth: Sendable {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
             checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
         }
+        check("disk_space") { diskFault }
+        check("memory") { NodeResources.memoryFault(office.setup.configuration) }
         if let tasks { check("queue") { tasks.isConnected ? nil : Self.brokerError } }
         if let cluster { check("raft") { cluster.report.notReadyReason } }
         let isPaused = await office.table.paused.contains(.node)
@@ -188,6 +213,7 @@ final class NodeHealth: Sendable {
             case .open where isPaused: "paused"
             case .open: checks.values.contains { $0.error != nil } ? "not_ready" : "ready"
             }
+        for (name, check) in sinkChecks { checks["sink:" + name] = check }
         let readiness = Readiness(status: status, checks: checks)
         state.withLock { state in
             if state.phase == phase { state.known = (readiness, now) }
@@ -202,8 +228,7 @@ final class NodeHealth: Sendable {
         else {
             return false
         }
-        let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)
-        return DiskGuard.freeBytes(of: office.files.path) ?? .max >= reserve
+        return diskFault == nil
             && Self.writeFault(office.files.path) == nil && office.gates.refusal(of: [], at: .now()) == nil
     }
 
@@ -240,7 +265,7 @@ final class NodeHealth: Sendable {
         for (name, check) in await readiness().checks {
             all[name] = ComponentView(
                 status: check.status, error: check.error,
-                gates: ["pause", "queue"].contains(name) ? [] : modules,
+                gates: ["warmup", "disk", "raft"].contains(name) ? modules : [],
                 override: word(name))
         }
         let breakers = await office.table.breakers

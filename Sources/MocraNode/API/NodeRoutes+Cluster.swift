@@ -53,7 +53,10 @@ extension NodeRoutes {
     var clusterRoutes: [APIRoute] {
         ["/cluster/nodes", "/observability/cluster"].map { pattern in
             clusterRoute(.get, pattern, "List the members of the cluster.", answers: Self.clusterSummary) {
-                cluster, _ in try .json(cluster.report.summary)
+                cluster, _ in
+                var summary = cluster.report.summary
+                summary.warnings += certificate?.expiryWarnings ?? []
+                return try .json(summary)
             }
         } + [
             clusterRoute(.get, "/cluster/leader", "Get the Raft leader.", answers: Self.leader) {

@@ -2,6 +2,7 @@
 
 import HTTPTypes
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -16,6 +17,8 @@ struct NodeRoutes: Sendable {
     let health: NodeHealth
     let log: NodeLog
     let meter: APIMeter
+    /// Nil if the API does not use TLS.
+    let certificate: APICertificate?
     /// Units: seconds since 1970.
     let startedAt: Double
     private(set) var answers = AnswerMemory()
@@ -111,18 +114,35 @@ struct NodeRoutes: Sendable {
     }
 
     func metrics() async -> NodeMetrics {
-        let (table, enforced) = (await office.table, await office.enforced)
+        let (table, overflow) = (await office.table, await office.overflow)
         let runs = runCounts(table, pulse.last)
         return NodeMetrics(
             look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
             deadLetters: runs.deadLetters,
-            enforced: enforced.merging(["shed": table.shedCount]) { $1 }, waitingRuns: table.waitingCount,
+            enforced: overflow.enforced.merging(["shed": table.shedCount], uniquingKeysWith: +),
+            waitingRuns: table.waitingCount,
             accounts: runs.accounts.count,
             breakers: table.breakers, missed: cluster?.schedules.missed ?? schedules?.missed ?? [:],
             api: meter.reading,
             freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: startedAt,
             cluster: cluster?.report, tasks: await tasks?.figures(),
-            unavailableShards: await shards?.unavailableCount ?? 0)
+            unavailableShards: await shards?.unavailableCount ?? 0,
+            certificates: (certificate?.expiries ?? []) + (cluster?.raft.certificateExpiries ?? []),
+            sinksUp: health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 },
+            moduleQueues: moduleQueues(table, overflow))
+    }
+
+    private func moduleQueues(_ table: RunTableMachine, _ overflow: QueueOverflow) -> [NodeMetrics
+        .ModuleQueue]
+    {
+        let waiting =
+            cluster?.control.waitingByModule
+            ?? Dictionary(table.waiting.flatMap(\.modules).map { ($0, 1) }, uniquingKeysWith: +)
+        return office.setup.modules.map { module in
+            NodeMetrics.ModuleQueue(
+                module: module.name, depth: waiting[module.name] ?? 0,
+                enforced: module.traits.maxQueueDepth == nil ? nil : overflow.byModule[module.name] ?? [:])
+        }
     }
 
     /// The counts of the node's own runs and of sharded ones together.

@@ -25,6 +25,8 @@ final class NodeWarmup: Sendable {
     private let office: RunOffice
     private let log: Logger
     private let failures = Mutex<[Component: Int]>([:])
+    /// How long the latest check of each component took.
+    private let checkMs = Mutex<[Component: Int]>([:])
 
     init(_ office: RunOffice, _ log: Logger) {
         self.office = office
@@ -34,12 +36,15 @@ final class NodeWarmup: Sendable {
     /// The components that have not passed their check, with their attempts so far.
     var unreached: [Component: Int] { failures.withLock { $0 } }
 
+    /// Nil before the component's first check has ended.
+    func durationMs(of component: Component) -> Int? { checkMs.withLock { $0[component] } }
+
     /// Returns when each component has passed or used its attempts, or the task is cancelled.
     func warmUp() async {
         let setup = office.setup
         let components =
             setup.usedSinks.map { Component.sink($0.name) } + setup.checkedDownloaders.map { .downloader($0) }
-        await reach(components, attempts: setup.configuration.warmup.attempts)
+        await reach(components, isEndless: false)
         for component in unreached.keys.sorted() where !Task.isCancelled {
             let effect =
                 if case .sink = component { "runs retain their items" } else { "its requests may fail" }
@@ -48,25 +53,37 @@ final class NodeWarmup: Sendable {
     }
 
     /// Repeats the failed checks, so that the node's health shows when they pass.
-    func keepTrying() async { await reach(Array(unreached.keys), attempts: .max) }
+    func keepTrying() async { await reach(Array(unreached.keys), isEndless: true) }
 
-    private func reach(_ components: [Component], attempts: Int) async {
+    private func reach(_ components: [Component], isEndless: Bool) async {
         await withDiscardingTaskGroup { group in
-            for component in components { group.addTask { await self.reach(component, attempts: attempts) } }
+            for component in components {
+                group.addTask { await self.reach(component, isEndless: isEndless) }
+            }
         }
     }
 
-    private func reach(_ component: Component, attempts: Int) async {
-        while case let failed = unreached[component] ?? 0, failed < attempts {
-            let settings = office.setup.configuration.warmup
+    /// `[warmup]`, with a sink's own values.
+    private func budget(of component: Component) -> WarmupConfiguration {
+        let setup = office.setup
+        let sink = setup.usedSinks.first { component == .sink($0.name) }?.sink
+        return sink?.common.warmup(over: setup.configuration.warmup) ?? setup.configuration.warmup
+    }
+
+    private func reach(_ component: Component, isEndless: Bool) async {
+        while true {
+            let (failed, settings) = (unreached[component] ?? 0, budget(of: component))
+            guard isEndless || failed < settings.attempts else { return }
             if failed > 0 {
                 let pauseMs = min(settings.backoffMs << min(failed - 1, 16), Self.pauseMsMax)
                 // Cancelled when the node stops.
                 guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return }
             }
+            let startedAt = LoopInstant.now()
             let fault = await check(component, timeoutMs: settings.timeoutMs)
             if Task.isCancelled { return }
             failures.withLock { $0[component] = fault == nil ? nil : failed + 1 }
+            checkMs.withLock { $0[component] = startedAt.milliseconds(to: .now()) }
             guard let fault else {
                 if failed > 0 { log.info("the \(component) is available again") }
                 return

@@ -48,6 +48,7 @@ extension RunTableMachine.Limits {
                 openMs: Int64(configuration.limits.breakerOpenMs),
                 probesMax: configuration.limits.halfOpenProbes),
             accounts: configuration.limits.accounts,
-            lockedModules: Set(setup.modules.filter(\.traits.isLocked).map(\.name)))
+            lockedModules: Set(setup.modules.filter(\.traits.isLocked).map(\.name)),
+            moduleQueues: ModuleQueueLimits(setup.modules))
     }
 }

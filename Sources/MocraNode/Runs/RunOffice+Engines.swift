@@ -33,14 +33,11 @@ extension RunOffice {
 }
 
 extension RunOffice.Setup {
-    /// Each is named by its type and its place in `[[sinks]]`: `postgres-1`.
+    /// The enabled sinks with their names.
     var usedSinks: [(name: String, sink: ConfiguredSink)] {
-        let used = sinks.enumerated().filter(\.element.isEnabled)
-        return used.isEmpty ? [("jsonl", .standard)] : used.map { ("\($1.type)-\($0)", $1) }
+        let used = zip(sinks.names, sinks).filter { $1.isEnabled }
+        return used.isEmpty ? [("jsonl", .standard)] : used.map { ($0, $1) }
     }
-
-    /// As `RunProgress.sinks` has them: an archive takes pages, and no items.
-    var itemSinkNames: [String] { usedSinks.filter { $0.sink.type != "warc" }.map(\.name) }
 }
 
 extension RunOffice {
@@ -76,12 +73,15 @@ extension RunOffice {
         try engine.use(setup.downloaders)
         if let pool = try proxyPool() { try engine.use(pool) }
         if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
+        try engine.allowIdleSinks(zip(setup.sinks.names, setup.sinks).filter { !$1.isEnabled }.map(\.0))
         if let sinks {
-            for sink in sinks { try engine.add(sink) }
+            // A share has its sink's configured name. An archive is not shared, and has only its path.
+            try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.type == "warc" }.map(\.name))
+            for sink in sinks { try engine.add(sink, named: sink.name) }
         } else {
             let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
-            for (_, sink) in try openSinks(of: record, configuration, appending: isBegun) {
-                try engine.add(sink)
+            for (name, sink) in try openSinks(of: record, configuration, appending: isBegun) {
+                try engine.add(sink, named: name)
             }
         }
         return engine
@@ -97,6 +97,7 @@ extension RunOffice {
         }
     }
 
+    /// Opens the sinks that the run's modules use.
     func openSinks(of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool) throws
         -> [(name: String, sink: any Sink)]
     {
@@ -114,7 +115,10 @@ extension RunOffice {
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
-        return try setup.usedSinks.enumerated().map { index, used in
+        return try setup.usedSinks.enumerated().compactMap { index, used in
+            guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
+                return nil
+            }
             context.index = index
             context.reportTrouble = { [log, pulse, name = used.name] reason in
                 pulse.sink(name, of: record.id, isFailing: reason != nil)

@@ -56,7 +56,6 @@ actor RunOffice: RunDispatcher {
     /// New runs whose first record is being written, with the repeated requests that wait for that.
     private var unconfirmed: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
-    private var waiterCount = 0
     /// False while the node warms up: runs are taken, and none begins.
     private var isOpen = false
     private var isStopping = false
@@ -66,8 +65,7 @@ actor RunOffice: RunDispatcher {
     /// When a run ended last.
     private var endedAt = LoopInstant.now()
     private var proxies: (declared: ProxyDeclaration?, pool: ProxyPool?)?
-    /// What became of runs that were asked for beyond a limit, by policy.
-    private(set) var enforced: [String: Int] = ["queue": 0, "reject": 0]
+    var overflow = QueueOverflow()
     /// Runs whose stores could not be read, and of which the log has heard.
     private var unreadable: Set<String> = []
 
@@ -153,16 +151,18 @@ actor RunOffice: RunDispatcher {
         while true {
             preconditionIsolated()
             guard !isStopping else { throw .stopping }
+            let fullModules = table.fullModules(for: record)
             switch table.admit(record) {
             case .known(let id):
                 if let known = await acceptedRun(nil, id: id) { return known }
             case .full:
-                try admitWaiter(order)
+                try admitWaiter(order, fullModules: fullModules)
                 defer { waiterLeft() }
                 guard await waitForRoom(until: until) else { throw .full }
             case .accepted(let dropped):
                 try await persistNew(record, dropped: dropped)
                 if let dropped {
+                    overflow.count(.shed, of: fullModules)
                     save(dropped)
                     resumeWaiters(of: dropped)
                     log.warning("run \(dropped) was dropped: the run queue is full")
@@ -198,23 +198,6 @@ actor RunOffice: RunDispatcher {
         }
         return nil
     }
-
-    /// Counts a caller that waits for space in the run queue, until `waiterLeft`.
-    ///
-    /// Errors: `full`, if the policy or the number of waiting callers does not allow it.
-    func admitWaiter(_ order: Order) throws(NodeError) {
-        // Each caller has one of the API's places, and whoever makes room needs one too.
-        let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
-        guard table.limits.policy == .queue, waiterCount < min(setup.configuration.limits.maxInflight, places)
-        else {
-            enforced["reject", default: 0] += 1
-            throw .full
-        }
-        enforced["queue", default: 0] += 1
-        waiterCount += 1
-    }
-
-    func waiterLeft() { waiterCount -= 1 }
 
     /// Validates a request, and counts it against its account's rate limit.
     func makeRecord(for order: Order, knownModules: some Collection<String>) throws(NodeError) -> RunRecord {
@@ -359,14 +342,11 @@ actor RunOffice: RunDispatcher {
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
             let engine = try engine(for: record)
-            if let tracer {
-                let events = engine.events(buffering: RunTracer.eventsMax)
-                tracing = Task.detached { await tracer.follow(record, events) }
-            }
+            tracing = tracer?.follow(record, engine.events(buffering: RunTracer.eventsMax))
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
             pulse.began(
-                record, engine, sinkNames: setup.itemSinkNames, key: record.id, isNew: record.starts <= 1,
+                record, engine, key: record.id, isNew: record.starts <= 1,
                 deadLetters: record.deadLetters)
             log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             let summary = try await Self.run(engine, options(for: record))
@@ -436,6 +416,8 @@ actor RunOffice: RunDispatcher {
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
+        options.tracer = tracer?.stages(of: record)
+        options.settingsVersions = settings.resolve(setup.configuration, .init(record)).versions
         options.run = record.identifier
         return options
     }

@@ -17,9 +17,17 @@ struct RunTableMachine: Sendable {
         var accounts: [AccountLimit] = []
         /// Modules that have at most one run at a time.
         var lockedModules: Set<String> = []
+        var moduleQueues = ModuleQueueLimits()
 
         /// The limit of an account; nil: it has none.
         func limit(of account: String) -> AccountLimit? { accounts.first { $0.matches(account) } }
+
+        /// The policy of the modules whose queues are full, or the node's if only its queue is.
+        func policy(whenFull modules: [String]) -> OverflowPolicy {
+            let policies = Set(modules.map { moduleQueues.policies[$0] ?? policy })
+            // Where modules disagree, the caller neither waits nor evicts a run.
+            return policies.count > 1 ? .reject : policies.first ?? policy
+        }
     }
 
     /// What becomes of a run that is asked for.
@@ -114,21 +122,33 @@ struct RunTableMachine: Sendable {
         return record.isCancelled == true || pause(of: record) != nil
     }
 
+    /// The modules of a run whose own queue is full.
+    func fullModules(for record: RunRecord) -> [String] {
+        limits.moduleQueues.full(among: record.modules) { module in
+            queue.count { runs[$0.id]?.modules.contains(module) == true }
+        }
+    }
+
     // MARK: Events
 
     mutating func admit(_ record: RunRecord) -> Admission {
         if let known = known(record.idempotencyKey, id: record.id) { return .known(known.id) }
-        guard waitingCount >= limits.waitingMax else {
+        let full = fullModules(for: record)
+        guard waitingCount >= limits.waitingMax || !full.isEmpty else {
             put(record)
             return .accepted(dropped: nil)
         }
         // One that had begun has cost something already.
-        let last = queue.last { runs[$0.id]?.starts == 0 }.flatMap { runs[$0.id] }
-        guard limits.policy == .shed, var last, last.priority < record.priority else { return .full }
+        let last = queue.reversed().lazy.compactMap { [runs] in runs[$0.id] }.first {
+            $0.starts == 0 && full.allSatisfy($0.modules.contains)
+        }
+        guard limits.policy(whenFull: full) == .shed, var last, last.priority < record.priority else {
+            return .full
+        }
         shedCount += 1
         dropped = last
         last.state = .cancelled
-        last.reason = "dropped for a higher-priority run (limits.overflow_policy)"
+        last.reason = "dropped for a higher-priority run (\(full.isEmpty ? "limits." : "")overflow_policy)"
         put(last)
         put(record)
         return .accepted(dropped: last.id)

@@ -54,6 +54,15 @@ final class NodeSettings: Sendable {
         var entries: [String] = []
         /// The one that lets nothing begin.
         var disabledBy: String?
+
+        /// The versions of the strongest profile and module entry. 0 without one.
+        var versions: (profile: UInt32, configuration: UInt32) {
+            func version(of kind: Kind) -> UInt32 {
+                let entry = entries.last { $0.hasPrefix(kind.rawValue + "/") }
+                return entry?.split(separator: "@").last.flatMap { UInt32($0) } ?? 0
+            }
+            return (version(of: .profiles), version(of: .modules))
+        }
     }
 
     struct Table: Codable, Sendable, Equatable {

@@ -24,6 +24,15 @@ struct LogFile {
         return unsafe String(cString: strerror(count < 0 ? errno : ENOSPC))
     }
 
+    /// Why `append` would fail. Creates nothing, because the file would belong to whoever checks.
+    var fault: String? {
+        var facts = stat()
+        let exists = unsafe stat(path, &facts) == 0
+        let directory = URL(fileURLWithPath: path).deletingLastPathComponent().path + "/."
+        if exists, facts.st_mode & S_IFMT == S_IFDIR { return unsafe String(cString: strerror(EISDIR)) }
+        return unsafe access(exists ? path : directory, W_OK) == 0 ? nil : String(cString: strerror(errno))
+    }
+
     private func period(of moment: WallClockInstant) -> Substring {
         moment.description.prefix(rotation == .daily ? 10 : 13)
     }

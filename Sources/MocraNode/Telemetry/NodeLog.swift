@@ -58,7 +58,9 @@ public final class NodeLog: Sendable {
     /// From now on it has at least these, in this form.
     func take(_ configuration: LoggerConfiguration) { self.configuration.withLock { $0 = configuration } }
 
-    fileprivate var level: Logger.Level { configuration.withLock { $0.level }.loggerLevel }
+    fileprivate var level: Logger.Level {
+        configuration.withLock { $0.includesTrace ? .trace : $0.level.loggerLevel }
+    }
 
     /// The last lines, the oldest first.
     func last(_ count: Int) -> [Line] { state.withLock { Array($0.lines.suffix(count)) } }
@@ -82,14 +84,14 @@ public final class NodeLog: Sendable {
         let time = WallClockInstant.now().description
         var message = "\(event.message)"
         let fields = metadata.merging(event.metadata ?? [:]) { $1 }.sorted { $0.key < $1.key }
-        let format = configuration.withLock { $0.format }
-        if format == .text {
+        let style = configuration.withLock { $0 }
+        if style.format == .text, style.layout != .pretty {
             // What a person reads there already is not said twice.
             for (name, value) in fields where !message.contains("\(value)") { message += " \(name)=\(value)" }
         }
         // What comes from outside must not begin a line of its own.
         let printable = HumanText.printable(message, charactersMax: 4_000)
-        emit(line(time, event.level, printable, fields, format))
+        emit(line(time, event.level, printable, fields, style))
         let (line, listeners) = state.withLock { state in
             state.count += 1
             let line = Line(
@@ -105,7 +107,7 @@ public final class NodeLog: Sendable {
     /// Errors: `configuration`, where a file of the outputs cannot be written.
     static func check(_ configuration: LoggerConfiguration) throws(NodeError) {
         for case .file(let path, _, let keep) in configuration.outputs {
-            if let reason = LogFile(path: path, rotation: .never, keep: keep).append([], at: .now()) {
+            if let reason = LogFile(path: path, rotation: .never, keep: keep).fault {
                 throw .configuration(
                     "logger.outputs: \(path) cannot be written: \(reason); check its folder and permissions")
             }
@@ -127,7 +129,7 @@ public final class NodeLog: Sendable {
                 isForConsole = true
                 guard failing.insert(path).inserted else { return }
                 let message = "the log \(path) cannot be written: \(reason)"
-                write(line(now.description, .error, message, [], configuration.format))
+                write(line(now.description, .error, message, [], configuration))
             }
         }
         if isForConsole { write(bytes) }
@@ -135,10 +137,20 @@ public final class NodeLog: Sendable {
 
     private func line(
         _ time: String, _ level: Logger.Level, _ message: String, _ fields: [(String, Logger.MetadataValue)],
-        _ format: LogFormat
+        _ style: LoggerConfiguration
     ) -> [UInt8] {
-        guard format == .json else {
-            return Array("\(time) \(level.rawValue) \(message)\n".utf8)
+        switch style.layout {
+        case .pretty:
+            let label = level.rawValue.uppercased().padding(toLength: 7, withPad: " ", startingAt: 0)
+            let details = fields.map {
+                "    " + HumanText.printable("\($0): \($1)", charactersMax: 4_000) + "\n"
+            }
+            return Array("\(time) \(label) \(message)\n\(details.joined())".utf8)
+        case .compact:
+            let clock = time.dropFirst("2026-01-31T".count).prefix("07:05:09".count)
+            return Array("\(clock) \(level.rawValue.prefix(1).uppercased()) \(message)\n".utf8)
+        case nil where style.format == .text: return Array("\(time) \(level.rawValue) \(message)\n".utf8)
+        case nil: break
         }
         var writer = JSONWriter()
         writer.beginObject()

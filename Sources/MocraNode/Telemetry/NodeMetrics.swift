@@ -1,11 +1,19 @@
 // The numbers of a node as metrics; names and labels are those of docs/guides/monitoring.md.
 // Must not know who reads them.
 
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
 /// What metrics are made of.
 struct NodeMetrics {
+    struct ModuleQueue {
+        var module: String
+        var depth: Int
+        /// Nil for a module without a limit of its own.
+        var enforced: [OverflowPolicy: Int]?
+    }
+
     var look: NodePulse.Look
     var states: [RunRecord.State: Int]
     /// Since the process started; `states` also counts runs of earlier processes.
@@ -27,6 +35,10 @@ struct NodeMetrics {
     var cluster: ClusterReport?
     var tasks: TaskQueueFigures?
     var unavailableShards: Int = 0
+    var certificates: [CertificateExpiry] = []
+    /// 1 or 0, by sink.
+    var sinksUp: [String: Int] = [:]
+    var moduleQueues: [ModuleQueue] = []
 
     var text: String {
         var writer = MetricsWriter()
@@ -39,6 +51,10 @@ struct NodeMetrics {
         writeRuns(&writer)
         writeStore(&writer)
         writeAPI(&writer)
+        writer.family(
+            "mocra_certificate_expiry_timestamp_seconds", .gauge,
+            "When the first certificate in a configured file expires, in Unix seconds.")
+        for certificate in certificates { writer.sample(Double(certificate.time), ["key": certificate.key]) }
         cluster?.writeMetrics(&writer)
         writer.single(
             "mocra_shards_unavailable", .gauge,
@@ -156,6 +172,10 @@ struct NodeMetrics {
         writer.samples(outbox) { ["sink": $0] }
         writer.family("mocra_sink_pool_waits_total", .counter, "Pages delayed by sink backpressure.")
         writer.samples(totals.sinkWaits) { ["sink": $0] }
+        writer.family("mocra_sink_checkpoints_total", .counter, "Sink commits that made items durable.")
+        writer.samples(totals.sinkCheckpoints) { ["sink": $0] }
+        writer.family("mocra_sink_up", .gauge, "1 if a sink passed its check and accepts items.")
+        writer.samples(sinksUp) { ["sink": $0] }
         writer.family("mocra_dlq_messages", .gauge, "Dead letters in all retained runs, by module.")
         writer.samples(deadLetters) { ["queue": $0] }
         if let tasks { writer.sample(tasks.deadLetters, ["queue": tasks.letterTopic]) }
@@ -204,14 +224,28 @@ struct NodeMetrics {
         }
         writer.family(
             "mocra_limits_enforced_total", .counter,
-            "Runs over limits.max_queue_depth that waited (queue), were rejected, or evicted a run (shed)."
+            "Runs over a queue's depth that waited (queue), were rejected, or evicted a run (shed)."
         )
         writer.samples(enforced) { ["policy": $0] }
         writer.single(
             "mocra_accounts_active", .gauge, "Accounts with active runs.", Double(accounts))
+        writeModuleQueues(&writer)
         writeBreakers(&writer)
         writer.family("mocra_cron_misfires_total", .counter, "Scheduled runs that were missed.")
         writer.samples(missed) { ["module": $0] }
+    }
+
+    private func writeModuleQueues(_ writer: inout MetricsWriter) {
+        writer.family("mocra_module_queue_depth", .gauge, "Waiting runs, by module.")
+        for queue in moduleQueues { writer.sample(queue.depth, ["module": queue.module]) }
+        writer.family(
+            "mocra_module_limits_enforced_total", .counter, "Runs over their module's max_queue_depth.")
+        for queue in moduleQueues {
+            guard let enforced = queue.enforced else { continue }
+            for policy in OverflowPolicy.allCases {
+                writer.sample(enforced[policy] ?? 0, ["module": queue.module, "policy": policy.rawValue])
+            }
+        }
     }
 
     private func writeBreakers(_ writer: inout MetricsWriter) {
@@ -244,6 +278,9 @@ struct NodeMetrics {
         writer.histogram(look.totals.storeWrites, ["op": "commit"])
         writer.family("mocra_store_bytes_written_total", .counter, "Bytes written to stores in batches.")
         writer.sample(look.totals.storeBytes, ["op": "commit"])
+        writer.family(
+            "mocra_store_records_written_total", .counter, "Rows written to or deleted from stores.")
+        writer.sample(look.totals.storeRecords, ["op": "commit"])
         writer.single(
             "mocra_body_copies_total", .counter, "Body copies, excluding kernel, TLS and decompression.",
             Double(look.totals.bodyCopies))
@@ -261,6 +298,12 @@ struct NodeMetrics {
         }
         writer.single("mocra_api_in_flight", .gauge, "API requests in flight.", Double(api.inFlight))
         writer.single("mocra_api_connections", .gauge, "Open API connections.", Double(api.connections))
+        writer.single(
+            "mocra_api_connections_accepted_total", .counter, "Accepted API connections.",
+            Double(api.acceptedConnections))
+        writer.family(
+            "mocra_api_limits_enforced_total", .counter, "Requests refused and connections closed, by limit.")
+        writer.samples(api.enforced) { ["limit": $0.rawValue] }
         writer.family("mocra_api_auth_total", .counter, "API authentication attempts, by method and result.")
         writer.samples(api.authentications) { ["method": $0.method, "result": $0.result] }
     }

@@ -124,14 +124,14 @@ final class NodePulse: Sendable {
 
     /// - Parameter isNew: Whether the engine's counters start from zero.
     func began(
-        _ record: RunRecord, _ engine: Engine, sinkNames: [String], key: String, isNew: Bool, deadLetters: Int
+        _ record: RunRecord, _ engine: Engine, key: String, isNew: Bool, deadLetters: Int
     ) {
         let pagesMax = engine.configuration.frontier.maxPages
         state.withLock { state in
             state.runs[key] = Watched(
                 engine: engine,
                 run: Run(
-                    modules: record.modules.joined(separator: "+"), sinkNames: sinkNames,
+                    modules: record.modules.joined(separator: "+"), sinkNames: engine.itemSinkNames,
                     deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],

@@ -24,10 +24,12 @@ struct NodeTotals: Sendable {
     private(set) var items: [String: [String: Int]] = [:]
     /// Pages that waited, by sink.
     private(set) var sinkWaits: [String: Int] = [:]
+    private(set) var sinkCheckpoints: [String: Int] = [:]
     private(set) var phases = PhaseTimes()
     private(set) var parses: [NodePlace: DurationHistogram] = [:]
     private(set) var storeWrites = DurationHistogram()
     private(set) var storeBytes = 0
+    private(set) var storeRecords = 0
     private(set) var loops: [Loop] = []
     private(set) var bodyCopies = 0
     private(set) var dnsCacheHits = 0
@@ -62,10 +64,12 @@ struct NodeTotals: Sendable {
         parses.merge(now.parses.map { ($0, $1 - before.parses[$0, default: .init()]) }) { $0 + $1 }
         storeWrites = storeWrites + (now.storeWrites - before.storeWrites)
         storeBytes += now.storeBytes - before.storeBytes
+        storeRecords += now.storeRecords - before.storeRecords
         for (index, (name, sink)) in zip(run.sinkNames, now.sinks).enumerated() {
             let earlier = index < before.sinks.count ? before.sinks[index] : SinkProgress()
             items[run.modules, default: [:]][name, default: 0] += sink.items - earlier.items
             sinkWaits[name, default: 0] += sink.waits - earlier.waits
+            sinkCheckpoints[name, default: 0] += sink.checkpoints - earlier.checkpoints
         }
     }
 

@@ -1,5 +1,6 @@
 // Where the traces of a node go, as it is configured. Must not know what is traced.
 
+import Foundation
 import Logging
 import MocraEngine
 import Tracing
@@ -14,6 +15,10 @@ struct NodeTraces {
     ///
     /// Errors: `configuration`, for an endpoint that is none.
     init(_ setup: RunOffice.Setup, _ log: Logger) throws(NodeError) {
+        guard Self.isEnabled != false else {
+            (tracer, sending) = (nil, nil)
+            return
+        }
         let ratio = setup.configuration.telemetry.sampleRatio
         guard let endpoint = setup.configuration.telemetry.otlpEndpoint else {
             let tracer = InstrumentationSystem.tracer
@@ -24,6 +29,26 @@ struct NodeTraces {
         let exporter = try OTLPExporter(setup.configuration, endpoint: endpoint, node: setup.nodeID, log)
         tracer = RunTracer(tracer: OTLPTracer { exporter.add($0) }, ratio: ratio)
         sending = Task { await exporter.run() }
+    }
+
+    /// What the environment says. Nil if it says nothing.
+    private static var isEnabled: Bool? {
+        let environment = ProcessInfo.processInfo.environment
+        // The OpenTelemetry specification makes every other value mean false.
+        if environment["OTEL_SDK_DISABLED"]?.lowercased() == "true" { return false }
+        return environment["OTEL_ENABLED"].flatMap { $0.isEmpty ? nil : $0.lowercased() }
+            .map(["true", "1", "yes", "on"].contains)
+    }
+
+    /// Refuses what `init` would. Returns warnings.
+    static func check(_ telemetry: TelemetryConfiguration) throws(NodeError) -> [String] {
+        guard isEnabled != false else { return [] }
+        if let endpoint = telemetry.otlpEndpoint {
+            _ = try OTLPEndpoint(endpoint)
+        } else if isEnabled == true, InstrumentationSystem.tracer is NoOpTracer {
+            return ["OTEL_ENABLED is set, but traces have no destination: set telemetry.otlp_endpoint"]
+        }
+        return []
     }
 
     /// Sends what is left.

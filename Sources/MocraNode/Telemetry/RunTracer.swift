@@ -3,34 +3,60 @@
 
 import MocraEngine
 import MocraFastPath
+import Synchronization
 import Tracing
 
-struct RunTracer: Sendable {
+final class RunTracer: Sendable {
     /// Events that may wait for it.
     static let eventsMax = 4_096
     /// Pages whose spans are open; more have none.
     private static let pagesMax = 4_096
 
-    let tracer: any Tracer
-    /// The part of pages that has a span.
-    let ratio: Double
+    private let sampler: SpanSampler
+    /// The spans of the runs in progress, by run id.
+    private let runs = Mutex<[String: InstrumentationContext]>([:])
 
-    /// Follows a run until its last event.
-    func follow(_ record: RunRecord, _ events: AsyncStream<CrawlEvent>) async {
+    private var tracer: any Tracer { sampler.tracer }
+
+    /// - Parameter ratio: The part of pages that has spans.
+    init(tracer: any Tracer, ratio: Double) { sampler = SpanSampler(tracer: tracer, ratio: ratio) }
+
+    var raftSpans: @Sendable (String) -> SpanSampler.End? {
+        { [sampler] name in sampler.samplesNext() ? sampler.begin(name, in: .topLevel) { _ in } : nil }
+    }
+
+    /// A sharded run has no span of its own. Its stages join the caller's trace, or one with the run's id.
+    func stages(of record: RunRecord) -> any StageTracer {
+        let id = record.id.filter { $0 != "-" }
+        let context =
+            runs.withLock { $0[record.id] } ?? context(record.traceparent ?? "00-\(id)-\(id.suffix(16))-01")
+        return RunStages(sampler: sampler, run: record.id, context: context)
+    }
+
+    private func context(_ traceparent: String?) -> InstrumentationContext {
         var context = InstrumentationContext.topLevel
-        if let parent = record.traceparent {
-            tracer.extract(["traceparent": parent], into: &context, using: FieldExtractor())
+        if let traceparent {
+            tracer.extract(["traceparent": traceparent], into: &context, using: FieldExtractor())
         }
-        let run: any Span = tracer.startSpan("run", context: context, ofKind: .internal)
+        return context
+    }
+
+    /// Starts a run's span. The task follows the run until its last event.
+    func follow(_ record: RunRecord, _ events: AsyncStream<CrawlEvent>) -> Task<Void, Never> {
+        let run: any Span = tracer.startSpan("run", context: context(record.traceparent), ofKind: .internal)
+        runs.withLock { $0[record.id] = run.context }
         run.updateAttributes { attributes in
             attributes["mocra.run"] = record.id
             attributes["mocra.modules"] = record.modules.joined(separator: "+")
             if !record.account.isEmpty { attributes["mocra.account"] = record.account }
         }
-        var pages: [CrawlEvent.Page: any Span] = [:]
-        for await event in events { take(event, run, &pages) }
-        for span in pages.values { span.end() }
-        run.end()
+        return Task.detached { [self] in
+            var pages: [CrawlEvent.Page: any Span] = [:]
+            for await event in events { take(event, run, &pages) }
+            for span in pages.values { span.end() }
+            runs.withLock { $0[record.id] = nil }
+            run.end()
+        }
     }
 
     private func take(
@@ -38,15 +64,9 @@ struct RunTracer: Sendable {
     ) {
         switch event {
         case .request(let page):
-            guard pages.count < Self.pagesMax, ratio >= 1 || Double.random(in: 0..<1) < ratio else { return }
+            guard pages.count < Self.pagesMax, sampler.samples(page) else { return }
             let span: any Span = tracer.startSpan("fetch", context: run.context, ofKind: .client)
-            span.updateAttributes { attributes in
-                attributes["url.full"] = Self.shown(page.url)
-                attributes["server.address"] = String(page.url.host)
-                attributes["mocra.module"] = page.module
-                attributes["mocra.node"] = page.node.name
-                attributes["mocra.depth"] = page.depth
-            }
+            span.updateAttributes { $0.describe(page) }
             pages.updateValue(span, forKey: page)?.end()
         case .response(let page, let status, let bytes, _):
             guard let span = pages.removeValue(forKey: page) else { return }
@@ -71,11 +91,6 @@ struct RunTracer: Sendable {
         case .lost: pages = [:]
         case .runBegan, .items, .node, .suspended, .fieldMissing: break
         }
-    }
-
-    /// Without credentials, and with the word REDACTED in the place of a query.
-    private static func shown(_ url: WebURL) -> String {
-        "\(url.origin)\(url.path)\(url.query == nil ? "" : "?REDACTED")"
     }
 
     private struct FieldExtractor: Extractor {

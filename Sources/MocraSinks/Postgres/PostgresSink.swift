@@ -29,6 +29,10 @@ public final class PostgresSink: Sink, ServerSink {
         public var batch = 1_000
         /// For a connection, and for a transaction. Units: milliseconds.
         public var timeoutMs = 30_000
+        /// The delay before the first retry, which then doubles, with jitter. Nil for 1 s.
+        public var retryBaseMs: Int?
+        /// The longest delay between retries. Nil for 5 minutes.
+        public var retryMaxMs: Int?
         /// Where items go, one a line, that the table's own constraints keep out; nil: the first ends the
         /// run.
         public var refusedFile: String?
@@ -59,6 +63,7 @@ public final class PostgresSink: Sink, ServerSink {
         var sending = sending
         sending.itemsMax = options.batch
         sending.refusedFile = options.refusedFile
+        sending.setBackoff(baseMs: options.retryBaseMs, maxMs: options.retryMaxMs)
         name = "PostgresSink \(options.table)"
         sender = ItemSender(
             try PostgresReceiver(options), capacity: options.capacity, options: sending, onTrouble: onTrouble)

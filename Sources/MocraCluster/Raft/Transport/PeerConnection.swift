@@ -162,6 +162,8 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
         guard hello.incarnation != own.incarnation else {
             return linger(.unavailable("\(remoteAddress) is this node's own address"))
         }
+        // A `PeerPing` has what it came for.
+        guard !hello.clusterName.isEmpty else { return linger(.unavailable("\(remoteAddress) only pinged")) }
         if let refusal = transport.refusal(of: hello) { return refuse(refusal) }
         if own.member != nil { member = hello.member?.id }
         guard lane == .single || member != nil, target?.member ?? member == member else {

@@ -5,6 +5,8 @@ import NIOCore
 /// subject alternative name. Addresses are not checked, so a node can move without a new certificate.
 struct PeerTLS: Sendable {
     private let context: TLSContext
+    /// Of the files as they were read.
+    let expiries: [CertificateExpiry]
 
     /// Returns nil if TLS is not configured.
     init?(_ options: RaftOptions) throws(ClusterError) {
@@ -31,6 +33,10 @@ struct PeerTLS: Sendable {
             case .mismatch: throw .configuration("raft.tls_key does not match raft.tls_cert \(certificate)")
             }
         }
+        expiries = [
+            CertificateExpiry("raft.tls_cert", path: certificate),
+            CertificateExpiry("raft.tls_ca", path: authority),
+        ].compactMap(\.self)
         guard context.isNamed(options.nodeName) else {
             throw .configuration(
                 "raft.tls_cert \(certificate) is not for the node \"\(options.nodeName)\": correct"
@@ -42,10 +48,12 @@ struct PeerTLS: Sendable {
         }
     }
 
-    var expiryWarning: String? {
-        let days = context.secondsUntilExpiry / 86_400
-        guard days < 30 else { return nil }
-        return "raft.tls_cert expires in \(max(0, days)) days: issue a new one and restart the node"
+    var expiryWarnings: [String] {
+        expiries.compactMap { expiry in
+            expiry.warning(
+                remedy: expiry.key == "raft.tls_ca"
+                    ? "move every node to a new CA" : "issue a new one and restart the node")
+        }
     }
 
     func handler(isClient: Bool) -> TLSHandler {

@@ -144,7 +144,7 @@ final class PeerTransport: @unchecked Sendable {
         }
     }
 
-    private static func cause(_ error: any Error) -> String {
+    static func cause(_ error: any Error) -> String {
         if let failure = error as? IOError { return unsafe String(cString: strerror(failure.errnoCode)) }
         guard let failure = error as? NIOConnectionError else { return "\(error)" }
         return failure.connectionErrors.first.map { cause($0.error) } ?? "the host name does not resolve"

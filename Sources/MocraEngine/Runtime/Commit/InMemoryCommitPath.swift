@@ -22,12 +22,14 @@ final class InMemoryCommitPath: CommitPath {
     // MARK: Pages
 
     func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
-        let source = context.itemSource(lane.frontier.entry(page.id).payload)
+        let source = context.itemSource(lane.frontier.entry(page.id).payload, page.output)
         if !page.output.items.isEmpty {
             var items = page.output.items
             items.source = source
             do throws(SinkError) {
-                for sink in context.sinks { try await sink.write(items) }
+                for index in context.sinks.indices where context.routing.sink(at: index, takes: items) {
+                    try await context.sinks[index].write(items)
+                }
             } catch {
                 lane.frontier.putBack(page.id)
                 return context.coordinator.end(.failed(.sink(error)))

@@ -45,9 +45,12 @@ final class PersistentCommitPath: CommitPath {
             durable.allowGathering(lane: lane.index)
         }
         let commit: DurableRun.Commit
+        let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(page.id)))
         do throws(StoreError) {
             commit = try await durable.complete(completion, on: lane.lane.taskExecutor)
+            endSpan?(false)
         } catch {
+            endSpan?(true)
             lane.frontier.putBack(page.id)
             return context.coordinator.end(.failed(.store(error)))
         }
@@ -120,7 +123,7 @@ final class PersistentCommitPath: CommitPath {
     private func prepare(
         _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane
     ) -> (completion: DurableRun.Completion, inputs: [StepInput]) {
-        let source = context.itemSource(entry.payload)
+        let source = context.itemSource(entry.payload, page.output)
         var candidates = FoundRequests()
         var routed = RoutedInputs()
         if !page.output.isFinished {

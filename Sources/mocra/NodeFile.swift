@@ -1,0 +1,60 @@
+internal import Foundation
+internal import MocraCrawlCommand
+internal import MocraEngine
+internal import MocraNode
+
+/// A configuration file with the environment and flags, as `mocra run` and `mocra config check` read it.
+struct NodeFile {
+    private(set) var layers: ConfigurationLayers
+    private(set) var modules: [DeclaredModule] = []
+
+    /// Prints the warnings about seed lists.
+    init(_ file: String, flags: [(key: String, value: String?, flag: String)] = [], set: [String])
+        throws(Ending)
+    {
+        layers = ConfigurationLayers(file: file)
+        do throws(ConfigurationError) {
+            // What every program with OpenTelemetry heeds, where the file does not say.
+            for (variable, key) in [
+                ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "telemetry.otlp_endpoint"),
+                ("OTEL_EXPORTER_OTLP_ENDPOINT", "telemetry.otlp_endpoint"),
+                ("OTEL_SERVICE_NAME", "telemetry.service_name"),
+            ] where layers.source(of: key) == .builtIn {
+                let value = ProcessInfo.processInfo.environment[variable] ?? ""
+                if value.hasSuffix(":4317") {
+                    Terminal.printError(
+                        "mocra: tracing is disabled: \(variable) uses the gRPC port; use 4318 for HTTP")
+                } else if !value.isEmpty {
+                    try layers.set(key, value, flag: variable)
+                }
+            }
+            for (key, value, flag) in flags {
+                if let value { try layers.set(key, value, flag: flag) }
+            }
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+        try layers.set(set)
+        do throws(FileFaults) {
+            if layers.hasModules { modules = try DeclaredModule.read(path: file) }
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+        for warning in modules.filter(\.isEnabled).flatMap(\.seedWarnings) {
+            Terminal.printError("warning: \(warning)")
+        }
+    }
+
+    var enabledModules: [NodeModule] { modules.filter(\.isEnabled).map { NodeModule($0) } }
+
+    /// False for a file that has only what `mocra crawl` reads.
+    var isForNode: Bool {
+        let sections = [
+            "api.", "raft.", "limits.", "warmup.", "channel_config.kafka.", "channel_config.nats.",
+        ]
+        return layers.name != nil || layers.proxy != nil || !layers.configuredSinks.isEmpty
+            || EngineConfiguration.keys.contains { key in
+                sections.contains(where: key.name.hasPrefix) && layers.source(of: key.name) != .builtIn
+            }
+    }
+}
