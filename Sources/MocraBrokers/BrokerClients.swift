@@ -4,8 +4,8 @@ import Synchronization
 /// The clients of a node's broker sinks. All runs share one client for each set of connection settings.
 package final class BrokerClients: Sendable {
     private enum Settings: Equatable {
-        case kafka(KafkaConfiguration)
-        case nats(NATSConfiguration)
+        case kafka(KafkaConfiguration, timeoutMs: Int)
+        case nats(NATSConfiguration, timeoutMs: Int)
     }
 
     private let clients = Mutex<[(settings: Settings, broker: any Broker)]>([])
@@ -17,13 +17,15 @@ package final class BrokerClients: Sendable {
         var kafka = sink.kafka
         // librdkafka keeps the password that it started with, so a rotated one needs a new client.
         if sink.kind == .kafka { kafka.password = try Brokers.secret(sink.kafka.readPassword) }
-        let settings = sink.kind == .kafka ? Settings.kafka(kafka) : .nats(sink.nats)
+        let timeoutMs = sink.timeoutMs ?? Brokers.timeoutMs
+        let settings: Settings =
+            sink.kind == .kafka ? .kafka(kafka, timeoutMs: timeoutMs) : .nats(sink.nats, timeoutMs: timeoutMs)
         return try clients.withLock { clients throws(BrokerError) in
             if let known = clients.first(where: { $0.settings == settings }) { return known.broker }
             let broker =
                 switch settings {
-                case .kafka(let kafka): try Brokers.open(kafka)
-                case .nats(let nats): try Brokers.open(nats)
+                case .kafka(let kafka, _): try Brokers.open(kafka, timeoutMs: timeoutMs)
+                case .nats(let nats, _): try Brokers.open(nats, timeoutMs: timeoutMs)
                 }
             clients.append((settings, broker))
             return broker

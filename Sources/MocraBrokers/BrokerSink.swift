@@ -48,6 +48,7 @@ package final class BrokerSink: ServerSink {
         // Brokers restart within seconds, and their clients pace reconnections themselves.
         options.schedule = .fullJitter(baseMs: 250, maxMs: Self.retryMsMax)
         options.breaker.openMsMax = Self.retryMsMax
+        options.setBackoff(baseMs: declaration.retryBaseMs, maxMs: declaration.retryMaxMs)
         name = "BrokerSink \(declaration.place)"
         sender = ItemSender(
             BrokerReceiver(

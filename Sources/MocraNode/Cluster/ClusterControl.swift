@@ -55,6 +55,12 @@ struct ClusterControl: RunDispatcher {
             if let known = self.record(id) { return known }
         }
         let record = sharded(try await office.makeRecord(for: order, knownModules: moduleNames))
+        return try await withinModuleQueues(record, order) { () throws(NodeError) in
+            try await submit(record, order)
+        }
+    }
+
+    private func submit(_ record: RunRecord, _ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
         let limits = office.setup.configuration.limits
         let run = ControlRun(record, office)
         let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)

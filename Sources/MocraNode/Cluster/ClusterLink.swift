@@ -19,22 +19,11 @@ struct ClusterLink: Sendable {
     ) throws(NodeError) {
         let raft = setup.configuration.raft
         let directory = raft.dataDirectory ?? setup.configuration.node.dataDirectory + "/raft"
-        guard raft.isEnabled, let address = raft.address else {
+        guard let options = RaftOptions(raft, clusterName: name, nodeName: setup.nodeID, directory: directory)
+        else {
             try Self.refuseMember(in: directory)
             return nil
         }
-        for module in setup.modules { _ = try module.schedule() }
-        var options = RaftOptions(
-            clusterName: name, nodeName: setup.nodeID, address: address,
-            directory: directory)
-        options.advertise = raft.advertise
-        options.peers = raft.peers
-        options.heartbeatMs = raft.heartbeatMs
-        options.electionTimeoutMs = raft.electionTimeoutMs
-        options.snapshotInterval = raft.snapshotInterval
-        options.votersWanted = raft.voters
-        (options.tlsCert, options.tlsKey, options.tlsCA) = (raft.tlsCert, raft.tlsKey, raft.tlsCA)
-        options.allowsPlaintext = raft.allowsPlaintext
         let (stream, continuation) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
         changes = stream
         wake = { continuation.yield() }

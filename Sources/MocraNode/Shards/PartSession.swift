@@ -71,7 +71,7 @@ final class PartSession: Sendable {
             }
             if reason != nil { engine.cancel() }
             office.pulse.began(
-                record, engine, sinkNames: office.setup.itemSinkNames, key: key, isNew: isNew,
+                record, engine, key: key, isNew: isNew,
                 deadLetters: store.letterCount(of: record.id) ?? 0)
             context.courier.add(part)
             let summary = try await engine.run(options)

@@ -87,9 +87,12 @@ actor TaskConsumer {
     }
 
     private func tick() async {
+        var saturated = 0
         // The sleep fails only when the task is cancelled.
         repeat {
             preconditionIsolated()
+            let before = exchange(&saturated, with: group.saturatedPartitions)
+            counts.enforced["max_inflight_per_partition", default: 0] += max(0, saturated - before)
             let office = runs.office
             let started = deliveries.compactMapValues(\.run?.id)
             let ids = started.isEmpty ? [] : await office.blockedRuns(among: Array(started.values))
@@ -105,6 +108,7 @@ actor TaskConsumer {
     private func take(_ message: BrokerMessage) {
         let delivery = TaskDelivery(message, TaskDecoder(namespace: name))
         counts.operations["receive", default: 0] += 1
+        if message.record.value.count > TaskDecoder.bytesMax { counts.enforced["task_size", default: 0] += 1 }
         if message.isRedelivered { counts.operations["redeliver", default: 0] += 1 }
         if delivery.task.envelope != nil,
             EnvelopeCodec(of: message.record.value.span) != runs.office.setup.configuration.channel.codec
@@ -189,6 +193,10 @@ actor TaskConsumer {
             }
         }
         counts.deadLettered[letter.kind, default: 0] += 1
+        let retriesMax = runs.office.setup.configuration.channel.nackMaxRetries
+        if delivery.task.order != nil, delivery.attempts > retriesMax {
+            counts.enforced["nack_max_retries", default: 0] += 1
+        }
         let text = HumanText.printable(letter.message.text)
         log.warning("the task at \(delivery.place) is now dead letter \(letter.id): \(text)")
         handle(.finished(ticket))

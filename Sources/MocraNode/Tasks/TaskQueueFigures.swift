@@ -47,6 +47,8 @@ struct TaskQueueFigures: Sendable {
     ]
     var retries: [Retry: Int] = [:]
     var codecMismatches = 0
+    /// How often each limit was enforced, besides the pauses.
+    var enforced = ["max_inflight_per_partition": 0, "nack_max_retries": 0, "task_size": 0]
     /// Open dead letters of all nodes.
     var deadLetters = 0
 
@@ -61,6 +63,8 @@ struct TaskQueueFigures: Sendable {
     func writeFamilies(_ writer: inout MetricsWriter) {
         writer.family("mocra_broker_up", .gauge, "1 if the last check of the task broker succeeded.")
         writer.sample(error == nil ? 1 : 0, ["broker": broker])
+        writer.family("mocra_broker_limits_enforced_total", .counter, "Task limits that took effect.")
+        writer.samples(enforced.merging(["capacity": pauses]) { $1 }) { ["limit": $0] }
         writer.family("mocra_queue_lag", .gauge, "Unacknowledged tasks of the whole consumer group.")
         writer.samples(lag.mapValues { Int($0) }) { ["topic": topic, "partition": "\($0)"] }
         writer.family("mocra_queue_codec_mismatches_total", .counter, "Envelopes not in queue_codec.")
