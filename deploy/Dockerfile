@@ -5,14 +5,28 @@ WORKDIR /source
 COPY . .
 RUN scripts/bootstrap --package && scripts/package
 
+FROM debian:12-slim AS librdkafka
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates curl g++ make pkg-config python3 \
+        liblz4-dev libsasl2-dev libssl-dev libzstd-dev zlib1g-dev
+COPY scripts/build-librdkafka scripts/lib.sh /source/scripts/
+RUN /source/scripts/build-librdkafka
+
 FROM debian:12-slim
 # Create the user first so that its UID is fixed for mounted files. Delete the generated API key,
-# which everyone with the image would otherwise share.
+# which everyone with the image would otherwise share. The libraries are those that sinks load on first use.
 RUN --mount=type=bind,from=build,source=/source/.build/package,target=/package \
     useradd --system --uid 10001 --home-dir /var/lib/mocra --shell /usr/sbin/nologin mocra \
     && apt-get update \
     && apt-get install -y --no-install-recommends /package/mocra_*.deb \
+        libhiredis0.14 libmariadb3 libmosquitto1 librabbitmq4 libsqlite3-0 \
     && rm -rf /etc/mocra/keys /var/lib/apt/lists/*
+# The loader prefers /usr/local/lib to Debian's librdkafka, which the package depends on.
+RUN --mount=type=bind,from=librdkafka,source=/source/.build/librdkafka,target=/librdkafka \
+    install -m 644 -t /usr/local/lib /librdkafka/librdkafka.so.1 \
+    && install -D -m 644 -t /usr/local/share/doc/librdkafka /librdkafka/LICENSES.txt /librdkafka/SOURCE \
+    && ldconfig \
+    && ldd /usr/bin/mocra | grep /usr/local/lib/librdkafka.so.1
 # A container's loopback is unreachable from outside. Restrict access when you publish the port.
 ENV MOCRA_API__BIND=0.0.0.0
 USER mocra
