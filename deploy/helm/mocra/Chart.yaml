@@ -1,4 +1,4 @@
-# Runs a node, a Raft cluster or Kafka workers on Kubernetes. See docs/guides/containers.md.
+# Runs a node, a Raft cluster or the workers of a broker on Kubernetes. See docs/guides/containers.md.
 apiVersion: v2
 name: mocra
 description: A mocra crawl engine node
