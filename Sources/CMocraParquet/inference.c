@@ -1,0 +1,105 @@
+// Gives each column the type that most of its sampled values have.
+#include "scalars.h"
+#include "table.h"
+
+// Fields beyond these limits stay in `_other`. They occur when items use data as keys.
+enum { COLUMNS_MAX = 1000, NAME_BYTES_MAX = 255 };
+
+typedef struct tally {
+    // By type. An object, or a list that holds an object or a list, counts as JSON.
+    size_t values[TYPE_UNDECIDED], elements[TYPE_UNDECIDED];
+    size_t lists, empty_lists;
+} tally;
+
+// Returns TYPE_UNDECIDED for null.
+static value_type type_of(const mocra_json_tree *tree, uint32_t node) {
+    int64_t integer;
+    double number;
+    slice text = node_text(tree, node);
+    switch (tree->nodes[node].kind) {
+    case MOCRA_JSON_NULL:
+        return TYPE_UNDECIDED;
+    case MOCRA_JSON_FALSE:
+    case MOCRA_JSON_TRUE:
+        return TYPE_BOOL;
+    case MOCRA_JSON_NUMBER:
+        if (mocra_parquet_parse_int(text, &integer)) return TYPE_INT;
+        return mocra_parquet_parse_float(text, &number) ? TYPE_FLOAT : TYPE_JSON;
+    case MOCRA_JSON_STRING:
+        return mocra_parquet_parse_time(text, &integer) ? TYPE_TIME : TYPE_STRING;
+    default:
+        return TYPE_JSON;
+    }
+}
+
+static void count_value(tally *tally, const mocra_json_tree *tree, uint32_t node) {
+    const mocra_json_node *list = &tree->nodes[node];
+    bool is_flat = list->kind == MOCRA_JSON_ARRAY;
+    for (uint32_t element = node + 1; is_flat && element < list->next; element++)
+        is_flat =
+            tree->nodes[element].kind != MOCRA_JSON_ARRAY && tree->nodes[element].kind != MOCRA_JSON_OBJECT;
+    if (!is_flat) {
+        value_type type = type_of(tree, node);
+        if (type != TYPE_UNDECIDED) tally->values[type]++;
+        return;
+    }
+    ++*(list->count == 0 ? &tally->empty_lists : &tally->lists);
+    for (uint32_t element = node + 1; element < list->next; element++) {
+        value_type type = type_of(tree, element);
+        if (type != TYPE_UNDECIDED) tally->elements[type]++;
+    }
+}
+
+// Returns the most frequent type. Floats absorb integers, and strings absorb times.
+static value_type most_frequent(size_t *counts) {
+    if (counts[TYPE_FLOAT] > 0) {
+        counts[TYPE_FLOAT] += counts[TYPE_INT];
+        counts[TYPE_INT] = 0;
+    }
+    if (counts[TYPE_STRING] > 0) counts[TYPE_STRING] += counts[TYPE_TIME];
+    value_type best = TYPE_STRING;
+    for (value_type type = TYPE_INT; type < TYPE_UNDECIDED; type++)
+        if (counts[type] > counts[best]) best = type;
+    return best;
+}
+
+static void decide_type(column *column, tally *tally) {
+    // An empty list says little beside lists of objects, however many there are.
+    if (tally->values[TYPE_JSON] > tally->lists) {
+        tally->values[TYPE_JSON] += tally->empty_lists;
+    } else {
+        tally->lists += tally->empty_lists;
+    }
+    column->type = most_frequent(tally->values);
+    if (tally->lists <= tally->values[column->type]) return;
+    column->type = most_frequent(tally->elements);
+    column->is_list = column->type != TYPE_JSON;
+}
+
+static void count_members(table *table, const mocra_json_tree *tree, tally *tallies) {
+    for (uint32_t node = 1; node < tree->count; node = tree->nodes[node + 1].next) {
+        slice name = mocra_parquet_member_name(table, tree, node);
+        column *column = mocra_parquet_find_column(table, name);
+        bool may_add = table->column_count < COLUMNS_MAX && name.length <= NAME_BYTES_MAX;
+        if (column == NULL && table->rest == REST_INFER && may_add)
+            column = mocra_parquet_add_column(table, name);
+        if (column != NULL && column->type == TYPE_UNDECIDED)
+            count_value(&tallies[column - table->columns], tree, node + 1);
+    }
+}
+
+void mocra_parquet_infer_schema(table *table, slice lines) {
+    tally *tallies = allocated(calloc(table->column_count + COLUMNS_MAX, sizeof(tally)));
+    while (lines.length > 0) {
+        slice line = take_line(&lines);
+        mocra_json_tree tree;
+        if (!mocra_parquet_parse_line(table, &line, &tree)) continue;
+        if (tree.nodes[0].kind == MOCRA_JSON_OBJECT) count_members(table, &tree, tallies);
+        mocra_json_tree_free(&tree);
+    }
+    for (size_t index = 0; index < table->column_count; index++)
+        if (table->columns[index].type == TYPE_UNDECIDED)
+            decide_type(&table->columns[index], &tallies[index]);
+    free(tallies);
+    mocra_parquet_close_schema(table);
+}
