@@ -1,29 +1,32 @@
-// Gives each column the type that most of its sampled values have.
+// Gives each column the type that fits most of its sampled values.
 #include "scalars.h"
 #include "table.h"
 
 // Fields beyond these limits stay in `_other`. They occur when items use data as keys.
 enum { COLUMNS_MAX = 1000, NAME_BYTES_MAX = 255 };
 
+// Beside the types, a tally counts nulls, and integers that a double cannot hold.
+enum { KIND_NULL = TYPE_UNDECIDED, KIND_WIDE_INT, KIND_COUNT };
+
 typedef struct tally {
     // By type. An object, or a list that holds an object or a list, counts as JSON.
-    size_t values[TYPE_UNDECIDED], elements[TYPE_UNDECIDED];
+    size_t values[KIND_COUNT], elements[KIND_COUNT];
     size_t lists, empty_lists;
 } tally;
 
-// Returns TYPE_UNDECIDED for null.
-static value_type type_of(const mocra_json_tree *tree, uint32_t node) {
+static int kind_of(const mocra_json_tree *tree, uint32_t node) {
     int64_t integer;
     double number;
     slice text = node_text(tree, node);
     switch (tree->nodes[node].kind) {
     case MOCRA_JSON_NULL:
-        return TYPE_UNDECIDED;
+        return KIND_NULL;
     case MOCRA_JSON_FALSE:
     case MOCRA_JSON_TRUE:
         return TYPE_BOOL;
     case MOCRA_JSON_NUMBER:
-        if (mocra_parquet_parse_int(text, &integer)) return TYPE_INT;
+        if (mocra_parquet_parse_int(text, &integer))
+            return mocra_parquet_parse_float(text, &number) ? TYPE_INT : KIND_WIDE_INT;
         return mocra_parquet_parse_float(text, &number) ? TYPE_FLOAT : TYPE_JSON;
     case MOCRA_JSON_STRING:
         return mocra_parquet_parse_time(text, &integer) ? TYPE_TIME : TYPE_STRING;
@@ -39,23 +42,18 @@ static void count_value(tally *tally, const mocra_json_tree *tree, uint32_t node
         is_flat =
             tree->nodes[element].kind != MOCRA_JSON_ARRAY && tree->nodes[element].kind != MOCRA_JSON_OBJECT;
     if (!is_flat) {
-        value_type type = type_of(tree, node);
-        if (type != TYPE_UNDECIDED) tally->values[type]++;
+        tally->values[kind_of(tree, node)]++;
         return;
     }
     ++*(list->count == 0 ? &tally->empty_lists : &tally->lists);
-    for (uint32_t element = node + 1; element < list->next; element++) {
-        value_type type = type_of(tree, element);
-        if (type != TYPE_UNDECIDED) tally->elements[type]++;
-    }
+    for (uint32_t element = node + 1; element < list->next; element++)
+        tally->elements[kind_of(tree, element)]++;
 }
 
-// Returns the most frequent type. Floats absorb integers, and strings absorb times.
-static value_type most_frequent(size_t *counts) {
-    if (counts[TYPE_FLOAT] > 0) {
-        counts[TYPE_FLOAT] += counts[TYPE_INT];
-        counts[TYPE_INT] = 0;
-    }
+// Returns the type that holds the most values, and leaves those numbers in `counts`.
+static value_type best_type(size_t *counts) {
+    counts[TYPE_FLOAT] += counts[TYPE_INT];
+    counts[TYPE_INT] += counts[KIND_WIDE_INT];
     if (counts[TYPE_STRING] > 0) counts[TYPE_STRING] += counts[TYPE_TIME];
     value_type best = TYPE_STRING;
     for (value_type type = TYPE_INT; type < TYPE_UNDECIDED; type++)
@@ -70,9 +68,9 @@ static void decide_type(column *column, tally *tally) {
     } else {
         tally->lists += tally->empty_lists;
     }
-    column->type = most_frequent(tally->values);
+    column->type = best_type(tally->values);
     if (tally->lists <= tally->values[column->type]) return;
-    column->type = most_frequent(tally->elements);
+    column->type = best_type(tally->elements);
     column->is_list = column->type != TYPE_JSON;
 }
 

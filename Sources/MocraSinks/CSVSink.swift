@@ -10,7 +10,7 @@
 public final class CSVSink: Sink {
     /// The path as given; `-` is standard output.
     public let path: String
-    private let writer: ItemWriter
+    private let writer: ItemWriter<ItemFile>
 
     public var name: String { "csv:\(writer.file.place)" }
     public var commitBytes: ClosedRange<Int> { writer.file.commitBytes }

@@ -4,18 +4,29 @@
 import MocraFastPath
 import Synchronization
 
+/// The file behind an `ItemWriter`. Its calls may block.
+package protocol ItemOutput: Sendable {
+    var path: String { get }
+    func write(_ lines: [UInt8]) throws(SinkError)
+    /// Called whenever the queue is empty.
+    func flush() throws(SinkError)
+    func commit() throws(SinkError) -> UInt64?
+    /// Also called after a failure.
+    func close() throws(SinkError)
+}
+
 /// What the sinks that write files have in common.
 ///
 /// Shape: loops put batches into a bounded queue; a thread takes them out, in order, and writes. A disk or a
 /// reader that is slow fills the queue, and then the loops' workers wait.
-final class ItemWriter: Sendable {
-    let file: ItemFile
+package final class ItemWriter<File: ItemOutput>: Sendable {
+    package let file: File
     private let queue: BoundedQueue<Order>
     private let writer: Writer
     private let writing: Task<Void, Never>
 
     /// - Parameter capacity: Batches in the queue; one batch has the items of one page.
-    init(_ file: ItemFile, capacity: Int) {
+    package init(_ file: File, capacity: Int) {
         let queue = BoundedQueue<Order>(capacity: capacity)
         let writer = Writer(file)
         self.file = file
@@ -26,7 +37,7 @@ final class ItemWriter: Sendable {
         }
     }
 
-    func write(_ items: ItemBatch) async throws(SinkError) {
+    package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
         do {
             try await queue.send(.write(items))
@@ -37,7 +48,7 @@ final class ItemWriter: Sendable {
         }
     }
 
-    func commit() async throws(SinkError) -> UInt64? {
+    package func commit() async throws(SinkError) -> UInt64? {
         let (answers, answer) = AsyncStream.makeStream(of: Result<UInt64?, SinkError>.self)
         do {
             try await queue.send(.commit(answer))
@@ -51,12 +62,14 @@ final class ItemWriter: Sendable {
         throw writer.failure ?? .closed(path: file.path)
     }
 
-    func close() async throws(SinkError) {
+    package func close() async throws(SinkError) {
         queue.close()
         await writing.value
         if let failure = writer.failure { throw failure }
     }
 }
+
+extension ItemFile: ItemOutput {}
 
 /// What the thread is to do next.
 private enum Order: Sendable {
@@ -79,12 +92,12 @@ private actor Writer {
 
     nonisolated let thread: NamedThread
     private nonisolated let failed = Mutex<SinkError?>(nil)
-    private let file: ItemFile
+    private let file: any ItemOutput
 
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
     nonisolated var failure: SinkError? { failed.withLock { $0 } }
 
-    init(_ file: ItemFile) {
+    init(_ file: any ItemOutput) {
         self.file = file
         thread = NamedThread(name: "mocra-sink")
     }

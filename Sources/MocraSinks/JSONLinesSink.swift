@@ -7,7 +7,7 @@
 public final class JSONLinesSink: Sink {
     /// The path as given; `-` is standard output.
     public let path: String
-    private let writer: ItemWriter
+    private let writer: ItemWriter<ItemFile>
 
     public var name: String { "jsonl:\(writer.file.place)" }
     public var commitBytes: ClosedRange<Int> { writer.file.commitBytes }

@@ -5,7 +5,7 @@ import FoundationEssentials
 import Glibc
 
 /// A row of files whose names differ by a number, which begins with 1.
-struct NumberedFiles: Sendable {
+package struct NumberedFiles: Sendable {
     /// As given, without the last slash; empty for the working directory.
     private let folder: String
     private let stem: String
@@ -13,7 +13,7 @@ struct NumberedFiles: Sendable {
     private let suffix: String
 
     /// The number goes before the format, which may have a packed form: `a.jsonl.gz` has `.jsonl.gz`.
-    init(_ path: String) {
+    package init(_ path: String) {
         let slash = path.lastIndex(of: "/")
         folder = slash.map { String(path[...$0]) } ?? ""
         let name = slash.map { path[path.index(after: $0)...] } ?? path[...]
@@ -24,22 +24,25 @@ struct NumberedFiles: Sendable {
         suffix = String(name[end...])
     }
 
-    func path(_ number: Int) -> String {
+    package func path(_ number: Int) -> String {
         let digits = String(number)
         return folder + stem + String(repeating: "0", count: max(0, 5 - digits.count)) + digits + suffix
     }
 
     /// One name for the whole row: that of its folder without links, and a star for the number.
-    var place: String {
+    package var place: String {
         guard let resolved = FilePaths.resolved(folder.isEmpty ? "." : folder) else { return path(0) }
         return resolved + "/" + stem + "*" + suffix
     }
 
     /// The numbers for which there is a file, in order; none where the folder cannot be read.
-    func numbers() -> [Int] {
+    ///
+    /// - Parameter ending: Text that follows each name, as in a temporary file.
+    package func numbers(ending: String = "") -> [Int] {
         let names =
             (try? FileManager.default.contentsOfDirectory(atPath: folder.isEmpty ? "." : folder)) ?? []
-        return names.compactMap(number).sorted()
+        return names.compactMap { $0.hasSuffix(ending) ? number(String($0.dropLast(ending.count))) : nil }
+            .sorted()
     }
 
     /// Only names that `path` makes count.

@@ -15,7 +15,7 @@ public enum SinkError: Error, Sendable, Equatable {
     case cannotWrite(path: String, reason: String)
     /// It was closed before this write.
     case closed(path: String)
-    /// What an earlier start had committed, so many bytes, is not there any more.
+    /// What an earlier start had committed, so many bytes, is not there any more. Parquet counts rows.
     case changed(path: String, committed: UInt64)
     /// The output has a form that the items do not have.
     case unfit(path: String, reason: String)
@@ -43,7 +43,8 @@ extension SinkError: CustomStringConvertible {
         case .closed(let path):
             "the output \(Self.name(path)) is already closed: write every item before closing it"
         case .changed(let path, let committed):
-            "\(Self.name(path)) no longer contains the \(committed) bytes already written: restore"
+            "\(Self.name(path)) no longer contains the \(committed)"
+                + " \(path.lowercased().hasSuffix(".parquet") ? "rows" : "bytes") already written: restore"
                 + " it, or start a new crawl with another file"
         case .unfit(let path, let reason):
             "\(Self.name(path)) cannot store these items: \(reason); use the same fields as before, write to"

@@ -7,7 +7,8 @@
 // that does not fit its column always goes to `_other`.
 //
 // Functions return 0 or a negative errno: that of a system call, -EMSGSIZE for an oversized line, or -EBADMSG
-// for a schema, checkpoint or file that this library did not write. After an error, only free the writer.
+// for a schema, checkpoint or file that this library did not write. After -EMSGSIZE the
+// writer still has the earlier lines. After any other error, only free it.
 // Running out of memory aborts the process.
 #ifndef MOCRA_PARQUET_H
 #define MOCRA_PARQUET_H

@@ -26,7 +26,7 @@ public struct DeclaredModule: Sendable {
     /// Another one whenever the file says something else of it; not for other comments, or another place.
     package let digest: String
     let parts: ModuleParts
-    private let nodes: [DeclaredNode]
+    let nodes: [DeclaredNode]
 
     init(_ parts: ModuleParts, isEnabled: Bool, cron: String?, digest: String, nodes: [DeclaredNode]) {
         name = parts.name

@@ -1,0 +1,160 @@
+internal import FoundationEssentials
+internal import Glibc
+internal import MocraConfiguration
+
+/// One Parquet file that survives crashes, and has its final name only while it is complete.
+///
+/// Row groups go to `NAME.partial`. The rows that wait for the next row group are durable in `NAME.spool`:
+///
+/// ```
+/// checkpoint length (8 bytes, little-endian) | the writer's checkpoint | later items as JSON Lines
+/// ```
+///
+/// A spool counts only beside its partial file, so one rename finishes or reopens a part.
+struct ParquetPart: Sendable {
+    static let partialSuffix: String = ".partial"
+    private static let spoolSuffix: String = ".spool"
+    /// Bounds recovery when items are much larger than their rows.
+    private static let spooledBytesMax: Int = 64 << 20
+
+    let writer: ParquetWriter
+    private let path: String
+    /// Whether the file has its final name, and has not changed since it was loaded.
+    private var isFinished: Bool = false
+    /// Whether a crash must not lose the rows.
+    private var isDurable: Bool = true
+    private var spool: JSONLinesFile?
+    private var spooledBytes: Int = 0
+    private var checkpointedBytes: UInt64 = 0
+
+    /// Starts an empty part in place of any earlier one.
+    init(creating path: String, schema: [UInt8]) throws(SinkError) {
+        self.path = path
+        isDurable = false
+        writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: true)
+        try Self.remove([path + Self.spoolSuffix, path])
+        try writer.start(schema: schema)
+    }
+
+    /// Loads every row that an earlier process left. Returns nil if there is no part.
+    init?(loading path: String) throws(SinkError) {
+        self.path = path
+        if Self.hasContent(path + Self.partialSuffix), Self.hasContent(path + Self.spoolSuffix) {
+            writer = try ParquetWriter(locking: path + Self.partialSuffix, name: path, creating: false)
+            try replaySpool()
+        } else if Self.hasContent(path) {
+            writer = try ParquetWriter(locking: path, name: path, creating: false)
+            try writer.reopen()
+            isFinished = true
+        } else {
+            return nil
+        }
+    }
+
+    static func removeFiles(of path: String) throws(SinkError) {
+        try remove([path + partialSuffix, path + spoolSuffix, path])
+    }
+
+    /// Drops all but the first rows.
+    mutating func keep(rows: UInt64) throws(SinkError) {
+        if rows < writer.rowCount { try resume(keeping: rows) }
+    }
+
+    mutating func write(_ lines: [UInt8]) throws(SinkError) {
+        if isDurable, spool == nil { try resume(keeping: writer.rowCount) }
+        try writer.write(lines)
+        guard let spool else { return }
+        spooledBytes += lines.count
+        if writer.flushedBytes == checkpointedBytes, spooledBytes < Self.spooledBytesMax {
+            try spool.write(lines)
+        } else {
+            try checkpoint()
+        }
+    }
+
+    /// Makes the rows durable, and starts to spool later ones.
+    mutating func commit() throws(SinkError) {
+        if let spool {
+            _ = try spool.commit()
+        } else if !isFinished {
+            try checkpoint()
+        }
+    }
+
+    /// Gives the file its footer and its final name. Do not use the part afterwards.
+    func finish() throws(SinkError) {
+        if !isFinished {
+            do throws(SinkError) {
+                try writer.seal()
+            } catch {
+                // Nothing can read or resume such a file. The first error is the one to report.
+                if !isDurable { try? Self.remove([path + Self.partialSuffix]) }
+                throw error
+            }
+            try move(from: path + Self.partialSuffix, to: path)
+            try syncDirectory()
+        }
+        // A crash in `SmallFile.replace` leaves the second one.
+        try Self.remove([path + Self.spoolSuffix, path + Self.spoolSuffix + ".new"])
+    }
+
+    /// The checkpoint must be durable before the file loses its name or its last row group.
+    private mutating func resume(keeping rows: UInt64) throws(SinkError) {
+        try writer.keep(rows: rows)
+        if isFinished { try Self.remove([path + Self.partialSuffix]) }
+        try checkpoint()
+        guard isFinished else { return }
+        try move(from: path, to: path + Self.partialSuffix)
+        isFinished = false
+        try syncDirectory()
+    }
+
+    private mutating func checkpoint() throws(SinkError) {
+        let state = try writer.checkpoint()
+        let length = (0..<8).map { UInt8(truncatingIfNeeded: state.count >> (8 * $0)) }
+        do throws(SmallFile.Failure) {
+            try SmallFile.replace(path + Self.spoolSuffix, length + state)
+        } catch {
+            throw SinkError(errno: error.code, writing: path + Self.spoolSuffix)
+        }
+        spool = try JSONLinesFile(path: path + Self.spoolSuffix, appending: true)
+        (isDurable, spooledBytes, checkpointedBytes) = (true, 0, writer.flushedBytes)
+    }
+
+    private func replaySpool() throws(SinkError) {
+        guard let content = FileManager.default.contents(atPath: path + Self.spoolSuffix) else {
+            throw .cannotOpen(path: path + Self.spoolSuffix, reason: "it cannot be read")
+        }
+        let length = content.prefix(8).reversed().reduce(0) { $0 << 8 | Int($1) }
+        guard length >= 0, length <= content.count - 8 else { throw .damagedParquet(path) }
+        try writer.restore(checkpoint: content.dropFirst(8).prefix(length))
+        // A crash may have cut the last line.
+        let lines = content.dropFirst(8 + length)
+        if let end = lines.lastIndex(of: UInt8(ascii: "\n")) { try writer.write(lines[...end]) }
+    }
+
+    private func move(from source: String, to target: String) throws(SinkError) {
+        guard unsafe rename(source, target) == 0 else { throw SinkError(errno: errno, writing: path) }
+    }
+
+    private func syncDirectory() throws(SinkError) {
+        do throws(SmallFile.Failure) {
+            try SmallFile.syncDirectory(FilePaths.folder(of: path))
+        } catch {
+            throw SinkError(errno: error.code, writing: path)
+        }
+    }
+
+    private static func remove(_ paths: [String]) throws(SinkError) {
+        for path in paths {
+            guard unsafe unlink(path) == 0 || errno == ENOENT else {
+                throw SinkError(errno: errno, writing: path)
+            }
+        }
+    }
+
+    private static func hasContent(_ path: String) -> Bool {
+        var status = stat()
+        return unsafe stat(path, &status) == 0 && status.st_size > 0
+    }
+}

@@ -1,0 +1,31 @@
+internal import MocraConfiguration
+
+/// The JSON that describes a file's columns to the encoder. mocra_parquet.h gives its format.
+enum ParquetSchema {
+    /// The first items decide the type of a field whose declarations are missing or disagree.
+    static func declaring(_ columns: CSVColumns, types: [DeclaredFieldType]) -> [UInt8] {
+        let (names, rest): ([String], String) =
+            switch columns {
+            case .only(let names): (names, "drop")
+            case .atLeast(let names): (names, "infer")
+            case .ofFirstItems: ([], "infer")
+            }
+        let declarations = Dictionary(grouping: types, by: \.field)
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.key("fields")
+        writer.beginObject()
+        for name in names { writer.field(name, typeName(declarations[name] ?? [])) }
+        writer.endObject()
+        writer.field("rest", rest)
+        writer.endObject()
+        return writer.bytes
+    }
+
+    private static func typeName(_ declarations: [DeclaredFieldType]) -> String? {
+        guard let first = declarations.first, let scalar = first.scalar,
+            declarations.allSatisfy({ $0 == first })
+        else { return nil }
+        return (first.isList ? "list:" : "") + scalar.rawValue
+    }
+}

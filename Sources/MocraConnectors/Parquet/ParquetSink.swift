@@ -1,0 +1,59 @@
+internal import FoundationEssentials
+internal import Glibc
+internal import MocraConfiguration
+
+/// Writes each item as a row of a local Parquet file, on a thread of its own.
+final class ParquetSink: Sink, WarningSource {
+    private let writer: ItemWriter<ParquetOutput>
+
+    /// Checks the path. No file changes before the first write, commit or rewind.
+    init(path: String, rotateBytes: Int?, context: SinkContext) throws(SinkError) {
+        let output = ParquetOutput(
+            path: try Self.target(of: path), rotateBytes: rotateBytes, appending: context.isResuming,
+            schema: ParquetSchema.declaring(context.columns, types: context.fieldTypes))
+        writer = ItemWriter(output, capacity: context.capacity)
+    }
+
+    var name: String { "parquet:\(writer.file.place)" }
+    var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
+
+    var warnings: [CrawlWarning] {
+        let (count, column) = writer.file.misfits
+        guard count > 0 else { return [] }
+        return [
+            CrawlWarning(
+                code: "column_mismatch", subject: writer.file.path, count: count, example: column,
+                cause: "values do not have their column's type",
+                remedy: "read them from the column _other, or declare the field's type")
+        ]
+    }
+
+    func write(_ items: ItemBatch) async throws(SinkError) { try await writer.write(items) }
+    func commit() async throws(SinkError) -> UInt64? { try await writer.commit() }
+    func rewind(to position: UInt64) async throws(SinkError) { try writer.file.rewind(to: position) }
+    func close() async throws(SinkError) { try await writer.close() }
+
+    /// Returns the absolute path without symbolic links, which is the same whether or not the file exists.
+    private static func target(of path: String) throws(SinkError) -> String {
+        guard !path.utf8.contains(0) else {
+            throw .cannotOpen(path: path, reason: "a path cannot contain a NUL byte")
+        }
+        var status = stat()
+        if unsafe stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
+            throw .cannotOpen(path: path, reason: "Parquet output requires a regular file")
+        }
+        var target = path
+        // Linux follows as many links.
+        for _ in 0..<40 {
+            guard let link = try? FileManager.default.destinationOfSymbolicLink(atPath: target) else { break }
+            target = link.hasPrefix("/") ? link : FilePaths.folder(of: target) + "/" + link
+        }
+        guard let folder = FilePaths.resolved(FilePaths.folder(of: target)) else {
+            throw .cannotOpen(path: path, reason: "its directory does not exist")
+        }
+        guard unsafe access(folder, W_OK) == 0 else {
+            throw .cannotOpen(path: path, reason: "its directory is not writable")
+        }
+        return (folder == "/" ? "" : folder) + "/" + (target.split(separator: "/").last ?? "")
+    }
+}

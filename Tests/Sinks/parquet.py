@@ -1,0 +1,249 @@
+"""Parquet output: parquet.py PATH_OF_MOCRA [--only REGEX] [--full]."""
+
+import argparse
+import functools
+import json
+import os
+import random
+import resource
+import signal
+import sys
+import threading
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import parquet_encoder
+import pyarrow.parquet as pq
+from parquet_items import TYPES, Item, check_items, column_types, generate, read_rows
+
+sys.path += [str(Path(__file__).resolve().parents[1] / name) for name in ("Cluster", "Content")]
+
+from harness import Lab, Skip, main, toml, wait_until  # noqa: E402
+from sharding import NATS, sharded, wait_balanced  # noqa: E402
+from sites import FAST, Reply, Site, article, links, read_items, redirect, run, start, warnings  # noqa: E402
+from web import Web  # noqa: E402
+
+DOCS = Path("/usr/share/doc/python3/html")
+BOTH = ("-o", "items.parquet", "-o", "items.jsonl")
+
+
+def serve_items(lab: Lab, items: list[Item], per_page: int, **declared: Any) -> Site:
+    """Serves the items as a JSON API, and writes api.toml, a module that emits them."""
+    pages = {
+        f"/{first}": Reply(json.dumps(items[first : first + per_page]), "application/json")
+        for first in range(0, len(items), per_page)
+    }
+    site = Site(lab, pages)
+    fields = {name: {"json": f"$.{name}", "trim": False, **declared.get(name, {})} for name in items[0]}
+    step = {"key": "page", "each": "json:$[*]", "fields": fields}
+    module = {"name": "api", "start": [site.url + path for path in pages], "nodes": [step]}
+    (lab.directory / "api.toml").write_text(f"modules = {toml([module])}\n")
+    return site
+
+
+def outputs(lab: Lab) -> list[str]:
+    return sorted(path.name for path in lab.directory.glob("*.parquet*"))
+
+
+def check_against_lines(lab: Lab, *names: str) -> list[Item]:
+    items = read_items(lab.directory / "items.jsonl")
+    check_items([lab.directory / name for name in names], items)
+    return items
+
+
+def test_encoder(lab: Lab) -> None:
+    convert = parquet_encoder.Converter(lab.directory)
+    for check in parquet_encoder.CHECKS:
+        check(convert)
+
+
+def test_generated_items(lab: Lab) -> None:
+    items = generate(seed=4, count=600)
+    serve_items(lab, items, 50)
+    done = run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--json")
+    assert outputs(lab) == ["items.parquet"] and len(check_against_lines(lab, "items.parquet")) == len(items)
+    assert column_types(lab.directory / "items.parquet") == TYPES
+    assert pq.read_metadata(lab.directory / "items.parquet").num_row_groups == 1
+    misfits = sum(len(row["_other"] or {}) for row in read_rows([lab.directory / "items.parquet"]))
+    assert warnings(json.loads(done.stdout)) == {"column_mismatch": misfits}, done.stdout
+
+
+def test_declared_types(lab: Lab) -> None:
+    items = [{"price": 3, "code": "2024-05-06T07:08:09Z", "day": "2024-05-06", "stock": None, "sizes": []}]
+    kinds = {"price": "float", "code": "string", "day": "time", "stock": "int"}
+    declared = {name: {"type": kind} for name, kind in kinds.items()}
+    serve_items(lab, items, 1, sizes={"type": "list", "of": "int", "json": "$.sizes[*]"}, **declared)
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--no-state")
+    expected = [TYPES[name] for name in ("price", "text", "at", "count", "sizes", "_other")]
+    assert list(column_types(lab.directory / "items.parquet").values()) == expected
+    check_against_lines(lab, "items.parquet")
+    assert read_rows([lab.directory / "items.parquet"])[0]["_other"] is None
+
+
+def test_site_replay_and_fields(lab: Lab) -> None:
+    pages = {"/": links("/a", "/moved", "/bad", "/gone"), "/a": article("a"), "/moved": redirect("/b")}
+    site = Site(lab, pages | {"/b": article("b"), "/bad": Reply(b"<title>\xff\xed\xa0</title>")})
+    run(lab, "crawl", site.url + "/", *FAST, *BOTH, "-o", "pages.warc.gz", "--select", "h=css:h1::text")
+    check_against_lines(lab, "items.parquet")
+    types = column_types(lab.directory / "items.parquet")
+    expected = [TYPES[name] for name in ("flag", "at", "tags", "text")]
+    assert [types[name] for name in ("truncated", "fetched_at", "redirect_chain", "h")] == expected, types
+
+    run(lab, "replay", "--warc", "pages.warc.gz", *BOTH, "--fields", "status,url")
+    items = [
+        {name: item[name] for name in ("status", "url")} for item in read_items(lab.directory / "items.jsonl")
+    ]
+    assert list(column_types(lab.directory / "items.parquet")) == ["status", "url", "_other"]
+    check_items([lab.directory / "items.parquet"], items)
+    assert outputs(lab) == ["items.parquet"]
+
+
+def test_python_documentation(lab: Lab) -> None:
+    if not DOCS.is_dir():
+        raise Skip("python3-doc is not installed")
+
+    class Handler(SimpleHTTPRequestHandler):
+        def log_message(self, format: str, *arguments: Any) -> None:
+            pass
+
+    server = ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Handler, directory=DOCS))
+    threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+    lab.callback(server.shutdown)
+    url, pages = f"http://127.0.0.1:{server.server_port}/index.html", 520 if lab.options.full else 20
+    run(lab, "crawl", url, *FAST, *BOTH, "--content", "markdown", "--max-pages", pages)
+    assert len(check_against_lines(lab, "items.parquet")) == pages
+    assert not any(row["_other"] for row in read_rows([lab.directory / "items.parquet"]))
+
+
+def test_resume_and_empty_run(lab: Lab) -> None:
+    serve_items(lab, generate(seed=5, count=200), 20)
+    path = lab.directory / "items.parquet"
+    path.symlink_to("target")
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--max-pages", 4)
+    assert len(check_against_lines(lab, "items.parquet")) == 80
+
+    path.resolve().rename(lab.directory / "moved")
+    done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 10, code=5)
+    assert "no longer contains the 80" in done.stderr and not path.exists(), done.stderr
+    (lab.directory / "moved").rename(path.resolve())
+    run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 100)
+    assert len(check_against_lines(lab, "items.parquet")) == 200
+    assert path.is_symlink() and pq.read_metadata(path).num_row_groups == 1
+
+    for flags in (["--fresh"], ["--no-state"]):
+        site = serve_items(lab, [{"id": 1}], 1, id={"type": "int"})
+        site.pages["/0"].body = "[]"
+        run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, *flags)
+        assert read_rows([path]) == [] and column_types(path)["id"] == "int64"
+
+
+def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
+    """Ends the crawl at seeded points, and checks that no finished file is unreadable or loses its rows."""
+    rng, finished = random.Random(6), {}
+    arguments = ["crawl", "--module", "api.toml", *FAST, *BOTH, "--concurrency", "1", *flags]
+    for number in range(kills):
+        goal = len(site.requests) + rng.randint(2, len(site.pages) // kills)
+        process = start(lab, *arguments, "--quiet")
+        wait_until("pages", lambda: len(site.requests) >= goal or process.poll() is not None, interval=0.002)  # noqa: B023
+        process.send_signal(signal.SIGINT if number % 3 == 1 else signal.SIGKILL)
+        process.wait()
+        paths = sorted(lab.directory.glob("*.parquet"))
+        for path in paths:
+            pq.read_table(path)
+        # Only the last file can be resumed.
+        finished |= {path: path.read_bytes() for path in paths[:-1] if path not in finished}
+        arguments = ["crawl", "--resume", ".mocra/api"]
+    run(lab, *arguments)
+    assert all(path.read_bytes() == content for path, content in finished.items())
+
+
+def test_kills(lab: Lab) -> None:
+    site = serve_items(lab, generate(seed=7, count=1500), 10)
+    crawl_through_kills(lab, site, 30 if lab.options.full else 5)
+    assert outputs(lab) == ["items.parquet"]
+    assert sorted(item["id"] for item in check_against_lines(lab, "items.parquet")) == list(range(1500))
+
+
+def test_kills_across_row_groups(lab: Lab) -> None:
+    if not lab.options.full:
+        return
+    items = [{"id": number, "text": f"{number:07} " * 12_500} for number in range(1500)]
+    crawl_through_kills(lab, serve_items(lab, items, 5), 20)
+    assert len(check_against_lines(lab, "items.parquet")) == len(items)
+    assert pq.read_metadata(lab.directory / "items.parquet").num_row_groups == 5
+
+
+def test_rotation_through_kills(lab: Lab) -> None:
+    site = serve_items(lab, generate(seed=8, count=1500), 10)
+    for stale in ("items-00090.parquet", "items-00091.parquet.partial"):
+        (lab.directory / stale).write_text("from an earlier crawl")
+    crawl_through_kills(lab, site, 30 if lab.options.full else 4, "--rotate", "40kB")
+    names = outputs(lab)
+    assert len(names) > 3 and names == [f"items-{n + 1:05}.parquet" for n in range(len(names))], names
+    assert len(check_against_lines(lab, *names)) == 1500
+    sizes = [(lab.directory / name).stat().st_size for name in names]
+    assert all(25_000 < size < 60_000 for size in sizes[:-1]), sizes
+
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--no-state", "--rotate", "100kB")
+    assert 1 < len(outputs(lab)) < len(names) and len(check_against_lines(lab, *outputs(lab))) == 1500
+
+
+def test_full_disk(lab: Lab) -> None:
+    """The file size limit stands in for a full disk. The run's own files stay below it."""
+    rng = random.Random(9)
+    serve_items(lab, [{"id": number, "text": rng.randbytes(5000).hex()} for number in range(60)], 5)
+
+    def limit() -> None:
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (200_000, 200_000))
+
+    flags = ("--module", "api.toml", *FAST, "-o", "items.parquet", "--no-state")
+    done = run(lab, "crawl", *flags, code=5, preexec_fn=limit)
+    assert "no space left" in done.stderr and outputs(lab) == [], done.stderr
+
+
+def test_bad_destinations(lab: Lab) -> None:
+    site = serve_items(lab, generate(seed=10, count=3), 1)
+    (lab.directory / "folder.parquet").mkdir()
+    os.mkfifo(lab.directory / "pipe.parquet")
+    crawl = ("crawl", "--module", "api.toml", *FAST, "--no-state", "-o")
+    for name, code, message in [
+        ("items.parquet.gz", 2, "already compressed"),
+        ("folder.parquet", 2, "regular file"),
+        ("pipe.parquet", 2, "regular file"),
+        ("missing/items.parquet", 2, "does not exist"),
+    ]:
+        assert message in run(lab, *crawl, name, code=code).stderr, name
+    assert not site.requests
+    assert "another run" in run(lab, *crawl, "a.parquet", "-o", "./a.parquet", code=2).stderr
+    assert len(read_rows([lab.directory / "a.parquet"])) <= 3
+
+    sinks = [{"type": "parquet", "path": "items.parquet", "rotate_bytes": 1, "batch": 5}]
+    (lab.directory / "node.toml").write_text(f"sinks = {toml(sinks)}\n")
+    done = run(lab, "config", "check", "node.toml", code=2)
+    assert all(text in done.stdout + done.stderr for text in ("{run}", "1 kB to 500 GB", "batch")), done
+
+
+def test_sharded_run_through_a_kill(lab: Lab) -> None:
+    web = Web(lab, hosts=8, pages=40)
+    sinks = [{"type": "parquet", "path": "{directory}/{module}-{run}.parquet"}]
+    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 100}}
+    cluster = lab.cluster(1, sharded(NATS(lab), 2, config))
+    [node] = cluster.nodes
+    wait_balanced(cluster)
+    assert "lost with its disk" in node.log
+    run_id = node.dispatch("pages")
+    path = node.data / f"runs/{run_id}/pages-{run_id}.parquet"
+    wait_until("committed items", lambda: [p for p in path.parent.glob("*.spool") if p.stat().st_size > 5000])
+    node.kill()
+    node.start().wait_for_run(run_id)
+    wait_until("the finished file", path.exists)
+    rows = read_rows([path])
+    assert sorted({row["_mocra_id"]: row["url"] for row in rows}.values()) == web.urls()
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--full", action="store_true", help="more pages and kills, and large files")
+    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)
