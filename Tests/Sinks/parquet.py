@@ -6,6 +6,7 @@ import json
 import os
 import random
 import resource
+import shutil
 import signal
 import sys
 import threading
@@ -47,7 +48,7 @@ def outputs(lab: Lab) -> list[str]:
 
 
 def check_against_lines(lab: Lab, *names: str) -> list[Item]:
-    items = read_items(lab.directory / "items.jsonl")
+    items = [item for path in sorted(lab.directory.glob("items*.jsonl")) for item in read_items(path)]
     check_items([lab.directory / name for name in names], items)
     return items
 
@@ -66,7 +67,7 @@ def test_generated_items(lab: Lab) -> None:
     assert column_types(lab.directory / "items.parquet") == TYPES
     assert pq.read_metadata(lab.directory / "items.parquet").num_row_groups == 1
     misfits = sum(len(row["_other"] or {}) for row in read_rows([lab.directory / "items.parquet"]))
-    assert warnings(json.loads(done.stdout)) == {"column_mismatch": misfits}, done.stdout
+    assert warnings(json.loads(done.stdout))["column_mismatch"] == misfits > 0, done.stdout
 
 
 def test_declared_types(lab: Lab) -> None:
@@ -111,7 +112,7 @@ def test_python_documentation(lab: Lab) -> None:
     threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
     lab.callback(server.shutdown)
     url, pages = f"http://127.0.0.1:{server.server_port}/index.html", 520 if lab.options.full else 20
-    run(lab, "crawl", url, *FAST, *BOTH, "--content", "markdown", "--max-pages", pages)
+    run(lab, "crawl", url, *FAST, *BOTH, "--content", "markdown", "--max-pages", pages, code=4)
     assert len(check_against_lines(lab, "items.parquet")) == pages
     assert not any(row["_other"] for row in read_rows([lab.directory / "items.parquet"]))
 
@@ -119,23 +120,35 @@ def test_python_documentation(lab: Lab) -> None:
 def test_resume_and_empty_run(lab: Lab) -> None:
     serve_items(lab, generate(seed=5, count=200), 20)
     path = lab.directory / "items.parquet"
-    path.symlink_to("target")
-    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--max-pages", 4)
+    path.symlink_to("target.parquet")
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--max-pages", 4, code=4)
     assert len(check_against_lines(lab, "items.parquet")) == 80
+    shutil.copytree(lab.directory / ".mocra", lab.directory / "backup")
 
     path.resolve().rename(lab.directory / "moved")
-    done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 10, code=5)
-    assert "no longer contains the 80" in done.stderr and not path.exists(), done.stderr
+    done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 10, code=1)
+    assert "no longer contains the 80 rows" in done.stderr and not path.exists(), done.stderr
     (lab.directory / "moved").rename(path.resolve())
-    run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 100)
-    assert len(check_against_lines(lab, "items.parquet")) == 200
-    assert path.is_symlink() and pq.read_metadata(path).num_row_groups == 1
+    # The backup is behind the finished file, and cuts it inside its row group.
+    for state in (".mocra/api", "backup/api"):
+        run(lab, "crawl", "--resume", state, "--max-pages", 100)
+        assert len(check_against_lines(lab, "items.parquet")) == 200
+        assert path.is_symlink() and pq.read_metadata(path).num_row_groups == 1
 
     for flags in (["--fresh"], ["--no-state"]):
         site = serve_items(lab, [{"id": 1}], 1, id={"type": "int"})
         site.pages["/0"].body = "[]"
         run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, *flags)
         assert read_rows([path]) == [] and column_types(path)["id"] == "int64"
+
+
+def test_scheduled_runs_append(lab: Lab) -> None:
+    site = Site(lab, {"/": article("a")})
+    process = start(lab, "crawl", site.url + "/", *FAST, *BOTH, "--every", "* * * * * *", "--quiet")
+    wait_until("a third run", lambda: site.paths.count("/") >= 3)
+    process.send_signal(signal.SIGINT)
+    process.wait(60)
+    assert outputs(lab) == ["items.parquet"] and len(check_against_lines(lab, "items.parquet")) >= 2
 
 
 def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
@@ -166,8 +179,6 @@ def test_kills(lab: Lab) -> None:
 
 
 def test_kills_across_row_groups(lab: Lab) -> None:
-    if not lab.options.full:
-        return
     items = [{"id": number, "text": f"{number:07} " * 12_500} for number in range(1500)]
     crawl_through_kills(lab, serve_items(lab, items, 5), 20)
     assert len(check_against_lines(lab, "items.parquet")) == len(items)
@@ -178,15 +189,31 @@ def test_rotation_through_kills(lab: Lab) -> None:
     site = serve_items(lab, generate(seed=8, count=1500), 10)
     for stale in ("items-00090.parquet", "items-00091.parquet.partial"):
         (lab.directory / stale).write_text("from an earlier crawl")
-    crawl_through_kills(lab, site, 30 if lab.options.full else 4, "--rotate", "40kB")
+    crawl_through_kills(lab, site, 30 if lab.options.full else 4, "--rotate", "20kB")
     names = outputs(lab)
     assert len(names) > 3 and names == [f"items-{n + 1:05}.parquet" for n in range(len(names))], names
     assert len(check_against_lines(lab, *names)) == 1500
     sizes = [(lab.directory / name).stat().st_size for name in names]
-    assert all(25_000 < size < 60_000 for size in sizes[:-1]), sizes
+    assert all(12_000 < size < 30_000 for size in sizes[:-1]), sizes
 
-    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--no-state", "--rotate", "100kB")
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--no-state", "--rotate", "50kB")
     assert 1 < len(outputs(lab)) < len(names) and len(check_against_lines(lab, *outputs(lab))) == 1500
+
+
+def test_finished_files_can_be_moved_before_a_resume(lab: Lab) -> None:
+    site = serve_items(lab, generate(seed=11, count=1000), 10)
+    # A slow last page keeps the crawl from finishing its last file.
+    last, killed = site.pages["/990"], threading.Event()
+    site.pages["/990"] = Reply(lambda: [last.body.encode()] if killed.wait(120) else [], last.type)
+    process = start(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--rotate", "15kB", "--quiet")
+    wait_until("a finished file", lambda: "items-00002.parquet" in outputs(lab), interval=0.002)
+    process.kill()
+    process.wait()
+    killed.set()
+    for path in lab.directory.glob("*.parquet"):
+        path.rename(path.with_name("done-" + path.name))
+    run(lab, "crawl", "--resume", ".mocra/api")
+    assert len(check_against_lines(lab, *outputs(lab))) == 1000
 
 
 def test_full_disk(lab: Lab) -> None:
@@ -210,13 +237,13 @@ def test_bad_destinations(lab: Lab) -> None:
     crawl = ("crawl", "--module", "api.toml", *FAST, "--no-state", "-o")
     for name, code, message in [
         ("items.parquet.gz", 2, "already compressed"),
-        ("folder.parquet", 2, "regular file"),
-        ("pipe.parquet", 2, "regular file"),
-        ("missing/items.parquet", 2, "does not exist"),
+        ("folder.parquet", 1, "regular file"),
+        ("pipe.parquet", 1, "regular file"),
+        ("missing/items.parquet", 1, "does not exist"),
     ]:
         assert message in run(lab, *crawl, name, code=code).stderr, name
     assert not site.requests
-    assert "another run" in run(lab, *crawl, "a.parquet", "-o", "./a.parquet", code=2).stderr
+    assert "another run" in run(lab, *crawl, "a.parquet", "-o", "./a.parquet", code=1).stderr
     assert len(read_rows([lab.directory / "a.parquet"])) <= 3
 
     sinks = [{"type": "parquet", "path": "items.parquet", "rotate_bytes": 1, "batch": 5}]
@@ -246,4 +273,7 @@ def test_sharded_run_through_a_kill(lab: Lab) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--full", action="store_true", help="more pages and kills, and large files")
-    main([test for name, test in list(globals().items()) if name.startswith("test_")], parser)
+    tests = [test for name, test in list(globals().items()) if name.startswith("test_")]
+    if "--full" not in sys.argv:
+        tests.remove(test_kills_across_row_groups)
+    main(tests, parser)

@@ -133,8 +133,11 @@ final class ParquetOutput: ItemOutput {
     private func rewind(_ state: inout State, toStartOf number: Int) throws(SinkError) {
         state.number = number - 1
         state.part = try ParquetPart(loading: path(of: number - 1))
-        if state.part == nil, let schema = try ParquetPart(loading: path(of: number))?.writer.schema {
-            state.schema = schema
+        if state.part == nil {
+            try ParquetPart.forget(path(of: number - 1))
+            if let schema = try ParquetPart(loading: path(of: number))?.writer.schema {
+                state.schema = schema
+            }
         }
         try finishPart(&state)
         state.number = number

@@ -55,6 +55,15 @@ struct ParquetPart: Sendable {
         try remove([path + partialSuffix, path + spoolSuffix, path])
     }
 
+    /// Cleans up after a part that cannot be loaded because the user has moved its finished file.
+    static func forget(_ path: String) throws(SinkError) {
+        // A partial file was never finished, and its rows are lost without the spool.
+        if hasContent(path + partialSuffix) {
+            throw .cannotOpen(path: path + spoolSuffix, reason: "it is missing")
+        }
+        try remove([path + spoolSuffix])
+    }
+
     /// Drops all but the first rows.
     mutating func keep(rows: UInt64) throws(SinkError) {
         if rows < writer.rowCount { try resume(keeping: rows) }

@@ -65,7 +65,7 @@ internal import Synchronization
 
     /// Continues an unfinished file.
     func restore(checkpoint: Data) throws(SinkError) {
-        try perform(on: checkpoint) { unsafe mocra_parquet_restore(encoder, $0, $1) }
+        unsafe try perform(on: checkpoint) { unsafe mocra_parquet_restore(encoder, $0, $1) }
     }
 
     /// Drops the later rows. The next write invalidates the footer and all earlier checkpoints.
@@ -79,7 +79,7 @@ internal import Synchronization
     ///
     /// Errors: after `unfit` for an oversized item, the file can still be finished.
     func write(_ lines: some ContiguousBytes) throws(SinkError) {
-        try perform(on: lines) { unsafe mocra_parquet_write(encoder, $0, $1) }
+        unsafe try perform(on: lines) { unsafe mocra_parquet_write(encoder, $0, $1) }
     }
 
     /// Makes the file durable, and returns the state that is not in it.
