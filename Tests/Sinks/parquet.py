@@ -8,6 +8,7 @@ import random
 import resource
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
@@ -155,10 +156,14 @@ def crawl_through_kills(lab: Lab, site: Site, kills: int, *flags: str) -> None:
     """Ends the crawl at seeded points, and checks that no finished file is unreadable or loses its rows."""
     rng, finished = random.Random(6), {}
     arguments = ["crawl", "--module", "api.toml", *FAST, *BOTH, "--concurrency", "1", *flags]
+
+    def has_reached(goal: int, process: subprocess.Popen[bytes]) -> bool:
+        return len(site.requests) >= goal or process.poll() is not None
+
     for number in range(kills):
         goal = len(site.requests) + rng.randint(2, len(site.pages) // kills)
         process = start(lab, *arguments, "--quiet")
-        wait_until("pages", lambda: len(site.requests) >= goal or process.poll() is not None, interval=0.002)  # noqa: B023
+        wait_until("pages", functools.partial(has_reached, goal, process), interval=0.002)
         process.send_signal(signal.SIGINT if number % 3 == 1 else signal.SIGKILL)
         process.wait()
         paths = sorted(lab.directory.glob("*.parquet"))
