@@ -86,7 +86,8 @@ extension CrawlCommand {
         var select: [String] = []
         @Option(
             help: ArgumentHelp(
-                "Columns of .csv files, such as url,status,title (default: all fields).", valueName: "names"))
+                "Columns of .csv and .parquet files, such as url,status,title (default: all fields).",
+                valueName: "names"))
         var fields: String?
         @Option(
             parsing: .unconditional,

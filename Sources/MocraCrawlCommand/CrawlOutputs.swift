@@ -8,6 +8,7 @@ package struct CrawlOutputs {
     private let outputs: [(path: String, sink: ConfiguredSink)]
     private let fields: [String]?
     private var columns = CSVColumns.ofFirstItems
+    private var fieldTypes: [DeclaredFieldType] = []
     private let plan: CrawlPlan
 
     /// Errors: `Ending`, for what cannot be meant.
@@ -20,8 +21,9 @@ package struct CrawlOutputs {
         }
         let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
-        if fields != nil, !outputs.contains(where: { $0.sink.type == "csv" }) {
-            throw Ending(Ending.wrongUse, "--fields selects CSV columns: add -o FILE.csv")
+        let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.type) }
+        if fields != nil, !hasTable {
+            throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
         let known = SiteModule.itemFields + selected + (try plan.featureFields())
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
@@ -35,12 +37,10 @@ package struct CrawlOutputs {
             throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
         }
         try checkServers()
-        if let fields {
-            columns = .only(fields)
-        } else if outputs.contains(where: { $0.sink.type == "csv" }) {
-            let declared: [String] = try plan.declaredModules()?.flatMap(\.itemFields) ?? known
-            columns = CSVColumns(declared: [declared])
-        }
+        guard hasTable else { return }
+        let modules = try plan.declaredModules()
+        columns = fields.map { .only($0) } ?? CSVColumns(declared: [modules?.flatMap(\.itemFields) ?? known])
+        fieldTypes = modules?.flatMap(\.fieldTypes) ?? SiteModule.fieldTypes
     }
 
     /// Refuses flags for servers where they mean nothing, or would give one server what is for another.
@@ -62,8 +62,7 @@ package struct CrawlOutputs {
 
     /// Extensions of formats that no sink writes.
     private static let otherFormats: Set<String> = [
-        "xlsx", "xls", "ods", "tsv", "xml", "html", "htm", "yaml", "yml", "toml", "md", "pdf", "parquet",
-        "avro",
+        "xlsx", "xls", "ods", "tsv", "xml", "html", "htm", "yaml", "yml", "toml", "md", "pdf", "avro",
         "arrow", "feather", "orc", "sqlite", "sqlite3", "db", "sql", "pickle", "pkl", "msgpack", "zip", "tar",
         "bz2", "xz", "7z", "har", "wacz",
     ]
@@ -124,6 +123,7 @@ package struct CrawlOutputs {
         for (index, (path, configured)) in outputs.enumerated() {
             var context = SinkContext(directory: directory, isResuming: appending.contains(path))
             (context.index, context.columns, context.capacity) = (index, columns, capacity)
+            context.fieldTypes = fieldTypes
             context.allowsPrivate = plan.allowPrivate
             context.onWarning = { Terminal.printError("mocra: \($0)") }
             context.reportTrouble = {

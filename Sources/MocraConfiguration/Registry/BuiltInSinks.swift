@@ -96,6 +96,8 @@ struct FileSinkFactory: SinkFactory {
     var isTemplate: Bool
     var rotateBytes: Int?
     var isArray = false
+    /// Opens a format that another target implements, in place of `kind`.
+    var open: SinkType.FileOpener?
 
     func makeSink(for context: SinkContext) throws -> any Sink {
         var path = path
@@ -106,6 +108,7 @@ struct FileSinkFactory: SinkFactory {
                 .replacing("{directory}", with: context.directory ?? ".")
             try Self.makeDirectory(of: path)
         }
+        if let open { return try open(path, rotateBytes, context) }
         let (appending, capacity) = (context.isResuming, context.capacity)
         if kind == .warc { return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes) }
         guard kind == .csv else {

@@ -30,6 +30,7 @@ public struct SinkContext: Sendable {
     /// The sink's position among those of the run.
     package var index: Int = 0
     package var columns: CSVColumns = .ofFirstItems
+    package var fieldTypes: [DeclaredFieldType] = []
     /// Pages whose items may wait for a file.
     package var capacity: Int = 1_024
     package var allowsPrivate: Bool = false

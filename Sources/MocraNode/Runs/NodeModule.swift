@@ -17,6 +17,7 @@ public struct NodeModule: Sendable {
     private(set) var definition: String?
     /// Nil for a compiled module, whose fields are not known in advance.
     private(set) var itemFields: [String]?
+    private(set) var fieldTypes: [DeclaredFieldType] = []
     /// A declared module runs no code of its own that could block a loop.
     private(set) var isDeclared = false
     let traits: ModuleTraits
@@ -31,6 +32,7 @@ public struct NodeModule: Sendable {
         digest = module.digest
         definition = module.digestWithSeeds
         itemFields = module.itemFields
+        fieldTypes = module.fieldTypes
         isDeclared = true
         traits = ModuleTraits(module)
         register = { engine throws(EngineError) in try engine.register(module) }

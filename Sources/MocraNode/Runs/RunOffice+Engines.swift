@@ -112,6 +112,7 @@ extension RunOffice {
             : setup.modules.filter { record.modules.contains($0.name) }
         let fields = modules.map(\.itemFields) + (record.shards == nil ? [] : [["_mocra_id"]])
         context.columns = CSVColumns(declared: fields)
+        context.fieldTypes = modules.flatMap(\.fieldTypes)
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
