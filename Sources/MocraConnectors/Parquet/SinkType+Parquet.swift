@@ -3,7 +3,8 @@ internal import MocraConfiguration
 extension SinkType {
     static let parquetTypes: [SinkType] = [
         fileFormat("parquet") { path, rotateBytes, context in
-            try ParquetSink(path: path, rotateBytes: rotateBytes, context: context)
+            try EarlierOutput.sink(path: path, rotateBytes: rotateBytes, context)
+                ?? ParquetSink(path: path, rotateBytes: rotateBytes, context: context)
         }
     ]
 }
