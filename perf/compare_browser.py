@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures rendering: against Playwright, `auto` against `always` and `never`, and memory over time.
 
-usage: compare_browser.py MOCRA [--python PYTHON_WITH_PLAYWRIGHT] [--pages N] [--long-pages N] [--only ROW]
+usage: compare_browser.py MOCRA [--python PYTHON_WITH_PLAYWRIGHT] [--only ROW] [sizes: see --help]
 
 CPU time includes every process that the client starts. Both clients drive the same sandboxed Chromium with
 two pages at a time, a new context per page, the same quiet time, and no images, fonts or media.
@@ -84,14 +84,14 @@ def cpu_seconds(command: list[str], watch: Callable[[], None] | None = None) -> 
 
 
 def descendant_memory_mib(parent: int) -> float:
-    """The proportional set size of all processes below `parent`."""
+    """The proportional set size of all processes below `parent`, without files, which others may share."""
     total = 0.0
     with contextlib.suppress(OSError):
         for path in Path(f"/proc/{parent}/task").glob("*/children"):
             for child in path.read_text().split():
                 with contextlib.suppress(OSError):
-                    found = re.search(r"^Pss: +(\d+)", Path(f"/proc/{child}/smaps_rollup").read_text(), re.M)
-                    total += int(found[1]) / 1024 if found else 0
+                    text = Path(f"/proc/{child}/smaps_rollup").read_text()
+                    total += sum(map(int, re.findall(r"Pss_(?:Anon|Shmem): +(\d+)", text))) / 1024
                 total += descendant_memory_mib(int(child))
     return total
 
@@ -118,62 +118,68 @@ class Benchmark:
         if found != sorted(f"Page {number}" for number in range(count)):
             raise SystemExit(f"wrong items: {len(found)} of {count}, starting with {found[:3]}")
 
+    def checked_cpu_seconds(self, command: list[str], count: int) -> float:
+        seconds = cpu_seconds(command)
+        self.check_items(count)
+        return seconds
+
     def always(self) -> None:
         count = self.options.pages
         self.write_seeds(1, count)
-        ours = cpu_seconds(self.crawl("always"))
-        self.check_items(count)
-        peer = str(Path(__file__).parent / "peers/playwright_render.py")
-        theirs = cpu_seconds([self.options.python, peer, CHROMIUM, str(self.seeds), str(self.items)])
-        self.check_items(count)
-        report(
-            f"{count} scripted pages, CPU ms per page: mocra, Playwright",
-            1000 * ours / count,
-            1000 * theirs / count,
-            0.8,
+        script = str(Path(__file__).parent / "peers/playwright_render.py")
+        peer = [self.options.python, script, CHROMIUM, str(self.seeds), str(self.items)]
+        ours, theirs = compare(
+            self.options.rounds,
+            lambda: 1000 * self.checked_cpu_seconds(self.crawl("always"), count) / count,
+            lambda: 1000 * self.checked_cpu_seconds(peer, count) / count,
         )
+        report(f"{count} scripted pages, CPU ms per page: mocra, Playwright", ours, theirs, 0.8)
 
     def auto(self) -> None:
-        count, seconds = self.options.pages, []
+        count = self.options.auto_pages
         self.write_seeds(10, count)
-        for mode in ["auto", "always"]:
-            seconds.append(cpu_seconds(self.crawl(mode)))
-            self.check_items(count)
-        report(f"{count} pages, a tenth scripted, CPU s: auto, always", seconds[0], seconds[1], 0.2)
+        auto, always = compare(
+            self.options.rounds,
+            lambda: self.checked_cpu_seconds(self.crawl("auto"), count),
+            lambda: self.checked_cpu_seconds(self.crawl("always"), count),
+        )
+        report(f"{count} pages, a tenth scripted, CPU s: auto, always", auto, always, 0.2)
 
     def documentation(self) -> None:
-        seconds: dict[str, list[float]] = {"auto": [], "never": []}
-        for mode in list(seconds) * self.options.rounds:
-            seconds[mode].append(cpu_seconds(self.crawl(mode, self.origin + "/index.html")))
-        report(
-            "python3-doc, CPU s: auto, never",
-            statistics.median(seconds["auto"]),
-            statistics.median(seconds["never"]),
-            1.3,
+        seed = self.origin + "/index.html"
+        auto, never = compare(
+            self.options.rounds,
+            lambda: cpu_seconds(self.crawl("auto", seed)),
+            lambda: cpu_seconds(self.crawl("never", seed)),
         )
+        report("python3-doc, CPU s: auto, never", auto, never, 1.3)
 
     def memory(self) -> None:
+        """Compares medians over the life of one pair of browsers, since memory falls when they are replaced.
+
+        That life is scaled with the run, and is the default of 200 pages at 5,000.
+        """
         count, first = self.options.long_pages, Origin.scripted_pages
+        recycle = count // 25
         samples: list[tuple[int, float]] = []
         self.write_seeds(1, count)
         cpu_seconds(
-            self.crawl("always"),
+            [*self.crawl("always"), f"--set=downloaders.browser.recycle_pages={recycle}"],
             lambda: samples.append((Origin.scripted_pages - first, descendant_memory_mib(os.getpid()))),
         )
         self.check_items(count)
 
         def before(page: int) -> float:
-            """Memory rises and falls with each page, so this is the median over a twentieth of the run."""
-            return statistics.median(
-                size for done, size in samples if page - max(4, count // 20) <= done < page
-            )
+            return statistics.median(size for done, size in samples if page - 2 * recycle <= done < page)
 
-        report(
-            f"memory in MiB: after {count} pages, after {count // 10}",
-            before(count),
-            before(count // 10),
-            1.2,
-        )
+        name = f"memory in MiB: after {count} pages, after {count // 10}"
+        report(name, before(count), before(count // 10), 1.2)
+
+
+def compare(rounds: int, *runs: Callable[[], float]) -> list[float]:
+    """The median of each run, over interleaved rounds."""
+    results = [[run() for run in runs] for _ in range(rounds)]
+    return [statistics.median(column) for column in zip(*results, strict=True)]
 
 
 def report(name: str, value: float, baseline: float, target: float) -> None:
@@ -187,11 +193,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("mocra")
     parser.add_argument("--python", default="python3", help="an interpreter that has Playwright")
-    parser.add_argument("--pages", type=int, default=200)
-    parser.add_argument("--long-pages", type=int, default=5000)
-    parser.add_argument("--rounds", type=int, default=5, help="of the documentation crawl")
+    parser.add_argument("--pages", type=int, default=200, help="against Playwright")
+    parser.add_argument("--auto-pages", type=int, default=200, help="for auto against always")
+    parser.add_argument("--long-pages", type=int, default=5000, help="for memory; at least 250")
+    parser.add_argument("--rounds", type=int, default=3, help="of each CPU comparison")
     parser.add_argument("--only", choices=rows, action="append")
     options = parser.parse_args()
+    if options.long_pages < 250:
+        parser.error("--long-pages: at least 250")
     if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise SystemExit("cannot become a subreaper")
     with ThreadingHTTPServer(("127.0.0.1", 0), Origin) as server, tempfile.TemporaryDirectory() as directory:

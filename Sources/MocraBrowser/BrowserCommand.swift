@@ -46,11 +46,19 @@ struct BrowserCommand: Sendable {
         "DBUS_SESSION_BUS_ADDRESS=disabled:",
     ]
 
+    private static let namespacesOn: String =
+        "allow user namespaces: in a container with deploy/seccomp-browser.json, under systemd with the"
+        + " drop-in deploy/mocra-browser.conf, otherwise with sysctl (see docs/guides/browser.md)"
+    private static let sandboxOff: String =
+        "set downloaders.browser.sandbox = false (MOCRA_DOWNLOADERS__BROWSER__SANDBOX=false)"
+
     let arguments: [String]
     /// The signal that ends the first process and lets it clean up.
     let stopSignal: Int32
     /// The protections that are missing.
     let warnings: [CrawlWarning]
+    private let usesSandbox: Bool
+    private let lacksNamespaces: Bool
 
     /// Blocks while it tries to create a namespace.
     init(_ settings: BrowserSettings) throws(RenderFailure) {
@@ -58,10 +66,22 @@ struct BrowserCommand: Sendable {
         let needsProfile = !executable.split(separator: "/").suffix(1).joined().contains("headless")
         stopSignal = needsProfile ? SIGTERM : SIGKILL
         var prefix: [String] = ["/usr/bin/setpriv", needsProfile ? "--pdeathsig=TERM" : "--pdeathsig=KILL"]
-        if geteuid() == 0 { prefix += ["--reuid=65534", "--regid=65534", "--clear-groups"] }
+        if geteuid() == 0 {
+            let nobody = prefix + ["--reuid=65534", "--regid=65534", "--clear-groups"]
+            if ChildProcess.succeeds(nobody + ["/bin/true"]) {
+                prefix = nobody
+            } else if settings.usesSandbox {
+                throw RenderFailure(
+                    .unavailable,
+                    "Chromium's sandbox does not run as root, and root cannot become the user nobody here:"
+                        + " run mocra as another user, or \(Self.sandboxOff)")
+            }
+        }
         let namespace: [String] = ["/usr/bin/unshare", "--user", "--map-current-user", "--net"]
         var warnings: [CrawlWarning] = []
-        if settings.usesNetworkNamespace, ChildProcess.succeeds(prefix + namespace + ["/bin/true"]) {
+        lacksNamespaces = !ChildProcess.succeeds(prefix + namespace + ["/bin/true"])
+        usesSandbox = settings.usesSandbox
+        if settings.usesNetworkNamespace, !lacksNamespaces {
             prefix += namespace
         } else {
             warnings.append(Self.noNamespace(isChosen: !settings.usesNetworkNamespace))
@@ -71,6 +91,15 @@ struct BrowserCommand: Sendable {
         prefix.append(executable)
         arguments = prefix + Self.guardFlags + Self.flags + (settings.usesSandbox ? [] : ["--no-sandbox"])
         self.warnings = warnings
+    }
+
+    /// The error for a browser that did not start, with its likely remedy.
+    func failure(_ reason: String) -> RenderFailure {
+        let isSandbox = usesSandbox && reason.contains("sandbox")
+        var message = isSandbox ? "Chromium's sandbox is unavailable" : "Chromium did not start: \(reason)"
+        if isSandbox || lacksNamespaces { message += "; \(Self.namespacesOn)" }
+        if isSandbox { message += "; or, for sites that you trust, \(Self.sandboxOff)" }
+        return RenderFailure(.unavailable, message)
     }
 
     static func executable(_ settings: BrowserSettings) throws(RenderFailure) -> String {
@@ -92,7 +121,7 @@ struct BrowserCommand: Sendable {
             code: "browser_protection", subject: "network namespace",
             cause: "only Chromium's own settings keep the browser off the network",
             remedy: isChosen
-                ? "remove downloaders.browser.network_namespace" : "allow unprivileged user namespaces")
+                ? "remove downloaders.browser.network_namespace" : namespacesOn)
     }
 
     private static let noSandbox = CrawlWarning(

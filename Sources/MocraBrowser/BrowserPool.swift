@@ -74,10 +74,7 @@ actor BrowserPool {
             }
         }
         if Task.isCancelled { throw .cancelled }
-        let hint =
-            reason.contains("sandbox") || reason.contains("namespace")
-            ? "; allow unprivileged user namespaces, or set downloaders.browser.sandbox = false" : ""
-        throw RenderFailure(.unavailable, "Chromium did not start: \(reason)\(hint)")
+        throw command.failure(reason)
     }
 
     private static func start(_ command: BrowserCommand) async throws(RenderFailure) -> BrowserProcess {

@@ -18,7 +18,9 @@ struct ContextCookies: Sendable {
     func changes() async throws(RenderFailure) -> [Cookie] {
         let current = try await read()
         var changes = current.values.filter { cookie in
-            guard let before = initial[cookie.identity], before.value == cookie.value else { return true }
+            guard let before = initial[cookie.identity], before.value == cookie.value,
+                before.sameSite == cookie.sameSite
+            else { return true }
             // The document's own Set-Cookie is applied a second time in the browser, a moment later.
             return abs((before.expiresAt?.milliseconds ?? 0) - (cookie.expiresAt?.milliseconds ?? 0)) > 60_000
         }
@@ -42,8 +44,7 @@ struct ContextCookies: Sendable {
                 message.field("path", cookie.path)
                 message.field("secure", cookie.isSecure)
                 message.field("httpOnly", cookie.isHTTPOnly)
-                // The jar does not record SameSite, so assume the value that sends a cookie least often.
-                message.field("sameSite", "Strict")
+                message.field("sameSite", cookie.sameSite.rawValue)
                 if let end = cookie.expiresAt { message.field("expires", Double(end.milliseconds) / 1_000) }
                 message.endObject()
             }
@@ -63,6 +64,7 @@ struct ContextCookies: Sendable {
                 includesSubdomains: domain.hasPrefix("."), path: entry["path"]?.text ?? "/",
                 isSecure: entry["secure"]?.bool ?? false)
             cookie.isHTTPOnly = entry["httpOnly"]?.bool ?? false
+            cookie.sameSite = Cookie.SameSite(rawValue: entry["sameSite"]?.text ?? "") ?? .lax
             if let seconds = entry["expires"]?.double, seconds > 0, seconds < 1e12 {
                 cookie.expiresAt = WallClockInstant(milliseconds: Int64(seconds * 1_000))
             }

@@ -16,8 +16,7 @@ struct PageDriver {
     private var world: Int?
     /// Set once the DOM has kept changing for a whole wait. Later waits watch only the network.
     private var isRestless = false
-    /// The repeated action that was still adding content at its limit.
-    private var unfinished: BrowserAction?
+    private(set) var gaps: [PageGap] = []
     private(set) var result = RenderResult()
 
     init(
@@ -29,44 +28,56 @@ struct PageDriver {
         deadline = LoopInstant.now().advanced(byMs: settings.timeoutMs)
     }
 
-    func warnings(at url: WebURL) -> [CrawlWarning] {
-        guard !result.isSettled else { return [] }
-        var warning = CrawlWarning(
-            code: "render_unsettled", subject: String(url.host), example: url.href,
-            cause: "pages were still loading or changing, and were taken as they stood",
-            remedy: "if content is missing, raise downloaders.browser.wait_ms or --concurrency")
-        if let unfinished {
-            (warning.code, warning.severity) = ("render_limit", .limit)
-            warning.cause = "the action \(unfinished.kind.rawValue) was still adding content when it stopped"
-            warning.remedy = "raise its max, or downloaders.browser.timeout_ms"
-        }
-        return [warning]
-    }
+    private mutating func note(_ gap: PageGap) { if !gaps.contains(gap) { gaps.append(gap) } }
 
     // MARK: Waits
 
     /// Waits until the network and the DOM have been quiet, or marks the page as unsettled.
-    mutating func settle() async throws(RenderFailure) {
+    ///
+    /// - Parameter awaitsTimers: Whether to wait for the timers that are then pending. Later ones do not
+    ///   count, because clocks and carousels always have one.
+    mutating func settle(awaitsTimers: Bool = true) async throws(RenderFailure) {
         let begunAt = LoopInstant.now()
         let limit = min(deadline, begunAt.advanced(byMs: settings.waitMs))
-        var wasNetworkQuiet = false
+        var (wasNetworkQuiet, wasQuiet) = (false, false)
         while LoopInstant.now() < limit {
             var waitMs = Self.pollMs
             let before = await network.activity
             // The probe also shows the watchdog that the page responds.
             if before.inFlight == 0 {
+                let askedAt = LoopInstant.now()
                 let domMs = try await run(PageScripts.idleTime)?.int ?? 0
                 let after = await network.activity
                 let networkMs = after.inFlight > 0 ? 0 : max(after.lastAt, begunAt).milliseconds(to: .now())
                 wasNetworkQuiet = networkMs >= settings.quietMs
                 let idleMs = isRestless ? networkMs : min(domMs, networkMs)
-                if idleMs >= settings.quietMs { return }
-                waitMs = max(waitMs, settings.quietMs - idleMs)
+                if idleMs < settings.quietMs {
+                    waitMs = max(waitMs, settings.quietMs - idleMs)
+                } else {
+                    // A slow reply means a busy page or machine, whose next request may be on its way.
+                    waitMs = askedAt.milliseconds(to: .now())
+                    if wasQuiet { return }
+                    if awaitsTimers { waitMs = max(waitMs, try await pendingTimersMs()) }
+                    if waitMs < Self.pollMs { return }
+                    wasQuiet = true
+                }
             }
-            try await pause(ms: waitMs)
+            try await pause(ms: min(waitMs, LoopInstant.now().milliseconds(to: limit)))
         }
         isRestless = isRestless || wasNetworkQuiet
         result.isSettled = false
+        note(.unsettled)
+    }
+
+    /// The time until the page's short timers have fired, and a quiet period has followed.
+    private func pendingTimersMs() async throws(RenderFailure) -> Int {
+        guard settings.timerMs > 0 else { return 0 }
+        let reply = try await process.send("Runtime.evaluate", session: session) {
+            $0.field("expression", PageScripts.lastTimer)
+        }
+        // The page can forge the value.
+        guard case .result(let outcome) = reply, let ms = outcome["result"]?["value"]?.int else { return 0 }
+        return max(0, min(ms, settings.timerMs) + settings.quietMs)
     }
 
     private func pause(ms: Int) async throws(RenderFailure) {
@@ -109,22 +120,42 @@ struct PageDriver {
     }
 
     private mutating func repeatWhileGrowing(_ action: BrowserAction) async throws(RenderFailure) {
-        var count = try await run(PageScripts.elementCount)?.int ?? 0
-        for _ in 0..<max(0, action.roundsMax) {
+        for round in 0..<max(0, action.roundsMax) {
             guard LoopInstant.now() < deadline else { break }
-            if action.kind == .scroll {
-                _ = try await waitFor(PageScripts.scroll, action)
-            } else {
-                guard let point = try await run(PageScripts.clickPoint, action) else { return }
-                try await click(at: point)
+            _ = try await run(ListScripts.mark)
+            if try await !askForMore(action) {
+                // The page may hide its button while it loads.
+                if try await pendingTimersMs() > 0 { try await settle() }
+                guard try await askForMore(action) else {
+                    if round == 0, try await run(PageScripts.exists, action) == nil {
+                        note(.noButton(selector: action.subject))
+                    }
+                    return
+                }
             }
-            try await settle()
-            let grown = try await run(PageScripts.elementCount)?.int ?? 0
-            guard grown > count else { return }
-            count = grown
+            try await settle(awaitsTimers: false)
+            var change = try await run(ListScripts.change)
+            if change?["hasRows"]?.bool != true, try await pendingTimersMs() > 0 {
+                try await settle()
+                change = try await run(ListScripts.change)
+            }
+            if change?["isReplaced"]?.bool == true { note(.replaced) }
+            guard change?["hasGrown"]?.bool == true else { return }
         }
         if action.kind == .more, try await run(PageScripts.exists, action) == nil { return }
-        (unfinished, result.isSettled) = (action, false)
+        result.isSettled = false
+        note(.unfinished(action.kind))
+    }
+
+    /// Scrolls to the end, or clicks the button. False if there is no usable button.
+    private mutating func askForMore(_ action: BrowserAction) async throws(RenderFailure) -> Bool {
+        guard action.kind == .more else {
+            while try await waitFor(ListScripts.scroll, action).bool == false, LoopInstant.now() < deadline {}
+            return true
+        }
+        guard let point = try await run(PageScripts.clickPoint, action) else { return false }
+        try await click(at: point)
+        return true
     }
 
     private func click(at point: JSONNode) async throws(RenderFailure) {

@@ -98,7 +98,7 @@ actor PageNetwork {
             hasDocument = true
             var first = job.document
             first.headers.removeAll { $0.name.lowercased() == "content-disposition" }
-            return first
+            return Self.withCharset(first)
         }
         guard let url = paused.url, hasDocument, !Self.unneededTypes.contains(paused.type) else { return nil }
         if paused.type == "Image", !job.options.takesScreenshot { return Self.blankImage }
@@ -123,37 +123,64 @@ actor PageNetwork {
         } catch {
             if Task.isCancelled { return nil }
             if error.kind == .cancelled { wasInterrupted = true }
-            return refuse(url, error.message, isTransient: error.isRetryable)
+            return refuse(url, error.message, isTransient: error.isRetryable && isOwnSite(url))
         }
         byteCount += answer.body.count
         if Task.isCancelled { return nil }
         guard !answer.isTruncated, byteCount <= Self.bytesMax else {
             return refuse(url, "the response is truncated or too large")
         }
-        if answer.status == 429 || answer.status >= 500 {
-            _ = refuse(url, "the server returned status \(answer.status)", isTransient: true)
-        }
+        review(answer.status, of: paused, at: url)
         let staysOnPage = answer.status == 204 || answer.status == 205 || (300..<400).contains(answer.status)
         if isNavigation, !staysOnPage {
             document = (url, answer.status, answer.headers)
             if url.origin != job.request.url.origin { hasLeftOrigin = true }
         }
-        capture(answer, from: url, number: number)
+        capture(answer, of: paused, from: url, number: number)
+        return paused.type == "Document" ? Self.withCharset(answer) : answer
+    }
+
+    private func review(_ status: Int, of request: PausedRequest, at url: WebURL) {
+        let isTransient = status == 429 || status >= 500
+        guard isTransient || status >= 400 && (request.isForData || request.type == "Script") else { return }
+        _ = refuse(
+            url, "the server returned status \(status)",
+            isTransient: isTransient && (request.isForData || isOwnSite(url)))
+    }
+
+    private func isOwnSite(_ url: WebURL) -> Bool {
+        CookieJar.site(of: url) == CookieJar.site(of: document.url)
+    }
+
+    /// mocra reads undeclared UTF-8 as such, and Chromium as windows-1252.
+    private static func withCharset(_ answer: OwnedAnswer) -> OwnedAnswer {
+        let isType = { (field: HeaderField) in field.name.lowercased() == "content-type" }
+        let type = answer.headers.first(where: isType).flatMap { ContentType.parse($0.value) }
+        let body = answer.body
+        guard type?.charset == nil, type?.essence ?? "text/html" == "text/html",
+            body.contains(where: { $0 >= 0x80 }),
+            unsafe HTMLText.decoded(body.span.bytes, charset: nil, isMarkup: true) == body
+        else { return answer }
+        var answer = answer
+        answer.headers.removeAll(where: isType)
+        answer.headers.append(HeaderField("Content-Type", "text/html; charset=utf-8"))
         return answer
     }
 
-    private func capture(_ answer: OwnedAnswer, from url: WebURL, number: Int) {
-        guard patterns.contains(where: { $0.firstMatch(in: url.href) != nil }),
+    private func capture(_ answer: OwnedAnswer, of request: PausedRequest, from url: WebURL, number: Int) {
+        guard patterns.contains(where: { $0.firstMatch(in: url.href) != nil }) else { return }
+        guard let json = try? JSONDocument(String(decoding: answer.body, as: UTF8.self)) else {
             // A pattern may also match scripts and preflights.
-            let json = try? JSONDocument(String(decoding: answer.body, as: UTF8.self))
-        else { return }
+            guard request.isForData, (200..<300).contains(answer.status), !answer.body.isEmpty else { return }
+            return warn(
+                "render_capture", at: url, "a response was not captured, because it is not JSON",
+                remedy: "narrow the pattern, or request the URL in a step")
+        }
         captured.append((number, RenderResult.Captured(url: url, status: answer.status, body: json.root)))
     }
 
     private func refuse(_ url: WebURL, _ reason: String, isTransient: Bool = false) -> OwnedAnswer? {
-        if isTransient, CookieJar.site(of: url) == CookieJar.site(of: document.url) {
-            transientFailure = "\(url.origin)\(url.path): \(reason)"
-        }
+        if isTransient { transientFailure = "\(url.origin)\(url.path): \(reason)" }
         warn(
             "render_request_failed", at: url, "a request of a rendered page failed: \(reason)",
             remedy: "check whether the page needs it")

@@ -5,7 +5,7 @@ enum PageScripts {
     /// animations never stop changing them.
     static let idleTime: String = function(
         """
-        const state = globalThis.state ??= {seen: new WeakSet(), changedAt: 0};
+        const state = memory.idle ??= {seen: new WeakSet(), changedAt: 0};
         state.observer ??= new MutationObserver(() => { state.changedAt = performance.now(); });
         for (const root of roots()) {
           if (state.seen.has(root)) continue;
@@ -16,8 +16,28 @@ enum PageScripts {
         return document.readyState === 'complete' ? Math.floor(performance.now() - state.changedAt) : 0;
         """)
 
-    static let elementCount: String = function(
-        "return roots().reduce((sum, root) => sum + root.querySelectorAll('*').length, 0);")
+    /// Runs in the page's own world before its scripts, and records when its short timers first fire.
+    static func recordTimers(upToMs limit: Int) -> String {
+        """
+        {
+          const due = new Map(), now = performance.now.bind(performance);
+          const wrap = (name, note) => window[name] = new Proxy(window[name], {apply(original, self, args) {
+            const id = Reflect.apply(original, self, args);
+            note(id, args);
+            return id;
+          }});
+          for (const name of ['setTimeout', 'setInterval']) wrap(name, (id, [, delay]) => {
+            if (due.size >= 1000) due.delete(due.keys().next().value);
+            if (delay > 0 && delay <= \(limit)) due.set(id, now() + Number(delay));
+          });
+          for (const name of ['clearTimeout', 'clearInterval']) wrap(name, (_, [id]) => due.delete(id));
+          window[Symbol.for('mocra.timers')] = () => Math.ceil(Math.max(-1e9, ...due.values()) - now());
+        }
+        """
+    }
+
+    /// The milliseconds until the last recorded timer fires. Negative if it has.
+    static let lastTimer: String = "window[Symbol.for('mocra.timers')]()"
 
     static let exists: String = function("return all(args.selector).length > 0 || null;")
 
@@ -52,7 +72,7 @@ enum PageScripts {
         } else if (element.isContentEditable) {
           getSelection().selectAllChildren(element);
           document.execCommand('insertText', false, args.value);
-        } else if (element.matches('input, textarea')) {
+        } else if (element.matches('input:not([type=checkbox], [type=radio], [type=file]), textarea')) {
           element.select();
           if (element.matches(':focus')) document.execCommand('insertText', false, args.value);
           if (element.value !== args.value && element.selectionStart === null) {
@@ -60,24 +80,9 @@ enum PageScripts {
             fire('input');
           }
         } else {
-          throw new Error('the element is not a field');
+          throw new Error('the element takes no text: use click');
         }
         fire('change');
-        return true;
-        """)
-
-    /// A page that is too short to scroll still gets the event.
-    static let scroll: String = function(
-        """
-        const element = all(args.selector)[0];
-        if (!element) return null;
-        const isPage = element === document.documentElement;
-        const box = isPage ? document.scrollingElement ?? element : element;
-        const before = box.scrollTop;
-        box.scrollTo({top: box.scrollHeight, behavior: 'instant'});
-        if (box.scrollTop === before) {
-          (isPage ? document : element).dispatchEvent(new Event('scroll', {bubbles: isPage}));
-        }
         return true;
         """)
 
@@ -85,7 +90,7 @@ enum PageScripts {
     static let snapshot: String = function(
         """
         let top = document.documentElement;
-        if (!top) return {url: location.href, html: '', truncated: false};
+        if (!top) return {url: location.href, html: '', isBlank: true};
         if (roots().length > 1) {
           const inert = document.implementation.createHTMLDocument('');
           const work = [[top, top = inert.importNode(top)]];
@@ -104,7 +109,15 @@ enum PageScripts {
         for (const element of top.querySelectorAll('meta[charset]')) element.setAttribute('charset', 'utf-8');
         const html = (document.doctype ? '<!DOCTYPE html>' : '') + top.outerHTML;
         const kept = html.slice(0, args.length);
-        return {url: location.href, html: kept.toWellFormed?.() ?? kept, truncated: kept !== html};
+        const texts = document.createTreeWalker(top, NodeFilter.SHOW_TEXT, node =>
+          node.data.trim() && !node.parentElement.closest('head, script, style')
+            ? NodeFilter.FILTER_ACCEPT : NodeFilter.FILTER_SKIP);
+        const routes = 'a[href*="#/"], a[href*="#!"]', isRoute = url => /^#(!|\\/)./.test(url.hash);
+        return {
+          url: location.href, html: kept.toWellFormed?.() ?? kept, truncated: kept !== html,
+          isBlank: !texts.nextNode() && !top.querySelector('a[href], img'),
+          hasRoutes: isRoute(location) || all(routes).some(a => a.origin === location.origin && isRoute(a)),
+        };
         """)
 
     /// Wraps a module's script, which runs in the page's own world. The check of the origin uses only
@@ -124,9 +137,11 @@ enum PageScripts {
         """
     }
 
-    private static func function(_ body: String) -> String {
+    static func function(_ body: String) -> String {
         """
         function (args) {
+          // A plain name could be the id of an element.
+          const memory = globalThis[Symbol.for('mocra')] ??= {};
           const roots = () => {
             const found = [document];
             for (const root of found) {

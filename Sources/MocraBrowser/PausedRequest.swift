@@ -41,6 +41,9 @@ struct PausedRequest: Sendable {
 
     func header(_ name: String) -> String? { headers.first { $0.name.lowercased() == name }?.value }
 
+    /// Whether a script asked for data.
+    var isForData: Bool { (type == "XHR" || type == "Fetch") && method != "OPTIONS" }
+
     /// Whether a document or worker of the request's own origin made it, inside a page of that origin.
     ///
     /// The event names no initiator. A page can hide `Origin` and `Referer`, but cannot name another origin
@@ -69,7 +72,9 @@ struct PausedRequest: Sendable {
                 fields.removeAll { $0.name.lowercased() == name }
                 fields.append(field)
             } else if isTrusted, name == "cookie" {
-                Self.add(cookies: field.value, to: &fields, jar: job.cookies ?? [])
+                let site = CookieJar.site(of: url)
+                let jar = (job.cookies ?? []).filter { $0.domain == site || $0.domain.hasSuffix("." + site) }
+                Self.add(cookies: field.value, to: &fields, jar: jar)
             } else if isTrusted, !Self.documentHeaders.contains(name), header(name) == nil {
                 fields.append(field)
             }

@@ -93,6 +93,11 @@ struct Tab: Sendable {
         try await process.call("Emulation.setUserAgentOverride", session: session) {
             $0.field("userAgent", job.userAgent)
         }
+        if settings.timerMs > 0 {
+            try await process.call("Page.addScriptToEvaluateOnNewDocument", session: session) {
+                $0.field("source", PageScripts.recordTimers(upToMs: settings.timerMs))
+            }
+        }
         return (frame, session)
     }
 
@@ -149,7 +154,11 @@ struct Tab: Sendable {
         (answer.wireBytes, answer.timing) = (job.document.wireBytes, job.document.timing)
         (answer.remoteAddress, answer.origin) = (job.document.remoteAddress, job.document.origin)
         var page = RenderedPage(url: url.withoutCredentials.canonicalized(), answer: answer, result: result)
-        page.warnings = driver.warnings(at: job.request.url)
+        var gaps = driver.gaps
+        if !job.options.capture.isEmpty { gaps.removeAll { $0 == .replaced } }
+        if job.options.actions.isEmpty, snapshot["hasRoutes"]?.bool == true { gaps.append(.hashRoutes) }
+        if !job.options.needsBrowser, snapshot["isBlank"]?.bool == true { gaps.append(.blank) }
+        page.warnings = gaps.map { $0.warning(at: job.request.url) }
         return page
     }
 

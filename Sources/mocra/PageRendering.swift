@@ -40,6 +40,7 @@ enum PageRendering {
         }
         for warning in rendered.warnings { Terminal.printError("warning: \(warning)") }
         let answer = rendered.answer
+        if answer.isTruncated { Terminal.printError("warning: the rendered page is truncated") }
         var result = FixturePage(
             rendered.url, status: answer.status, headers: answer.headers, body: answer.body)
         result.rendering = rendered.result

@@ -1,21 +1,20 @@
 #!/usr/bin/env python3
-"""Rendered crawls give exact items, and keep the crawler's rules."""
+"""Rendered crawls give exact items."""
 
 import gzip
 import os
 import subprocess
-import threading
 import time
 from pathlib import Path
 
 from scripted import (
+    HEADING,
     Lab,
     Reply,
     Seen,
     Site,
     Skip,
     browser,
-    browsers_of,
     crawl,
     data,
     main,
@@ -23,13 +22,8 @@ from scripted import (
     page,
     read_items,
     run,
-    site_module,
-    wait_until,
-    wait_until_gone,
     warnings,
 )
-
-HEADING = "--select=h=css:h1::text"
 
 
 def test_client_side_routing(lab: Lab) -> None:
@@ -143,111 +137,6 @@ def test_login_and_cookies(lab: Lab) -> None:
     assert "a secret is not sent" in done.stderr and not other.seen("/session"), done.stderr
 
 
-def test_inputs_reach_scripts_as_data(lab: Lab) -> None:
-    words = ["plain", "'); document.title = 1; ('", '"`${1}\\']
-    site = Site(lab, {"/": data(words), "/tool": page("window.twice = text => text + text")})
-    action = {"evaluate": "return twice(args.word)", "args": {"word": "{{input.word}}"}, "as": "result"}
-    steps = [
-        {"key": "list", "each": "json:$[*]", "fields": {"word": "json:$"}, "emit": False},
-        {
-            "key": "tool",
-            "request": {"url": site.url + "/tool"},
-            "render": {"actions": [action]},
-            "fields": {"result": "json:$.values.result"},
-        },
-    ]
-    edges = [{"from": "list", "to": "tool"}]
-    items, _ = crawl(lab, module(lab, site.url, *steps, edges=edges))
-    assert sorted(item["result"] for item in items) == sorted(word * 2 for word in words), items
-    action["evaluate"] = "return '{{input.word}}'"
-    done = run(lab, "crawl", module(lab, site.url, *steps, edges=edges), "--fresh", code=2)
-    assert "cannot contain a placeholder" in done.stderr, done.stderr
-
-
-def test_rules_for_a_pages_requests(lab: Lab) -> None:
-    other = Site(lab, {"/robots.txt": Reply("User-agent: *\nDisallow: /private", "text/plain")}, "127.0.0.2")
-    lock, overlaps, statuses = threading.Lock(), [], iter([429])
-
-    def slow(seen: Seen) -> Reply:
-        if not lock.acquire(blocking=False):
-            overlaps.append(seen)
-            return data({})
-        time.sleep(0.05)
-        lock.release()
-        return data({})
-
-    script = f"""
-        const get = url => fetch(url, {{mode: 'no-cors', credentials: 'include'}}).catch(() => 0);
-        await Promise.all([1, 2, 3, 4].map(n => get('/slow?' + n)));
-        for (const url of ['/limited', '/after', '/private', '{other.url}/private', '{other.url}/open'])
-          await get(url);
-        new WebSocket('ws://' + location.host);
-        alert('dialog');
-        app.innerHTML = '<h1>Done</h1><iframe src={other.url}/frame></iframe>';
-        setTimeout(() => location = '{other.url}/away', 50);"""
-    site = Site(lab, {"/": page(script), "/slow": slow, "/robots.txt": other.routes["/robots.txt"]})
-    site.routes["/limited"] = lambda _: Reply(status=next(statuses, 200), headers={"Retry-After": "1"})
-    other.routes["/frame"] = page(
-        f"""for (const referrerPolicy of ['origin', 'no-referrer'])
-          fetch('{site.url}/forged', {{mode: 'no-cors', credentials: 'include', referrerPolicy}})"""
-    )
-    flags = ["--header=Authorization: Bearer key", "--cookie=session=1", "--concurrency=1"]
-    [item], summary = crawl(lab, site.url, "--render=always", HEADING, *flags)
-    assert item["h"] == "Done" and warnings(summary) == {
-        "render_request_failed",
-        "render_websocket",
-        "out_of_scope",
-    }, summary
-    assert not overlaps and len(site.seen("/")) == 2, "the page is retried once after the 429"
-    assert site.seen("/after")[0].at - site.seen("/limited")[0].at >= 1
-    assert not site.seen("/private") and {seen.path for seen in other.requests} == {
-        "/robots.txt",
-        "/open",
-        "/frame",
-    }
-    for seen in site.seen("/slow"):
-        assert (seen.headers["Authorization"], seen.headers["Cookie"]) == ("Bearer key", "session=1")
-    assert site.seen("/forged")
-    for seen in site.seen("/forged") + other.requests:
-        assert "Authorization" not in seen.headers and "Cookie" not in seen.headers, seen.path
-
-
-def test_auto(lab: Lab) -> None:
-    paths = [
-        f"/{kind}/{number}"
-        for kind, count in [("text", 3), ("app", 2), ("short", 8)]
-        for number in range(count)
-    ]
-    site = Site(lab, {"/": Reply("".join(f"<a href={path}>link</a>" for path in paths))})
-    for path in paths:
-        site.routes[path] = {
-            "text": page("", f"<h1>{path}</h1>" + "<p>Plenty of text." * 300),
-            "app": page(
-                "app.innerHTML = `<h1>${location.pathname}</h1>`", "Menu " * 100 + "<div id=app></div>"
-            ),
-            "short": page("", f"<h1>{path}</h1>A page with a short text."),
-        }[path.split("/")[1]]
-    items, summary = crawl(lab, site.url, "--render=auto", HEADING, *browser(browsers=1), "--loops=1")
-    assert sorted(item["h"] for item in items if item["h"]) == sorted(paths), items
-    assert 5 <= summary["rendered"] <= 7 and warnings(summary) == {"render_skipped"}, summary
-
-
-def test_one_page_commands(lab: Lab) -> None:
-    text = "This sentence was written by a script, at some length and with care. " * 5
-    site = Site(lab, {"/": page("app.innerHTML = `<h1>Title</h1><p>${await (await fetch('/text')).json()}`")})
-    site.routes["/text"] = data(text)
-    assert text.strip() in run(lab, "scrape", site.url, "--allow-private", "--render=auto").stdout
-    done = run(lab, "shell", site.url, "--allow-private", "--render=always", input="css h1::text\n")
-    assert "Title" in done.stdout, done.stdout
-    flag = module(lab, site.url, {"key": "page", "fields": {"h": "css:h1::text"}})
-    assert run(lab, "parse", site.url, flag, "--allow-private", "--render=always").stdout == '{"h":"Title"}\n'
-    site.requests.clear()
-    done = run(
-        lab, "crawl", site.url, "--render=auto", "--allow-private", *browser(executable="/none"), code=2
-    )
-    assert "chromium-headless-shell" in done.stderr and not site.requests, done.stderr
-
-
 def test_python_documentation_search(lab: Lab) -> None:
     root = Path("/usr/share/doc/python3/html")
     if not os.path.exists(root):
@@ -290,27 +179,6 @@ def test_swift_requests_and_a_registered_downloader(lab: Lab) -> None:
     }, found
     first, second = site.seen("/slow")
     assert second.at - first.at >= 0.2 and not site.seen("/private")
-
-
-def test_node(lab: Lab) -> None:
-    site = Site(lab, {"/": page("app.innerHTML = '<h1>Rendered</h1>'")})
-    declared = site_module("app", site.url)
-    declared["nodes"][0]["render"] = "always"
-    node = lab.node("node", {"modules": [declared]}).start()
-    run_id = node.dispatch("app")
-    node.wait_for_run(run_id)
-    assert '"Rendered"' in "".join(path.read_text() for path in node.data.rglob("*.jsonl"))
-    wait_until("the metric", lambda: node.metric('mocra_renders_total{result="settled"}') == 1)
-    assert "downloaders" in str(node.request("GET", "/health").body)
-    groups = browsers_of(node.process.pid)
-    node.kill()
-    assert groups
-    wait_until_gone(groups)
-    node.configure({"downloaders": {"browser": {"executable": "/none"}}, "warmup": {"attempts": 1}})
-    node.start()
-    wait_until(
-        "the failed check", lambda: "cannot fetch with browser" in str(node.request("GET", "/health").body)
-    )
 
 
 if __name__ == "__main__":

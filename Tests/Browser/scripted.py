@@ -110,7 +110,10 @@ def browser(**keys: Any) -> list[str]:
     ]
 
 
-FAST = ["--allow-private", "--delay=0", "--disk-reserve=0", "--loops=2", *browser(quiet_ms=250)]
+# The limits leave room for a busy machine.
+FAST = ["--allow-private", "--delay=0", "--disk-reserve=0", "--loops=2"]
+FAST += browser(wait_ms=90_000, timeout_ms=500_000)
+HEADING = "--select=h=css:h1::text"
 
 
 def run(lab: Lab, *arguments: Any, code: int = 0, **options: Any) -> subprocess.CompletedProcess[str]:

@@ -65,7 +65,13 @@ struct DeclaredRendering: Sendable {
             table.fault("", "set exactly one of \(names)")
             return nil
         }
-        guard let subject = table.text(kind.rawValue) else { return nil }
+        guard var subject = table.text(kind.rawValue) else { return nil }
+        if kind != .evaluate, kind != .press {
+            if subject.hasPrefix("css:") { subject.removeFirst(4) }
+            if subject.hasPrefix("xpath:") || subject.hasPrefix("/") {
+                table.fault(kind.rawValue, "accepted: a CSS selector")
+            }
+        }
         if ["input", "page", "secret", "env"].contains(where: {
             subject.filter { $0 != " " }.contains("{{\($0).")
         }) {

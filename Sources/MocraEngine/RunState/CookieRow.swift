@@ -8,7 +8,12 @@
 /// value: format (1 byte, 1) | flags | ends (signed ms, or 0) | order | value
 ///   flags bit 0: Secure    bit 1: HttpOnly    bit 2: ends
 /// ```
+///
+/// A cookie whose SameSite is not Lax has a second row, with `sameSitePrefix` before the module and the
+/// attribute as its value. Earlier versions reject unknown flags but skip unknown modules, so they can still
+/// take over a shard during a rolling upgrade.
 struct CookieRow: Sendable, Equatable {
+    static let sameSitePrefix: String = "\0"
     private static let format: UInt8 = 1
 
     var module: String

@@ -13,6 +13,7 @@ struct FetchRecord: Sendable, Equatable {
     var message = ""
     /// What its answer did to the session's cookies.
     var cookies: CookieChanges?
+    var isRendered = false
 
     init(at: WallClockInstant) {
         self.at = at

@@ -24,6 +24,8 @@ final class SessionCookies: Sendable {
     }
 
     private static let partCount = 16
+    /// About 500 cookies.
+    private static let smallJarBytesMax: Int = 128 << 10
 
     let moduleNames: [String]
     /// By module, whether its requests have a session.
@@ -91,9 +93,13 @@ final class SessionCookies: Sendable {
         parts.flatMap { part in part.jars.withLock { $0[session]?.cookies(at: now) ?? [] } }
     }
 
-    func cookies(of session: Session, forSiteOf url: WebURL, at now: WallClockInstant) -> [Cookie] {
-        let site = CookieJar.site(of: url)
-        return part(of: site).jars.withLock { $0[session]?.cookies(ofSite: site, at: now) ?? [] }
+    /// All cookies of a small jar. Of a large one, those of `sites`, so that a page's cost stays bounded.
+    func cookies(of session: Session, atLeastFor sites: Set<String>, at now: WallClockInstant) -> [Cookie] {
+        let bytes = parts.reduce(0) { sum, part in sum + part.jars.withLock { $0[session]?.bytes ?? 0 } }
+        guard bytes > Self.smallJarBytesMax else { return cookies(of: session, at: now) }
+        return sites.flatMap { site in
+            part(of: site).jars.withLock { $0[session]?.cookies(ofSite: site, at: now) ?? [] }
+        }
     }
 
     /// Stores cookies, and returns what they and `earlier`, of the same session, have changed.
@@ -143,6 +149,15 @@ final class SessionCookies: Sendable {
         }
     }
 
+    /// Takes a cookie's second row, after its first.
+    func restoreSameSite(_ row: CookieRow, module: Int) {
+        guard let sameSite = Cookie.SameSite(rawValue: row.entry.cookie.value) else { return }
+        part(of: row.site).jars.withLock {
+            $0[Session(module: module, name: row.session)]?
+                .restore(sameSite, of: row.entry.cookie.identity, site: row.site)
+        }
+    }
+
     /// Writes down how these cookies are now, which may be later than when they changed: whoever changed them
     /// since writes after this.
     func write(_ changed: [Cookie.Identity], of session: Session, _ batch: inout StoreBatch) {
@@ -156,6 +171,14 @@ final class SessionCookies: Sendable {
                 batch.put(.cookies, key, CookieRow.value(entry))
             } else {
                 batch.delete(.cookies, key)
+            }
+            let second = CookieRow.key(
+                CookieRow.sameSitePrefix + moduleNames[session.module], session.name, site, identity)
+            if var entry, entry.cookie.sameSite != .lax {
+                entry.cookie.value = entry.cookie.sameSite.rawValue
+                batch.put(.cookies, second, CookieRow.value(entry))
+            } else {
+                batch.delete(.cookies, second)
             }
         }
     }

@@ -61,12 +61,17 @@ extension SessionCookies {
     /// registered stay as they are.
     private func restore(from store: any Store, at now: WallClockInstant) throws(StoreError) -> [[UInt8]] {
         var over: [[UInt8]] = []
+        var sameSiteRows: [(row: CookieRow, module: Int)] = []
         try store.scan(.cookies, from: [], below: nil, reversed: false) { key, value throws(StoreError) in
             do throws(RowError) {
                 let row = try CookieRow(key: key, value: value)
-                guard let module = moduleNames.firstIndex(of: row.module) else { return true }
+                let isSameSite = row.module.hasPrefix(CookieRow.sameSitePrefix)
+                let name = isSameSite ? String(row.module.dropFirst()) : row.module
+                guard let module = moduleNames.firstIndex(of: name) else { return true }
                 if CookieJar.isOver(row.entry.cookie, at: now) {
                     over.append(unsafe key.withUnsafeBytes { unsafe Array($0) })
+                } else if isSameSite {
+                    sameSiteRows.append((row, module))
                 } else {
                     restore(row, module: module)
                 }
@@ -75,6 +80,7 @@ extension SessionCookies {
             }
             return true
         }
+        for (row, module) in sameSiteRows { restoreSameSite(row, module: module) }
         return over
     }
 

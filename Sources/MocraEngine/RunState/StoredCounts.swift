@@ -9,7 +9,7 @@ import MocraFastPath
 ///   discovered | done | queued | filtered | dead | duplicates |
 ///   pages | requests | retries | items | bytes | bytes on the wire | six status classes |
 ///   three times: count, per name: name, count (skip reasons, kinds of error, what modules left out) |
-///   URLs that ended with a fetch | bytes received with all answers
+///   URLs that ended with a fetch | bytes received with all answers | rendered pages, if any
 /// ```
 /// With several partitions, the row holds one partition's share (see `PartitionRows`). A share can be
 /// negative, which is written in two's complement.
@@ -89,6 +89,7 @@ struct StoredCounts: Sendable, Equatable {
         }
         writer.share(fetched)
         writer.number(receivedBytes)
+        if counters.rendered > 0 { writer.number(counters.rendered) }
     }
 
     init(_ bytes: RawSpan) throws(RowError) {
@@ -121,6 +122,7 @@ struct StoredCounts: Sendable, Equatable {
         // Runs of earlier versions have no such numbers.
         fetched = reader.isAtEnd ? ledger.done + ledger.dead : try reader.share()
         receivedBytes = reader.isAtEnd ? counters.wireBytes : try reader.count()
+        counters.rendered = reader.isAtEnd ? 0 : try reader.count()
         try reader.finish()
     }
 

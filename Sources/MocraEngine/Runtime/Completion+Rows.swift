@@ -33,6 +33,7 @@ extension DurableRun.Completion {
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
         if settlement == .done, let record, record.status > 0 {
             frontier.count(page: record)
+            if record.isRendered { frontier.counts.counters.rendered += 1 }
         }
         return log
     }

@@ -69,11 +69,11 @@ struct RunSessions: Sendable {
             at: response.fetchedAt)
     }
 
-    /// The session's cookies for a page's whole site. Nil if the page has no session.
-    func siteCookies(of page: PendingRequest) -> [Cookie]? {
+    /// The cookies with which a page's browser starts. Nil if the page has no session.
+    func browserCookies(of page: PendingRequest, sites: Set<String>) -> [Cookie]? {
         guard let cookies, cookies.applies(to: page.request.url, module: page.moduleIndex) else { return nil }
         let session = Self.session(of: page.request, page.moduleIndex)
-        return cookies.cookies(of: session, forSiteOf: page.request.url, at: .now())
+        return cookies.cookies(of: session, atLeastFor: sites, at: .now())
     }
 
     /// Stores the cookies that a browser has changed for a page, whose response made the `earlier` changes.

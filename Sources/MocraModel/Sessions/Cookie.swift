@@ -18,6 +18,8 @@ public struct Cookie: Sendable, Hashable {
     public var isHTTPOnly = false
     /// Nil: it lasts as long as its session.
     public var expiresAt: WallClockInstant?
+    /// Only a browser enforces it. It is not part of equality, because a cookies.txt cannot hold it.
+    package var sameSite = SameSite.lax
 
     /// A cookie for one host, or with `includesSubdomains` for a domain.
     public init(
@@ -32,9 +34,26 @@ public struct Cookie: Sendable, Hashable {
         self.isSecure = isSecure
         self.expiresAt = expiresAt
     }
+
+    public static func == (left: Cookie, right: Cookie) -> Bool {
+        left.identity == right.identity && left.value == right.value && left.isSecure == right.isSecure
+            && left.isHTTPOnly == right.isHTTPOnly && left.expiresAt == right.expiresAt
+    }
+
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(identity)
+        hasher.combine(value)
+    }
 }
 
 extension Cookie {
+    /// The raw values are stored, and are those of the DevTools protocol.
+    package enum SameSite: String, Sendable {
+        case none = "None"
+        case lax = "Lax"
+        case strict = "Strict"
+    }
+
     /// What two cookies of a jar never share. Source: RFC 6265bis §5.7, step 23.
     package struct Identity: Sendable, Hashable {
         package var domain: String

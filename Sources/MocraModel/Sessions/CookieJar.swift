@@ -51,7 +51,7 @@ public struct CookieJar: Sendable {
 
     private let limits: Limits
     private var sites: [String: Site] = [:]
-    private var bytes = 0
+    package private(set) var bytes = 0
     private var lastOrder: UInt64 = 0
     /// Counts uses, in place of a clock.
     private var uses: UInt64 = 0
@@ -92,6 +92,7 @@ public struct CookieJar: Sendable {
             said.name, said.value, domain: String(url.host), path: said.path ?? Self.folder(of: url.path),
             isSecure: said.isSecure, expiresAt: said.expiresAt)
         cookie.isHTTPOnly = said.isHTTPOnly
+        cookie.sameSite = said.sameSite ?? .lax
         if let fault = cookie.pairFault { throw fault }
         if let domain = said.domain, !domain.isEmpty {
             guard Self.isHost(url.host, within: domain) else { throw .foreignDomain }
@@ -114,6 +115,13 @@ public struct CookieJar: Sendable {
         lastOrder = max(lastOrder, entry.order)
         sites[site, default: Site()].entries.append(entry)
         bytes += entry.bytes
+    }
+
+    package mutating func restore(_ sameSite: Cookie.SameSite, of identity: Cookie.Identity, site: String) {
+        guard let index = sites[site]?.entries.firstIndex(where: { $0.cookie.identity == identity }) else {
+            return
+        }
+        sites[site]?.entries[index].cookie.sameSite = sameSite
     }
 
     /// Forgets all cookies.
@@ -266,7 +274,9 @@ public struct CookieJar: Sendable {
             site.entries[index].cookie = cookie
             site.entries[index].usedAt = uses
             bytes += site.entries[index].bytes - before.bytes
-            if before.cookie != cookie { changes.append(identity) }
+            if before.cookie != cookie || before.cookie.sameSite != cookie.sameSite {
+                changes.append(identity)
+            }
             return
         }
         guard !Self.isOver(cookie, at: now) else { return }

@@ -5,11 +5,7 @@ import MocraFastPath
 
 /// What a Set-Cookie field says. Source: RFC 6265bis §5.6.
 struct SetCookie: Sendable, Equatable {
-    enum SameSite: Sendable, Equatable {
-        case none
-        case lax
-        case strict
-    }
+    typealias SameSite = Cookie.SameSite
 
     var name: String
     var value: String

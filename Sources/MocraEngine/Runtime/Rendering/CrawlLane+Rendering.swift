@@ -29,6 +29,7 @@ extension CrawlLane {
             var page = try await run(job(pending, sent: sent, document, options))
             record.cookies = context.sessions.store(page.cookies, of: pending, after: record.cookies)
             guard await finish(&page, id, pending, step, record) else { return false }
+            record.isRendered = true
             let url = pending.request.url
             if page.url != url {
                 (pending.request.url, pending.redirectChain) = (page.url, pending.redirectChain + [url])
@@ -67,7 +68,8 @@ extension CrawlLane {
             sent, document: document, options: options, userAgent: context.rendering.userAgent,
             bodyBytesMax: sent.bodyBytesMax ?? context.limits.fetch.maxResponseSizeBytes
         ) { [self] request, kind throws(FetchError) in try await fetch(request, kind, forRendered: page) }
-        job.cookies = context.sessions.siteCookies(of: page)
+        job.cookies = context.sessions.browserCookies(
+            of: page, sites: context.rendering.sites(usedBy: page.request.url))
         job.isWanted = { [self] in await !dismissesWaitingPages }
         return job
     }
@@ -107,6 +109,7 @@ extension CrawlLane {
         {
             throw Subrequest.refusal("the page tried to navigate out of the crawl's scope")
         }
+        context.rendering.noteRequest(to: request.url, from: page.request.url)
         let key =
             kind == .code ? RunRendering.CodeKey(request, module: module, session: page.request.session) : nil
         if let key, let answer = context.rendering.cachedCode(key) { return answer }
@@ -134,7 +137,8 @@ extension CrawlLane {
             return false
         }
         for warning in page.warnings { statistics.warn(warning) }
-        statistics.counters.rendered += 1
+        // A persistent run counts the page when it commits.
+        if !policy.isResumable { statistics.counters.rendered += 1 }
         statistics.meter.count(.render(page.result.isSettled ? .settled : .unsettled))
         return true
     }

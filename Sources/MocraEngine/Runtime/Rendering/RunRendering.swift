@@ -19,6 +19,8 @@ final class RunRendering: Sendable {
         }
     }
 
+    private static let contactsMax: Int = 64
+
     let renderer: (any PageRenderer)?
     /// For the steps and requests that have none of their own.
     let mode: RenderMode
@@ -28,6 +30,8 @@ final class RunRendering: Sendable {
     let advisor = Mutex(RenderAdvisor())
     private let code = Mutex(
         LRUCache<CodeKey, (answer: OwnedAnswer, freshUntil: WallClockInstant)>(bytesMax: 64 << 20))
+    /// By site: the other sites to which its pages have sent requests.
+    private let contacts = Mutex(LRUCache<String, Set<String>>(bytesMax: 4 << 20))
 
     init(_ download: DownloadConfiguration, _ modules: [CompiledModule], _ router: FetchRouter) {
         (renderer, mode, userAgent) = (router.renderer, download.render, download.effectiveUserAgent)
@@ -46,6 +50,22 @@ final class RunRendering: Sendable {
 
     static func failure(_ reason: String) -> EngineError {
         .fetcher(FetchError(kind: .config, code: "NO_BROWSER", message: reason, isRetryable: false))
+    }
+
+    /// The sites whose cookies a page is likely to need.
+    func sites(usedBy page: WebURL) -> Set<String> {
+        let site = CookieJar.site(of: page)
+        return (contacts.withLock { $0.value(for: site) } ?? []).union([site])
+    }
+
+    func noteRequest(to url: WebURL, from page: WebURL) {
+        let (site, other) = (CookieJar.site(of: page), CookieJar.site(of: url))
+        guard other != site else { return }
+        contacts.withLock { contacts in
+            var known = contacts.value(for: site) ?? []
+            guard known.count < Self.contactsMax, known.insert(other).inserted else { return }
+            contacts.insert(known, for: site, bytes: 200 + 100 * known.count)
+        }
     }
 
     func cachedCode(_ key: CodeKey) -> OwnedAnswer? {
