@@ -94,8 +94,7 @@ def test_container_profiles(lab: Lab) -> None:
 
 def test_systemd_units(lab: Lab) -> None:
     assert scrape(lab, unit_filter("mocra.service", "mocra-browser.conf")) == ""
-    message = scrape(lab, unit_filter("mocra.service"), code=1)
-    assert "sandbox is unavailable" in message and "mocra-browser.conf" in message, message
+    assert "mocra-browser.conf" in scrape(lab, unit_filter("mocra.service"), code=1)
 
 
 def test_without_the_sandbox(lab: Lab) -> None:

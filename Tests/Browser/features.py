@@ -114,6 +114,7 @@ def test_auto(lab: Lab) -> None:
             ),
             "short": page("", f"<h1>{path}</h1>A page with a short text."),
         }[path.split("/")[1]]
+    site.routes["/app/1"] = page("app.outerHTML='<h1>/app/1</h1>'", "Menu " * 100 + "<p id=app>Loading…</p>")
     items, summary = crawl(lab, site.url, "--render=auto", HEADING, *browser(browsers=1), "--loops=1")
     assert sorted(item["h"] for item in items if item["h"]) == sorted(paths), items
     assert 5 <= summary["rendered"] <= 7 and warnings(summary) == {"render_skipped"}, summary
@@ -266,7 +267,7 @@ def test_same_site_and_resume(lab: Lab) -> None:
         location = '{api.url}/show'""")
     step = {"key": "page", "render": "always", "follow": ["css:a"], "fields": {"h": "css:h1::text"}}
     flag = module(lab, site.url, step, options={"hosts": ["127.0.0.2"], "session": True})
-    run(lab, "crawl", flag, *FAST, "--state=state", "-o", "items.jsonl", "--max-pages=1")
+    run(lab, "crawl", flag, *FAST, "--state=state", "-o", "items.jsonl", "--max-pages=1", code=4)
     assert not site.seen("/next")
     summary = json.loads(run(lab, "crawl", "--resume=state", "--max-pages=10", "--json").stdout)
     assert [seen.headers["Cookie"] for seen in api.seen("/data")] == ["none=1"]

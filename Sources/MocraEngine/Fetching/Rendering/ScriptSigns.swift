@@ -39,8 +39,11 @@ enum ScriptSigns: Sendable, Equatable {
                 } else if tag.hasPrefix(ignoringCase: "noscript") {
                     hasHint = hasHint || content.contains(ignoringCase: "javascript")
                 }
-            } else if !hasHint, body.hasPrefix(ignoringCase: "</", at: body.skippingWhitespace(from: index)) {
-                hasHint = Self.isContainer(tag)
+            } else if !hasHint {
+                let next = body.skippingWhitespace(from: index)
+                hasHint =
+                    body.hasPrefix(ignoringCase: "</", at: next)
+                    ? Self.isContainer(tag) : Self.isPlaceholder(body, at: next)
             }
         }
         self =
@@ -74,6 +77,11 @@ enum ScriptSigns: Sendable, Equatable {
             name.equals(ignoringCase: "div") || name.equals(ignoringCase: "ul")
             || name.equals(ignoringCase: "section") || name.equals(ignoringCase: "table")
         return isBlock && tag.contains(ignoringCase: " id=")
+    }
+
+    /// Whether a short text such as "Loading products…" starts here.
+    private static func isPlaceholder(_ body: Span<UInt8>, at start: Int) -> Bool {
+        body.hasPrefix(ignoringCase: "loading", at: start) && find("<", in: body, from: start) - start <= 60
     }
 
     private static func tagEnd(_ body: Span<UInt8>, from start: Int) -> Int {
