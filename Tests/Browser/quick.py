@@ -156,6 +156,8 @@ def test_python_documentation_search(lab: Lab) -> None:
 
     site = Site(lab, {})
     site.fallback = file
+    _, summary = crawl(lab, site.url + "/search.html", "--render=auto", "--depth=0")
+    assert not summary.get("rendered"), summary
     step = {"key": "search", "each": "css:ul.search > li", "fields": {"link": "css:a::attr(href)"}}
     render = {"actions": [{"wait": "ul.search > li"}]}
     flag = module(lab, site.url + "/search.html?q=heappushpop", step | {"render": render})

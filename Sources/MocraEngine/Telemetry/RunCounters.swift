@@ -53,7 +53,7 @@ public struct RunCounters: Sendable, Equatable {
     /// Fetches begun, retries and robots.txt included.
     public var requests = 0
     public var retries = 0
-    /// Pages that a browser rendered since this process began.
+    /// Pages that a browser rendered.
     public var rendered = 0
     /// Items handed to the sinks.
     public var items = 0

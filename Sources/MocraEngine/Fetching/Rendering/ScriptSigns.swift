@@ -109,6 +109,12 @@ extension Response {
     package func needsRendering(_ options: RenderOptions) -> Bool {
         guard options.mode != .never, isSuccess, status != 204, status != 205, bodyBytes > 0, isHTML
         else { return false }
-        return options.mode == .always || options.needsBrowser || scriptSigns != .none
+        return options.mode == .always || options.needsBrowser || scriptSigns != .none && !isEmptySearch
+    }
+
+    /// Whether this is a search page that submits to itself, and has no query to show results for.
+    private var isEmptySearch: Bool {
+        url.query == nil && url.path.split(separator: "/").last?.hasPrefix("search") == true
+            && !css("form[action=''] input[type='text']").isEmpty
     }
 }
