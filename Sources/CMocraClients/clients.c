@@ -1,1 +1,0 @@
-#include "mocra_clients.h"

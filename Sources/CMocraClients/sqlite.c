@@ -1,0 +1,120 @@
+// Inserts items into a SQLite table, one transaction per batch.
+#include "driver.h"
+
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+// clang-format off
+#define FUNCTIONS(X) \
+    X(sqlite3_open_v2) X(sqlite3_close_v2) X(sqlite3_busy_handler) X(sqlite3_exec) X(sqlite3_errmsg) \
+    X(sqlite3_mprintf) X(sqlite3_free) X(sqlite3_prepare_v2) X(sqlite3_bind_text64) X(sqlite3_step) \
+    X(sqlite3_reset) X(sqlite3_finalize)
+// clang-format on
+
+#define BUSY_PAUSE_US 5000
+
+static struct { FUNCTIONS(CLIENT_FUNCTION) } library;
+
+typedef struct connection {
+    sqlite3 *database;
+    sqlite3_stmt *insert;
+} connection;
+
+static mocra_client_status fail(mocra_client *client, int code) {
+    mocra_client_status status = CLIENT_REFUSED;
+    switch (code & 0xff) {
+    case SQLITE_BUSY:
+    case SQLITE_LOCKED:
+    case SQLITE_PROTOCOL:
+    case SQLITE_NOMEM:
+    case SQLITE_FULL:
+    case SQLITE_IOERR:
+        status = CLIENT_UNAVAILABLE;
+        break;
+    case SQLITE_CONSTRAINT:
+    case SQLITE_TOOBIG:
+        status = CLIENT_REJECTED;
+        break;
+    }
+    const connection *self = client->state;
+    return mocra_driver_fail(client, status, "%s", library.sqlite3_errmsg(self->database));
+}
+
+static int wait_for_lock(void *context, int attempts) {
+    (void)attempts;
+    usleep(BUSY_PAUSE_US);
+    return !((mocra_client *)context)->is_interrupted;
+}
+
+static mocra_client_status execute(mocra_client *client, const char *statements) {
+    const connection *self = client->state;
+    int code = library.sqlite3_exec(self->database, statements, NULL, NULL, NULL);
+    return code == SQLITE_OK ? CLIENT_OK : fail(client, code);
+}
+
+static mocra_client_status open_database(mocra_client *client) {
+    connection *self = client->state;
+    int code =
+        library.sqlite3_open_v2(CLIENT_OPTION(client, database), &self->database,
+                                SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
+    if (code != SQLITE_OK) return fail(client, code);
+    library.sqlite3_busy_handler(self->database, wait_for_lock, client);
+
+    // Without WAL, a reader would block the crawl. Ids are random, so each batch touches many index pages:
+    // the larger cache holds them, and rarer checkpoints write each of them less often.
+    char *setup = library.sqlite3_mprintf(
+        "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -16384;"
+        " PRAGMA wal_autocheckpoint = 8192;"
+        " CREATE TABLE IF NOT EXISTS \"%w\" (id TEXT PRIMARY KEY NOT NULL, item TEXT NOT NULL,"
+        " inserted_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)",
+        CLIENT_OPTION(client, target));
+    char *insert = library.sqlite3_mprintf(
+        "INSERT OR ABORT INTO \"%w\" (id, item) VALUES (?, ?) ON CONFLICT (id) DO NOTHING",
+        CLIENT_OPTION(client, target));
+    if (!setup || !insert) abort();
+    if (execute(client, setup) == CLIENT_OK) {
+        code = library.sqlite3_prepare_v2(self->database, insert, -1, &self->insert, NULL);
+        if (code != SQLITE_OK) fail(client, code);
+    }
+    library.sqlite3_free(setup);
+    library.sqlite3_free(insert);
+    return client->status;
+}
+
+// After a failure, closing the connection rolls the transaction back.
+static mocra_client_status send_batch(mocra_client *client, client_batch batch) {
+    const connection *self = client->state;
+    if (execute(client, "BEGIN IMMEDIATE") != CLIENT_OK) return client->status;
+    for (size_t index = 0; index < batch.count; index++) {
+        const mocra_client_item *item = &batch.items[index];
+        int code = library.sqlite3_bind_text64(self->insert, 1, client_item_id(batch, index), item->id_size,
+                                               SQLITE_STATIC, SQLITE_UTF8);
+        if (code == SQLITE_OK) {
+            code = library.sqlite3_bind_text64(self->insert, 2, client_item_json(batch, index),
+                                               item->json_size, SQLITE_STATIC, SQLITE_UTF8);
+        }
+        if (code == SQLITE_OK) code = library.sqlite3_step(self->insert);
+        if (code != SQLITE_DONE) return fail(client, code);
+        library.sqlite3_reset(self->insert);
+    }
+    if (execute(client, "COMMIT") != CLIENT_OK) return client->status;
+    for (size_t index = 0; index < batch.count; index++) batch.items[index].is_stored = true;
+    return CLIENT_OK;
+}
+
+static void close_database(mocra_client *client) {
+    const connection *self = client->state;
+    library.sqlite3_finalize(self->insert);
+    library.sqlite3_close_v2(self->database);
+}
+
+const client_driver mocra_driver_sqlite = {
+    .package = "the package libsqlite3-0",
+    .sonames = (const char *const[]){"libsqlite3.so.0", NULL},
+    .symbols = (const client_symbol[]){FUNCTIONS(CLIENT_SYMBOL){NULL, NULL}},
+    .state_size = sizeof(connection),
+    .open = open_database,
+    .send = send_batch,
+    .close = close_database,
+};
