@@ -90,7 +90,7 @@ class Chain(ThreadingHTTPServer):
 
 
 class Crawl:
-    """A persistent `mocra crawl`, which is started at once."""
+    """A `mocra crawl`, which is started at once."""
 
     def __init__(
         self,
@@ -103,7 +103,8 @@ class Crawl:
         self.lab, self.site, self.environment, self.prefix = lab, site, environment or {}, prefix
         self.directory = Path(tempfile.mkdtemp(prefix="crawl-", dir=lab.directory))
         self.state = self.directory / "state"
-        self._start(lab.directory, site.url(), *FAST, "--state", self.state, *flags)
+        state = () if "--no-state" in flags else ("--state", self.state)
+        self._start(lab.directory, site.url(), *FAST, *state, *flags)
         lab.callback(self.kill)
 
     def _start(self, directory: Path, *arguments: Any) -> None:

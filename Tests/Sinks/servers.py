@@ -110,13 +110,13 @@ class Server:
 
         wait_until(self.name, is_ready, timeout=300)
 
-    def signal(self, number: int) -> None:
+    def send_signal(self, number: int) -> None:
         assert self.process
         os.killpg(self.process.pid, number)
 
     def kill(self, number: int = signal.SIGKILL) -> None:
         if self.process and self.process.poll() is None:
-            self.signal(number)
+            self.send_signal(number)
             self.process.wait()
 
 
