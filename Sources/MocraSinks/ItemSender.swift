@@ -61,7 +61,7 @@ package struct ItemSenderOptions: Sendable {
 /// loses nothing.
 package final class ItemSender: Sendable {
     private enum Order: Sendable {
-        case write(ItemBatch)
+        case write([OutgoingItem])
         /// Send what is there; the answer comes when it was taken.
         case flush(AsyncStream<Void>.Continuation)
         /// Send it if it is still the batch of this number.
@@ -79,6 +79,9 @@ package final class ItemSender: Sendable {
     private let cuts: BatchCuts?
     private let sending = Mutex<Task<Void, Never>?>(nil)
     private let permitsSending = CallbackSlot<@Sendable () -> Bool>()
+    /// These two name the batches that have neither ids nor a source.
+    private let session: String
+    private let unnamed = Atomic<Int>(0)
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     package convenience init(
@@ -97,6 +100,8 @@ package final class ItemSender: Sendable {
         self.cuts = cuts
         refused = RefusedItems(place: receiver.place, path: options.refusedFile)
         self.onTrouble = onTrouble
+        var system = SystemRandomNumberGenerator()
+        session = RunIdentifier(using: &system).description
         queue = BoundedQueue(capacity: capacity)
         sending.withLock { $0 = Task.detached { await self.run() } }
     }
@@ -104,7 +109,8 @@ package final class ItemSender: Sendable {
     package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
         do {
-            try await queue.send(.write(items))
+            // The writer's task prepares the items while the sending task waits for the server.
+            try await queue.send(.write(outgoing(items)))
         } catch {
             throw ended()
         }
@@ -147,6 +153,18 @@ package final class ItemSender: Sendable {
         queue.close()
     }
 
+    private func outgoing(_ items: ItemBatch) -> [OutgoingItem] {
+        var items = items
+        if items.origin == nil, let source = items.source {
+            items = items.identified(from: source)
+        } else if items.origin == nil {
+            items = items.identified(by: "\(session)-\(unnamed.add(1, ordering: .relaxed).newValue)")
+        }
+        return zip(items.ids, items.splitLines).map { id, line in
+            OutgoingItem(identity: id, json: Array(line), isNumbered: items.source == nil)
+        }
+    }
+
     private func ended() -> SinkError {
         if Task.isCancelled { abort() }
         return outcome.withLock { $0 } ?? failure("delivery timed out")
@@ -160,7 +178,8 @@ package final class ItemSender: Sendable {
 
     /// What waits to be sent.
     private struct Waiting {
-        var items: [OutgoingItem] = []
+        /// A slice, so that removing a batch does not move the rest.
+        var items: ArraySlice<OutgoingItem> = []
         var bytes = 0
         /// Counts batches.
         var number = 0
@@ -169,15 +188,10 @@ package final class ItemSender: Sendable {
         var itemsMax: Int?
         /// Items that were not taken, one after the other.
         var refusals = 0
-        /// Names items that nobody named.
-        var session = ""
-        var unnamed = 0
     }
 
     private func run() async {
-        var system = SystemRandomNumberGenerator()
         var waiting = Waiting()
-        waiting.session = RunIdentifier(using: &system).description
         var breaker = CircuitBreakerMachine(options.breaker)
         var orders: [Order] = []
         do throws(SinkError) {
@@ -186,7 +200,9 @@ package final class ItemSender: Sendable {
                 if orders.isEmpty { break }
                 while !orders.isEmpty {
                     switch orders[0] {
-                    case .write(let items): add(items, to: &waiting)
+                    case .write(let items):
+                        waiting.items += items
+                        waiting.bytes += items.reduce(0) { $0 + $1.json.count }
                     case .linger(let number):
                         if number == waiting.number { try await send(&waiting, &breaker, isAll: true) }
                     case .flush(let answer):
@@ -212,21 +228,6 @@ package final class ItemSender: Sendable {
         } while !orders.isEmpty
     }
 
-    private func add(_ items: ItemBatch, to waiting: inout Waiting) {
-        var items = items
-        if items.origin == nil, let source = items.source {
-            items = items.identified(from: source)
-        } else if items.origin == nil {
-            waiting.unnamed += 1
-            items = items.identified(by: "\(waiting.session)-\(waiting.unnamed)")
-        }
-        for (id, line) in zip(items.ids, items.splitLines) {
-            waiting.items.append(
-                OutgoingItem(identity: id, json: Array(line), isNumbered: items.source == nil))
-            waiting.bytes += line.count
-        }
-    }
-
     private func startClock(_ waiting: inout Waiting) {
         waiting.hasClock = true
         let number = waiting.number
@@ -244,17 +245,21 @@ package final class ItemSender: Sendable {
         while let first = waiting.items.first {
             let repeated = waiting.itemsMax == nil ? cuts?.count(from: first.identity) : nil
             let countMax = repeated ?? waiting.itemsMax ?? options.itemsMax
+            // Counting an incomplete batch again after each page would take quadratic time.
+            guard isAll || waiting.items.count >= countMax || waiting.bytes >= options.bytesMax else {
+                return
+            }
             var count = 0
             var bytes = 0
-            while count < min(countMax, waiting.items.count) {
-                let size = waiting.items[count].json.count
+            for item in waiting.items.prefix(countMax) {
+                let size = item.json.count
                 if repeated == nil, count > 0, bytes + size > options.bytesMax { break }
                 bytes += size
                 count += 1
             }
             let isWhole = count == countMax || (repeated == nil && waiting.bytes >= options.bytesMax)
             guard isWhole || isAll else { return }
-            let batch = Array(waiting.items[..<count])
+            let batch = Array(waiting.items.prefix(count))
             try cuts?.note(count, from: first.identity)
             if let reason = try await deliver(batch, &breaker) {
                 if count > 1 {
@@ -267,6 +272,7 @@ package final class ItemSender: Sendable {
                 waiting.itemsMax = waiting.itemsMax.flatMap { $0 * 2 < options.itemsMax ? $0 * 2 : nil }
             }
             waiting.items.removeFirst(count)
+            if waiting.items.isEmpty { waiting.items = [] }
             waiting.bytes -= bytes
             waiting.number += 1
             waiting.hasClock = false

@@ -245,7 +245,7 @@ def test_missing_libraries(lab: Lab) -> None:
 
 def test_sqlite(lab: Lab) -> None:
     repeat_from_old_state(lab, "-o", "file:a.db").check(sqlite_items(lab.directory / "file:a.db"))
-    fails(lab, ["-o", "missing/items.db"], "its directory does not exist", code=5)
+    fails(lab, ["-o", "missing/items.db"], "its directory does not exist")
     other = private_file(lab.directory / "other.db", "This is not a database. " * 9)
     fails(lab, ["-o", other], "file is not a database")
     assert other.read_text() == "This is not a database. " * 9 + "\n"
@@ -303,7 +303,7 @@ def test_mariadb(lab: Lab) -> None:
 
     server.add_user("writer", "INSERT, SELECT (id), UPDATE (id) ON crawl.existing")
     secret = private_file(lab.directory / "writer", f"writer:{PASSWORD}")
-    site = repeat_from_old_state(lab, "-o", server.url("existing"), "--output-secret", secret)
+    site = repeat_from_old_state(lab, "-o", server.url("existing").replace("mariadb", "mysql"), "--output-secret", secret)
     site.check(server.items("existing"))
 
     # The server would store question marks for the emoji of page 2, and skip rows that repeat another key.

@@ -124,7 +124,7 @@ class MariaDB(Server):
     """The database is `crawl`."""
 
     name = "mariadb"
-    schemes = ("mariadb", "mysql+tls")
+    schemes = ("mariadb", "mariadb+tls")
 
     def __init__(self, lab: Lab) -> None:
         super().__init__(lab)

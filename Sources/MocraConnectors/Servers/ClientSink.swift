@@ -1,0 +1,95 @@
+import CMocraClients
+import MocraConfiguration
+import MocraFastPath
+
+/// Delivers items to a database or broker through its client library.
+final class ClientSink: ServerSink {
+    private static let pagesMax: Int = 64
+    private static let batchBytesMax: Int = 4 << 20
+
+    let name: String
+    let sender: ItemSender
+
+    /// Does not load the library or connect before the first batch.
+    init(_ address: ClientAddress, _ options: ClientOptions, _ context: SinkContext) {
+        var sending = ItemSenderOptions()
+        (sending.itemsMax, sending.bytesMax) = (options.batch, Self.batchBytesMax)
+        sending.refusedFile = context.refusedFile
+        sending.schedule = .fullJitter(baseMs: options.retryBaseMs, maxMs: options.retryMaxMs)
+        sending.breaker.openMs = min(sending.breaker.openMs, options.retryMaxMs)
+        sending.breaker.openMsMax = options.retryMaxMs
+        // `SinkNames` recognises a path after a colon, and lets the state directory move.
+        name = address.kind == .sqlite ? "sqlite \(address.target):\(address.database)" : address.place
+        sender = ItemSender(
+            ClientReceiver(address, options), capacity: Self.pagesMax, options: sending,
+            onTrouble: context.reportTrouble)
+    }
+
+    func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
+
+    /// Returns when the server has acknowledged every item. It cannot be rewound.
+    func commit() async throws(SinkError) -> UInt64? {
+        try await sender.flush()
+        return nil
+    }
+
+    func close() async throws(SinkError) { try await sender.close() }
+}
+
+/// Keeps a connection open, and turns its outcomes into receipts.
+private actor ClientReceiver: ItemReceiver {
+    /// Nothing keeps an idle connection alive, so a server or firewall may have dropped an older one.
+    private static let idleMax: Duration = .seconds(30)
+
+    nonisolated let place: String
+    private let address: ClientAddress
+    private let options: ClientOptions
+    private var connection: ClientConnection?
+    private var usedAt: ContinuousClock.Instant = .now
+    private var hasDelivered: Bool = false
+    /// The acknowledged items of a batch that failed in part. The sender repeats the whole batch.
+    private var stored: Set<String> = []
+
+    init(_ address: ClientAddress, _ options: ClientOptions) {
+        place = address.place
+        self.address = address
+        self.options = options
+    }
+
+    func take(_ items: [OutgoingItem]) async -> ItemReceipt {
+        let unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
+        let outcome = unsent.isEmpty ? ClientConnection.Outcome(status: .ok) : await send(unsent)
+        if outcome.status != .ok {
+            for (item, isStored) in zip(unsent, outcome.stored) where isStored {
+                stored.insert(item.identity)
+            }
+            await close()
+        }
+        switch outcome.status {
+        case .ok:
+            if !stored.isEmpty { stored.subtract(items.lazy.map(\.identity)) }
+            hasDelivered = true
+            return .taken
+        case .unavailable: return .failed(outcome.reason)
+        case .rejected: return .unfit(outcome.reason)
+        // Settings that worked before are probably being changed, so the run waits for them.
+        case .refused: return hasDelivered ? .failed(outcome.reason) : .refused(outcome.reason)
+        }
+    }
+
+    func close() async {
+        let old = connection.take()
+        await old?.close()
+    }
+
+    private func send(_ items: [OutgoingItem]) async -> ClientConnection.Outcome {
+        if address.kind != .sqlite, usedAt.duration(to: .now) > Self.idleMax { await close() }
+        defer { usedAt = .now }
+        if let connection { return await connection.send(items) }
+        let new = ClientConnection(address, options)
+        connection = new
+        let opening = await new.open()
+        guard opening.status == .ok else { return opening }
+        return await new.send(items)
+    }
+}
