@@ -26,16 +26,17 @@ servers = importlib.import_module("servers")
 
 TARGET_RATIO = 0.8
 PAGE_ITEMS = 1_000
-# The rest of the 500 bytes is `{"text":"","_mocra_id":"ID"}`.
-PAGE = json.dumps({"items": [{"text": f"{number:0405}"} for number in range(PAGE_ITEMS)]}).encode()
+PAGE = json.dumps([0] * PAGE_ITEMS).encode()
+# The rest of the 500 bytes is `{"text":"","_mocra_id":"ID"}`. A constant costs the crawl the least.
+TEXT = "0" * 409
 MODULE = """[[modules]]
 name = "feed"
 start = {urls}
 
 [[modules.nodes]]
 key = "page"
-each = {{ json = "$.items[*]" }}
-fields = {{ text = "json:$.text" }}
+each = {{ json = "$[*]" }}
+fields = {{ text = {{ value = "{text}" }} }}
 """
 
 
@@ -45,12 +46,15 @@ class Row(NamedTuple):
     server: str | None
     library: str
     pages: int
+    # Whether Redis syncs every write to disk.
+    syncs: bool = False
 
 
 ROWS = [
     Row("sqlite", None, "sqlite3", 200),
     Row("mariadb", "MariaDB", "mariadb", 100),
     Row("redis", "Redis", "hiredis", 400),
+    Row("redis", "Redis", "hiredis", 50, syncs=True),
     Row("mqtt", "Mosquitto", "mosquitto", 100),
     Row("rabbitmq", "RabbitMQ", "rabbitmq", 50),
 ]
@@ -76,7 +80,8 @@ class Handler(BaseHTTPRequestHandler):
 def crawl(lab: Any, port: int, pages: int, *outputs: object) -> float:
     """Returns the seconds from the first request until mocra has exited."""
     module = lab.directory / "feed.toml"
-    module.write_text(MODULE.format(urls=json.dumps([f"http://127.0.0.1:{port}/{n}" for n in range(pages)])))
+    urls = [f"http://127.0.0.1:{port}/{page}" for page in range(pages)]
+    module.write_text(MODULE.format(urls=json.dumps(urls), text=TEXT))
     state = ["--state", lab.directory / "state", "--fresh"] if lab.options.persistent else ["--no-state"]
     flags = ["--allow-private", "--delay", "0", "--robots", "ignore", "--loops", "1", "--json"]
     Handler.first_request = None
@@ -99,11 +104,14 @@ def discard(server: Any, row: Row, target: str, items: int) -> None:
 def compare(lab: Any, port: int, row: Row) -> None:
     pages = max(1, round(row.pages * lab.options.scale))
     items, peer = pages * PAGE_ITEMS, lab.directory / "peer"
-    subprocess.run(["cc", "-O2", ROOT / f"perf/peers/{row.name}_sink.c", f"-l{row.library}", "-o", peer], check=True)
+    subprocess.run(
+        ["cc", "-O2", ROOT / f"perf/peers/{row.name}_sink.c", f"-l{row.library}", "-o", peer], check=True
+    )
     server = getattr(servers, row.server)(lab) if row.server else None
     if server and row.name == "redis":
         # A rewrite of the log would slow down whichever side it happens to hit.
         server.call("CONFIG", "SET", "auto-aof-rewrite-percentage", 0)
+        server.call("CONFIG", "SET", "appendonly", "yes" if row.syncs else "no")
 
     def turn(side: str, number: int) -> float:
         target = f"{side}{number}"
@@ -129,7 +137,8 @@ def compare(lab: Any, port: int, row: Row) -> None:
     own, bare = (statistics.median(rates[side] for rates in rounds) for side in ("mocra", "peer"))
     ratio = statistics.median(ratios)
     print(
-        f"{row.name:9} {own:9,.0f}/s beside {bare:9,.0f}/s: {ratio:.2f} ({min(ratios):.2f}-{max(ratios):.2f})",
+        f"{row.name + ('+fsync' if row.syncs else ''):11} {own:9,.0f}/s beside {bare:9,.0f}/s:",
+        f"{ratio:.2f} ({min(ratios):.2f}-{max(ratios):.2f})",
         "met" if ratio >= TARGET_RATIO else "missed",
         flush=True,
     )
@@ -154,7 +163,7 @@ def main() -> None:
             else:
                 pages = max(1, round(400 * options.scale))
                 seconds = crawl(lab, origin.server_port, pages, "-o", "/dev/null")
-                print(f"{'feed':9} {pages * PAGE_ITEMS / seconds:9,.0f}/s", flush=True)
+                print(f"{'feed':11} {pages * PAGE_ITEMS / seconds:9,.0f}/s", flush=True)
 
 
 if __name__ == "__main__":

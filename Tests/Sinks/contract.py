@@ -52,7 +52,9 @@ def check_node(lab: Lab, adapter: Adapter) -> None:
     """A node finds the sink ready, and its run outlasts an outage."""
     site = Chain(lab, pages=20, allowed=10)
     adapter.prepare("served")
-    node = lab.node("node", {"modules": [site_module("pages", site.url())], "sinks": [adapter.sink("served")]})
+    node = lab.node(
+        "node", {"modules": [site_module("pages", site.url())], "sinks": [adapter.sink("served")]}
+    )
     node.environment = adapter.environment
     node.start()
     wait_until("the node to be ready", lambda: node.get("/ready"))
@@ -86,6 +88,8 @@ if __name__ == "__main__":
     parser.add_argument("--full", action="store_true", help="add the slow servers, and more kills")
     parser.add_argument("--seed", type=int, default=1, help="of the moments of the kills")
     is_full = parser.parse_known_args()[0].full
-    modules = [importlib.import_module(path.stem) for path in sorted(Path(__file__).parent.glob("*_adapter.py"))]
+    modules = [
+        importlib.import_module(path.stem) for path in sorted(Path(__file__).parent.glob("*_adapter.py"))
+    ]
     kinds = [kind for module in modules for kind in module.ADAPTERS if is_full or kind.is_quick]
     main([make_test(kind) for kind in kinds], argparse.ArgumentParser(parents=[parser]))

@@ -80,7 +80,7 @@ class Chain(ThreadingHTTPServer):
             self.changed.notify_all()
 
     def check(self, items: list[Item], once: bool = True, without: Sequence[int] = ()) -> None:
-        """Asserts that there is one item for each page. Unless `once`, repeats with the same id are ignored."""
+        """Asserts that each page has one item. Unless `once`, repeats with the same id are ignored."""
         found = [(item["url"], item["title"]) for item in items]
         if not once:
             found = [pair for _, pair in set(zip((item["_mocra_id"] for item in items), found, strict=True))]

@@ -158,7 +158,9 @@ class MariaDB(Server):
         self.query(f'CREATE USER {name} IDENTIFIED BY "{PASSWORD}"; GRANT {grant} TO {name}')
 
     def items(self, target: str) -> list[Item]:
-        return [json.loads(row) for row in self.query(f"SELECT item FROM crawl.`{target.replace('`', '``')}`")]
+        return [
+            json.loads(row) for row in self.query(f"SELECT item FROM crawl.`{target.replace('`', '``')}`")
+        ]
 
 
 class Redis(Server):
@@ -197,7 +199,9 @@ class Redis(Server):
 
             for command in (("AUTH", self.ADMIN_PASSWORD), ("SELECT", database), arguments):
                 words = [str(word).encode() for word in command]
-                link.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words))
+                link.sendall(
+                    b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
+                )
                 reply = read()
             return reply
 
