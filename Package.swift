@@ -155,7 +155,7 @@ let package = Package(
         // The Parquet file writer.
         .target(name: "CMocraParquet", dependencies: ["CZstd", "CMocraJSON"], cSettings: cSettings),
         // The client libraries of databases and message brokers, loaded on first use.
-        .target(name: "CMocraClients", cSettings: cSettings),
+        .target(name: "CMocraClients", dependencies: ["COpenSSL"], cSettings: cSettings),
         // Sinks for Parquet files, object stores, databases and message brokers.
         .target(
             name: "MocraConnectors",

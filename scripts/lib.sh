@@ -180,6 +180,8 @@ browser_tests() {
 }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
+sink_contract() { process_test Sinks/contract.py; }
+sink_bad_input() { process_test Sinks/bad_input.py; }
 scraping_tests() { process_test Scraping/quick.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
@@ -188,6 +190,7 @@ process_test_steps() {
     step "sharded crawls" side_by_side shard_tests module_tests
     step "lost brokers and journals" side_by_side fault_tests journal_tests
     step "content, files and link checks" side_by_side content_tests file_tests
+    step "sinks" side_by_side sink_contract sink_bad_input
     step "scrapers" scraping_tests
     step "rendering" browser_tests
     step "data stored by released versions" side_by_side stored_data cluster_data

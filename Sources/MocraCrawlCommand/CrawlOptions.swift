@@ -70,7 +70,9 @@ extension CrawlCommand {
                 Where to write items (default: - for standard output). A .jsonl or .csv file may end in \
                 .gz or .zst for compression; a new crawl overwrites it. A .warc.gz file archives the \
                 responses, a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
-                kafka://HOST/TOPIC and nats://HOST/SUBJECT publish them to a broker. \
+                kafka://HOST/TOPIC and nats://HOST/SUBJECT publish them to a broker, as do \
+                amqp://HOST/QUEUE, mqtt://HOST/TOPIC and redis://HOST/STREAM. A .sqlite or .db file and \
+                mysql://HOST/DATABASE/TABLE add rows to a table. \
                 After a crash, standard output and pipes may repeat an item with the same _mocra_id. \
                 Repeatable.
                 """, valueName: "file"))
@@ -100,7 +102,7 @@ extension CrawlCommand {
                 """
                 For -o URL, a file of headers to send, such as 'Authorization: Bearer …'. For -o \
                 postgres:TABLE, a file with the connection string: \
-                postgresql://user:password@host/database. For a broker, a file with USER:PASSWORD.
+                postgresql://user:password@host/database. For a broker or MySQL, a file with USER:PASSWORD.
                 """, valueName: "file"))
         var outputSecret: String?
         @Flag(

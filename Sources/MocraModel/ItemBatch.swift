@@ -1,6 +1,7 @@
 // Items on their way to the sinks, as lines of JSON.
 // Must not know of files or queues.
 
+import Glibc
 package import MocraFastPath
 
 /// Some items, each one line of JSON with its line feed.
@@ -49,7 +50,23 @@ public struct ItemBatch: Sendable {
     public var isEmpty: Bool { count == 0 }
 
     /// Each item without its line feed. A line feed within a string is escaped.
-    package var splitLines: [ArraySlice<UInt8>] { lines.split(separator: UInt8(ascii: "\n")) }
+    package var splitLines: [ArraySlice<UInt8>] {
+        let bytes = lines
+        var found: [ArraySlice<UInt8>] = []
+        found.reserveCapacity(count)
+        // `split` calls a closure for every byte, which would limit a fast server's sink.
+        unsafe bytes.withUnsafeBytes { buffer in
+            guard let base = buffer.baseAddress else { return }
+            var start = 0
+            while start < buffer.count {
+                let feed = unsafe memchr(base + start, Int32(UInt8(ascii: "\n")), buffer.count - start)
+                let end = unsafe feed.map { unsafe UnsafeRawPointer($0) - base } ?? buffer.count
+                if end > start { found.append(bytes[start..<end]) }
+                start = end + 1
+            }
+        }
+        return found
+    }
 
     /// The same items with `_mocra_id` as their last member. An item that is not an object stays as it is.
     /// Complexity: O(size of the lines).
@@ -58,7 +75,7 @@ public struct ItemBatch: Sendable {
         identified.reserveCapacity(lines.count + count * (origin.utf8.count + 24))
         for (id, line) in zip(ids, splitLines) {
             if line.last == UInt8(ascii: "}") {
-                identified += line.dropLast()
+                identified += line[..<(line.endIndex - 1)]
                 if line.count > 2 { identified.append(UInt8(ascii: ",")) }
                 identified += "\"_mocra_id\":\"".utf8
                 identified += id.utf8

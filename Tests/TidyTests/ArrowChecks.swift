@@ -143,6 +143,7 @@ enum ArrowChecks {
             [
                 "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c",
                 "Sources/CMocraIO/tls_private.h", "Sources/System/COpenSSL/shim.h",
+                "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Tests/CTLSPeer/tls_peer.c",
             ]
         ),

@@ -11,6 +11,9 @@ extension SinkFactory {
     public func checkReadiness(_ check: ReadinessCheck) async -> String? { nil }
 }
 
+/// A factory whose sinks write to this machine's disk.
+package protocol LocalSinkFactory: SinkFactory {}
+
 /// The run that a sink is opened for.
 public struct SinkContext: Sendable {
     /// The run's id on a node, and nil elsewhere.
@@ -65,7 +68,7 @@ package struct ConfiguredSink: Sendable, Equatable {
     }
 
     /// Whether it writes to this machine's disk.
-    package var isLocal: Bool { factory is FileSinkFactory }
+    package var isLocal: Bool { factory is FileSinkFactory || factory is any LocalSinkFactory }
 
     package func open(_ context: SinkContext) throws(SinkError) -> any Sink {
         do {

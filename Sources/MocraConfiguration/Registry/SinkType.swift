@@ -63,6 +63,13 @@ public struct SinkType: Sendable {
         self.readDestination = readDestination
     }
 
+    /// The same type with its own reader for destinations, which also gets the flags that go with `-o`.
+    package func readingDestinations(
+        with readDestination: @escaping @Sendable (SinkDestination) throws(RegistryError) -> any SinkFactory
+    ) -> SinkType {
+        SinkType(name, prefixes: prefixes, suffixes: suffixes, read: read, readDestination: readDestination)
+    }
+
     func sink(for destination: SinkDestination) throws(RegistryError) -> ConfiguredSink {
         ConfiguredSink(type: name, try readDestination(destination), definition: destination.text)
     }

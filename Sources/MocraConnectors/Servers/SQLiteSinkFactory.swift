@@ -33,9 +33,7 @@ struct SQLiteSinkFactory: LocalSinkFactory {
     }
 
     func makeSink(for context: SinkContext) throws -> any Sink {
-        if !isTemplate, context.isResuming, holdsJSONLines {
-            return try JSONLinesSink(path: path, appending: true, capacity: context.capacity)
-        }
+        if !isTemplate, let sink = try EarlierOutput.sink(path: path, rotateBytes: nil, context) { return sink }
         var path = path
         if isTemplate {
             path = path.replacing("{run}", with: context.runID ?? "")
@@ -65,15 +63,6 @@ struct SQLiteSinkFactory: LocalSinkFactory {
         }
         let address = ClientAddress(sqliteFile: file, table: table)
         return await ClientSinkFactory(address: address, options: options).checkReadiness(check)
-    }
-
-    /// Earlier versions wrote JSON Lines to such a name, and their crawls must still resume.
-    private var holdsJSONLines: Bool {
-        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard descriptor >= 0 else { return false }
-        defer { close(descriptor) }
-        var first: UInt8 = 0
-        return unsafe read(descriptor, &first, 1) == 1 && first == UInt8(ascii: "{")
     }
 
     /// Returns an absolute path. It is the same for a crawl that resumes from another directory, and SQLite
