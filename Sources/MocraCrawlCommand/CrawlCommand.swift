@@ -170,6 +170,15 @@ package struct CrawlCommand: AsyncParsableCommand {
         if storage.resume != nil {
             try plan.checkResuming(earlier)
             plan = plan.merged(over: earlier)
+            let places = plan.outputs.map(RemoteFiles.place)
+            for output in earlier.outputs where RemoteFiles.store(for: output) != nil && !earlier.isFinished {
+                guard case let place = RemoteFiles.place(of: output), !places.contains(place) else {
+                    continue
+                }
+                Terminal.printError(
+                    "mocra: warning: \(place) is no longer an output; any parts that it has not uploaded stay"
+                        + " in \(path) until you resume with it")
+            }
             if let wider = plan.wider(than: earlier), !reporting.quiet {
                 Terminal.printError(
                     "mocra: \(wider) applies only to URLs found from now on; to fetch URLs skipped"

@@ -21,7 +21,7 @@ package struct CrawlOutputs {
         }
         let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
-        let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.type) }
+        let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.format) }
         if fields != nil, !hasTable {
             throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
@@ -32,7 +32,9 @@ package struct CrawlOutputs {
                 "--fields: found \(wrong.debugDescription), accepted: \(known.joined(separator: ", "))")
         }
         if rotateBytes != nil,
-            plan.outputs.contains(where: { $0 == "-" || ComponentRegistry.commandLine.isRemote($0) })
+            outputs.contains(where: {
+                $0.path == "-" || ComponentRegistry.commandLine.isRemote($0.path) && !$0.sink.uploads
+            })
         {
             throw Ending(Ending.wrongUse, "--rotate applies only to files: use -o FILE")
         }
@@ -45,7 +47,7 @@ package struct CrawlOutputs {
 
     /// Refuses flags for servers where they mean nothing, or would give one server what is for another.
     private func checkServers() throws {
-        let servers = outputs.filter { !$0.sink.isLocal }
+        let servers = outputs.filter { !$0.sink.isLocal && !$0.sink.uploads }
         if plan.outputSecret != nil, servers.count != 1 {
             throw Ending(
                 Ending.wrongUse,
@@ -79,7 +81,7 @@ package struct CrawlOutputs {
     }
 
     /// Whether one gets answers instead of items.
-    package var hasArchive: Bool { outputs.contains { $0.sink.type == "warc" } }
+    package var hasArchive: Bool { outputs.contains { $0.sink.format == "warc" } }
 
     private static func rotateBytes(_ text: String) throws -> Int {
         guard let bytes = ConfigurationKey.byteCount(text), 1_000...500_000_000_000 ~= bytes else {
@@ -98,6 +100,9 @@ package struct CrawlOutputs {
         (destination.secretFile, destination.caFile) = (plan.outputSecret, plan.caFile)
         let registry = ComponentRegistry.commandLine
         do throws(RegistryError) {
+            let sink = try registry.sink(for: destination)
+            guard sink.uploads, let rotateBytes else { return sink }
+            destination.text += "\(output.contains("?") ? "&" : "?")rotate_bytes=\(rotateBytes)"
             return try registry.sink(for: destination)
         } catch {
             // A URL may hold credentials.
@@ -136,6 +141,11 @@ package struct CrawlOutputs {
             // `mocra replay` has neither --set nor an engine to apply the key.
             if let table = sink as? CSVSink, plan.set == nil, let settings = try? plan.settings() {
                 table.escapesFormulas = settings.csv.escapeFormulas
+            }
+            if let parts = sink as? any ItemUploadingSink, plan.set == nil,
+                let settings = try? plan.settings()
+            {
+                parts.setEscapesFormulas(settings.csv.escapeFormulas)
             }
             sinks.append(sink)
         }

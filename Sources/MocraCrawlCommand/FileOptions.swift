@@ -7,8 +7,8 @@ struct FileOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             """
-            Save files of any size in this directory; by default every response that is not HTML. With \
-            --module, the directory for its file fields.
+            Save files of any size in this directory or below an s3:// URL; by default every response that \
+            is not HTML. With --module, the directory for its file fields.
             """, valueName: "directory"))
     var save: String?
     @Option(
@@ -34,13 +34,16 @@ struct FileOptions: ParsableArguments {
             """)
     var checkLinks = false
 
-    func validate() throws { try LocalPath.check(["--save": save]) }
+    func validate() throws {
+        if let reason = save.flatMap(RemoteFiles.refusal) { throw ValidationError("--save: \(reason)") }
+    }
 
     /// Nil if no option was given.
     var plan: FilePlan? {
         let types = saveType.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }
         let plan = FilePlan(
-            directory: save.map { URL(fileURLWithPath: $0).path }, types: types.map { String($0.trimmed) },
+            directory: save.map { RemoteFiles.store(for: $0) == nil ? URL(fileURLWithPath: $0).path : $0 },
+            types: types.map { String($0.trimmed) },
             patterns: saveMatch, fetchesAssets: assets, checksLinks: checkLinks)
         return plan == FilePlan() ? nil : plan
     }

@@ -3,7 +3,6 @@ internal import Foundation
 internal import Glibc
 package import MocraEngine
 package import MocraFastPath
-internal import Synchronization
 
 extension CrawlPlan {
     /// Within a state directory.
@@ -31,6 +30,14 @@ extension CrawlPlan {
         for case (let flag, let path?) in [
             ("--save", files?.directory), ("--markdown-dir", content?.markdownDirectory),
         ] {
+            if let store = RemoteFiles.store(for: path) {
+                do throws(RemoteFileError) {
+                    try store.checkWritable(path)
+                } catch {
+                    throw Ending(Ending.failed, "\(flag) \(error)")
+                }
+                continue
+            }
             do throws(FileDescriptor.Failure) {
                 try FileWriter.makeDirectories(path)
                 guard unsafe access(path, W_OK) == 0 else { throw FileDescriptor.Failure(errno) }
@@ -110,30 +117,5 @@ extension LinkReport {
         var writer = JSONWriter()
         writer.value(self)
         return object.dropLast() + ",\"links\":" + String(decoding: writer.bytes, as: UTF8.self) + "}"
-    }
-}
-
-/// A directory that is created on first use, and removed when the process exits.
-private enum TemporaryDirectory {
-    private static let created = Mutex<String?>(nil)
-
-    static func path() throws -> String {
-        try created.withLock { created in
-            if let created { return created }
-            let parent = ProcessInfo.processInfo.environment["TMPDIR"] ?? "/tmp"
-            var template = Array("\(parent)/mocra-XXXXXX".utf8CString)
-            guard unsafe mkdtemp(&template) != nil else {
-                let reason = FileDescriptor.Failure(errno).reason
-                throw Ending(Ending.disk, "\(parent) cannot be written (\(reason)): set TMPDIR")
-            }
-            let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-            created = path
-            atexit { TemporaryDirectory.remove() }
-            return path
-        }
-    }
-
-    private static func remove() {
-        if let path = created.withLock({ $0 }) { try? FileManager.default.removeItem(atPath: path) }
     }
 }

@@ -16,7 +16,10 @@ struct StartList {
     private let name: String
 
     init(urls arguments: [String], from path: String?, isPersistent: Bool) throws {
-        name = path == "-" ? "standard input" : path ?? ""
+        name =
+            path == "-"
+            ? "standard input"
+            : path.map { RemoteFiles.store(for: $0) == nil ? $0 : RemoteFiles.place(of: $0) } ?? ""
         do throws(SeedList.InvalidURL) {
             for url in arguments { urls.append(try SeedList.url(url)) }
         } catch {
@@ -50,11 +53,8 @@ struct StartList {
     private mutating func read(_ path: String, bytesMax: Int) throws {
         var reader: SeedReader
         var listed: [WebURL] = []
-        do throws(TextFileError) {
-            reader = try SeedReader(
-                path == "-"
-                    ? TextReader(descriptor: STDIN_FILENO, name: name, bytesMax: bytesMax)
-                    : try TextReader(path: path, bytesMax: bytesMax))
+        do {
+            reader = try SeedReader(try open(path, bytesMax: bytesMax))
             while listed.count <= Self.inMemoryCountMax, let url = try reader.next() { listed.append(url) }
         } catch {
             throw Ending(Ending.wrongUse, "--from \(error)")
@@ -71,6 +71,16 @@ struct StartList {
         }
         report(reader)
         if listed.isEmpty { Terminal.printError("mocra: \(name) contains no URLs") }
+    }
+
+    private func open(_ path: String, bytesMax: Int) throws -> TextReader {
+        if path == "-" { return TextReader(descriptor: STDIN_FILENO, name: name, bytesMax: bytesMax) }
+        guard let copy = try RemoteFiles.open(path, bytesMax: bytesMax) else {
+            return try TextReader(path: path, bytesMax: bytesMax)
+        }
+        lseek(copy.number, 0, SEEK_SET)
+        let descriptor = withExtendedLifetime(copy) { fcntl(copy.number, F_DUPFD_CLOEXEC, 0) }
+        return TextReader(descriptor: descriptor, name: name, bytesMax: bytesMax, closesDescriptor: true)
     }
 
     private func report(_ reader: SeedReader) {

@@ -21,29 +21,29 @@ public enum CSVColumns: Sendable, Equatable {
 ///
 /// Shape: a text is written as it is, a number, `true` or `false` as in JSON, arrays and objects as their
 /// JSON. Nothing at all stands for a field that is missing or null, `""` for an empty text.
-struct CSVTable: Sendable {
+package struct CSVTable: Sendable {
     /// The column of what has none.
     static let restName = "_other"
     /// So many items are looked at where they decide about the columns.
     static let firstItemsMax = 100
 
     /// An item that has no place in the table.
-    struct Fault: Error, Equatable {
-        let reason: String
+    package struct Fault: Error, Equatable {
+        package let reason: String
     }
 
     /// Without that of the rest; nil until they are known.
-    private(set) var names: [String]?
+    package private(set) var names: [String]?
     /// Whether there is a column for the rest.
     let takesRest: Bool
-    var escapesFormulas = true
+    package var escapesFormulas = true
     /// Names as items have them: with quotes, and escapes where they are needed.
     private var keys: [[UInt8]] = []
     /// Items that wait for the columns.
     private var held: [UInt8] = []
     private var heldCount = 0
 
-    init(_ columns: CSVColumns) {
+    package init(_ columns: CSVColumns) {
         switch columns {
         case .only(let names):
             takesRest = false
@@ -67,7 +67,7 @@ struct CSVTable: Sendable {
     // MARK: The header
 
     /// The first row; nil while the columns are not known.
-    var header: [UInt8]? {
+    package var header: [UInt8]? {
         guard let names else { return nil }
         var row: [UInt8] = []
         for (index, name) in (names + (takesRest ? [Self.restName] : [])).enumerated() {
@@ -126,7 +126,7 @@ struct CSVTable: Sendable {
     // MARK: Rows
 
     /// The rows of some items, each a line; none while the columns are not known.
-    mutating func rows(_ lines: [UInt8]) throws(Fault) -> [UInt8] {
+    package mutating func rows(_ lines: [UInt8]) throws(Fault) -> [UInt8] {
         guard names == nil else { return try self.rows(of: lines) }
         held += lines
         heldCount += lines.count { $0 == UInt8(ascii: "\n") }
@@ -134,7 +134,7 @@ struct CSVTable: Sendable {
     }
 
     /// Decides about the columns by the items that there are, and returns their rows.
-    mutating func decide() throws(Fault) -> [UInt8] {
+    package mutating func decide() throws(Fault) -> [UInt8] {
         guard names == nil, !held.isEmpty else { return [] }
         var found: [String] = []
         var known: Set<String> = [Self.restName]

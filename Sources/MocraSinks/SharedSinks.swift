@@ -16,7 +16,9 @@ package final class SharedSinks: Sendable {
         escapesFormulas: Bool, warn: (String) -> Void
     ) async throws(SinkError) {
         var queues: [SinkQueue] = []
-        for (name, sink) in sinks where !(sink is WARCSink) {
+        for (_, sink) in sinks { (sink as? any UploadingSink)?.share() }
+        for (name, sink) in sinks where !(sink is any ArchiveSink) {
+            (sink as? any ItemUploadingSink)?.setEscapesFormulas(escapesFormulas)
             (sink as? CSVSink)?.escapesFormulas = escapesFormulas
             try (sink as? any ServerSink)?.sender.refused.restore(run)
             let queue = SinkQueue(
@@ -30,7 +32,14 @@ package final class SharedSinks: Sendable {
     package static let positionSuffix: String = ".position"
 
     /// The sinks for one more engine, which does not close them.
-    package func makeShares() -> [any Sink] { queues.map(SinkShare.init) + sinks.filter { $0 is WARCSink } }
+    package func makeShares() -> [any Sink] {
+        queues.map(SinkShare.init) + sinks.filter { $0 is any ArchiveSink }
+    }
+
+    /// Makes `close` write the manifests of the sinks that upload.
+    package func runHasCompleted() {
+        for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
+    }
 
     package var warnings: [CrawlWarning] { sinks.flatMap { ($0 as? any WarningSource)?.warnings ?? [] } }
 
@@ -151,8 +160,13 @@ package final class SinkShare: Sink {
     private let batches: Mutex<[ItemBatch]> = Mutex([])
     /// Asked before each delivery, which fails if it returns false.
     package let permitsSending: CallbackSlot<@Sendable () -> Bool> = CallbackSlot()
+    /// Set if a commit only puts items on this node's disk, and they are delivered with a later upload.
+    package let receipts: UploadReceipts?
 
-    fileprivate init(_ queue: SinkQueue) { self.queue = queue }
+    fileprivate init(_ queue: SinkQueue) {
+        self.queue = queue
+        receipts = (queue.sink as? any ItemUploadingSink).map { UploadReceipts($0) }
+    }
 
     package var name: String { queue.name }
     package var commitBytes: ClosedRange<Int> { queue.sink.commitBytes }

@@ -23,12 +23,16 @@ struct ArchivedBodies: Sendable {
 /// Writes an archive: one file, or numbered ones, each with a record about itself first.
 ///
 /// Guard: whoever has it, one thread at a time.
-struct WARCFiles: ~Copyable {
-    struct Options: Sendable {
+package struct WARCFiles: ~Copyable {
+    package struct Options: Sendable {
         /// From which size on a numbered file ends; nil for one file without a number.
         var rotateBytes: Int?
         /// What the first record of each file says beside the usual.
-        var facts: [(name: String, value: String)] = []
+        package var facts: [(name: String, value: String)] = []
+
+        package init(rotateBytes: Int? = nil, facts: [(name: String, value: String)] = []) {
+            (self.rotateBytes, self.facts) = (rotateBytes, facts)
+        }
     }
 
     /// So much may have been written at a time when the process died: more is not cut off.
@@ -51,7 +55,7 @@ struct WARCFiles: ~Copyable {
     /// the first page.
     ///
     /// Errors: `SinkError`; `unfit` for a file that is no archive, or damaged before its end.
-    init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
+    package init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
         let numbered = options.rotateBytes.map { _ in NumberedFiles(path) }
         let number = numbered.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
         let place = numbered?.path(number) ?? path
@@ -75,11 +79,14 @@ struct WARCFiles: ~Copyable {
     }
 
     /// `pages.cdxj` for `pages.warc.gz`.
-    static func indexPath(_ path: String) -> String {
+    package static func indexPath(_ path: String) -> String {
         var path = Substring(path.dropLast(OutputCompression(path: path).suffix.count))
         if path.lowercased().hasSuffix(".warc") { path.removeLast(5) }
         return path + ".cdxj"
     }
+
+    /// The length of the current file.
+    package var byteCount: Int { offset }
 
     /// Adds to what the files say of the crawl; not to one that is begun.
     mutating func tell(_ facts: [(name: String, value: String)]) {
@@ -89,7 +96,7 @@ struct WARCFiles: ~Copyable {
     // MARK: Writing
 
     /// Appends the records of a page; they reach the file with the next `commit`.
-    mutating func append(_ page: ArchivedPage) throws(SinkError) {
+    package mutating func append(_ page: ArchivedPage) throws(SinkError) {
         if let limit = options.rotateBytes, offset >= limit { try beginNext() }
         if hasOldFiles, let numbered {
             hasOldFiles = false
@@ -114,14 +121,14 @@ struct WARCFiles: ~Copyable {
     }
 
     /// Hands what was appended to the system; `isDurable`: returns once the disk has it.
-    mutating func commit(isDurable: Bool) throws(SinkError) {
+    package mutating func commit(isDurable: Bool) throws(SinkError) {
         if isDurable { _ = try file.commit() } else { try file.flush() }
         // After that, so that it never names what is not there.
         try index.flush()
     }
 
     /// Ends the archive, and puts its index in order.
-    mutating func close() throws(SinkError) {
+    package mutating func close() throws(SinkError) {
         try file.close()
         try index.close()
         try WARCIndex.sort(index.path)

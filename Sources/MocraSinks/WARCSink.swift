@@ -4,6 +4,15 @@
 import MocraFastPath
 import Synchronization
 
+/// A sink that takes responses instead of items.
+package protocol ArchiveSink: Sink {
+    /// A run begins. If `isDurable`, a page counts as written once the disk has it.
+    func begin(isDurable: Bool, _ facts: [(name: String, value: String)])
+
+    /// Takes a page without waiting. The caller waits for the receipt before it gives the next one.
+    func add(_ page: ArchivedPage) -> ArchiveReceipt
+}
+
 /// Writes each answer with its request to an archive (WARC 1.1), with an index beside it.
 ///
 /// Shape: `pages.warc.gz` has each record in a member of gzip of its own; `pages.warc` has them plain. An
@@ -13,7 +22,7 @@ import Synchronization
 ///
 /// A page is done only once its answer is in the archive: after a crash a page may be there twice, and never
 /// is one missing. Items pass it by.
-public final class WARCSink: Sink {
+public final class WARCSink: Sink, ArchiveSink {
     /// The path as given.
     public let path: String
 
@@ -132,7 +141,9 @@ package final class ArchiveReceipt: Sendable {
 
     private let state = Mutex(State.running)
 
-    func tell(_ failure: SinkError?) {
+    package init() {}
+
+    package func tell(_ failure: SinkError?) {
         let awaiter = state.withLock { state -> Awaiter<SinkError?>? in
             if case .awaited(let awaiter) = state { return awaiter }
             state = .over(failure)

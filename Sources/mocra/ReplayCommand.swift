@@ -16,7 +16,10 @@ struct ReplayCommand: AsyncParsableCommand {
             Example: mocra replay --warc pages.warc.gz --select 'price=css:.price::text' -o prices.csv
             """)
 
-    @Option(help: ArgumentHelp("WARC file, plain or gzip-compressed. Repeatable.", valueName: "file"))
+    @Option(
+        help: ArgumentHelp(
+            "WARC file, plain or gzip-compressed, or an s3:// object or directory. Repeatable.",
+            valueName: "file"))
     var warc: [String] = []
     @Option(
         name: .shortAndLong,
@@ -60,10 +63,13 @@ struct ReplayCommand: AsyncParsableCommand {
         let features = try plan.openFeatures(state: nil)
         do {
             let replay = try replay(plan, features)
+            let paths = try RemoteArchives.localPaths(warc)
             // Before an output is emptied for it.
-            for path in warc { try ArchiveReplay.check(path) }
-            summary = try await replay.run(
-                warc, to: try outputs.sinks(appending: [], capacity: 1_024, directory: nil))
+            for path in paths { try ArchiveReplay.check(path) }
+            let sinks = try outputs.sinks(appending: [], capacity: 1_024, directory: nil)
+            // A replay closes its sinks only if it reaches the end.
+            for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
+            summary = try await replay.run(paths, to: sinks)
         } catch let error as WARCError {
             throw Ending(Ending.wrongUse, error.description)
         } catch let error as SinkError {

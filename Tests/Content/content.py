@@ -225,7 +225,7 @@ def test_wrong_options_are_refused(lab: Lab) -> None:
         ("requires --save", "--save-type", "pdf"),
         ("accepted: image", "--save", "files", "--save-type", "pdf,imgae"),
         ("--save-match", "--save", "files", "--save-match", "("),
-        ("a local path", "--save", "s3://bucket"),
+        ("a local path", "--save", "gs://bucket"),
     ):
         assert message in run(lab, "crawl", url, *flags, code=2).stderr, flags
     assert not any(lab.directory.iterdir())

@@ -2,13 +2,13 @@ import MocraFastPath
 
 /// The archives of a run, and what requests look like that were sent.
 struct RunArchive: Sendable {
-    private let sinks: [WARCSink]
+    private let sinks: [any ArchiveSink]
     private let userAgent: String
     private let acceptEncoding: String
 
     /// Nil where no sink is one.
     init?(_ all: [any Sink], _ configuration: EngineConfiguration, isDurable: Bool) {
-        sinks = all.compactMap { $0 as? WARCSink }
+        sinks = all.compactMap { $0 as? any ArchiveSink }
         guard !sinks.isEmpty else { return nil }
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
@@ -19,7 +19,7 @@ struct RunArchive: Sendable {
     }
 
     /// The sinks that take items.
-    static func others(_ sinks: [any Sink]) -> [any Sink] { sinks.filter { !($0 is WARCSink) } }
+    static func others(_ sinks: [any Sink]) -> [any Sink] { sinks.filter { !($0 is any ArchiveSink) } }
 
     func add(_ page: ArchivedPage, _ request: FetchRequest) -> [ArchiveReceipt] {
         var page = page

@@ -48,6 +48,20 @@ actor ShardOutputs {
         return result
     }
 
+    /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
+    func writeManifests(of record: RunRecord) async -> String? {
+        guard office.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
+        let handle = acquire(record)
+        switch await handle.result {
+        case .success(let sinks):
+            sinks.runHasCompleted()
+            return await release(handle, of: record.id, hasFailed: false).error?.description
+        case .failure(let error):
+            _ = await release(handle, of: record.id, hasFailed: true)
+            return "\(error)"
+        }
+    }
+
     /// Removes the directories of runs that the cluster has forgotten, after the retention time.
     func removeExpired(isKnown: @Sendable (String) -> Bool) {
         let (files, manager) = (office.files, FileManager.default)

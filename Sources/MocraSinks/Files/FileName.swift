@@ -4,13 +4,15 @@ package import MocraFastPath
 ///
 /// No part is empty, hidden or too long, or has a slash or a control character.
 package struct FileName: Sendable {
-    let directories: [String]
+    package let directories: [String]
     /// Identifies the URL.
-    let source: String
+    package let source: String
     private var stem: String
     /// Empty, or an extension with its dot.
     private var suffix: String
 
+    /// How many alternatives a file tries.
+    package static let attemptsMax = 1_000
     /// Leaves room for a hash and an extension within the usual 255 bytes.
     private static let partBytesMax = 180
     private static let directoryBytesMax = 1_024
@@ -78,7 +80,7 @@ package struct FileName: Sendable {
     var last: String { stem + suffix }
 
     /// The name to try after so many others were taken.
-    func alternative(_ attempt: Int) -> String {
+    package func alternative(_ attempt: Int) -> String {
         attempt == 0 ? last : "\(stem)-\(source.prefix(8))\(attempt > 1 ? "-\(attempt)" : "")\(suffix)"
     }
 

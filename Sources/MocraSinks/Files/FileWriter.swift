@@ -9,16 +9,18 @@ internal import Synchronization
 /// A file records its URL's fingerprint in an extended attribute. A URL therefore replaces its own file, also
 /// after a crash, and never another one. Without that attribute, only a file with equal content is reused.
 ///
+/// If the directory is an object store's URL, the file is written to `TMPDIR` and then uploaded.
+///
 /// Guard of `@unchecked Sendable`: its owner awaits each call before the next.
 package final class FileWriter: @unchecked Sendable {
     private typealias Failure = FileDescriptor.Failure
 
-    private static let attemptsMax = 1_000
     /// Makes choosing a name and taking it one step.
     private static let naming = Mutex(())
 
     private let directory: String
     private let name: FileName
+    private let store: (any RemoteFileStore)?
     private var file: FileDescriptor?
     /// Nil while the file has no name at all.
     private var temporaryPath: String?
@@ -26,7 +28,7 @@ package final class FileWriter: @unchecked Sendable {
     private var size = 0
 
     package init(in directory: String, name: FileName) {
-        (self.directory, self.name) = (directory, name)
+        (self.directory, self.name, store) = (directory, name, RemoteFiles.store(for: directory))
     }
 
     deinit {
@@ -39,7 +41,11 @@ package final class FileWriter: @unchecked Sendable {
 
     /// Appends the last bytes and publishes the file.
     package func finish(with bytes: [UInt8]) async throws(SinkError) -> SavedFile {
-        try await run { [self] () throws(Failure) in try publish(try write(bytes)) }
+        guard let store else {
+            return try await run { [self] () throws(Failure) in try publish(try write(bytes)) }
+        }
+        let file = try await run { [self] () throws(Failure) in try write(bytes) }
+        return try await store.save(file, size: size, hash: hasher.finish(), as: name, in: directory)
     }
 
     private func run<Value: Sendable>(
@@ -48,7 +54,8 @@ package final class FileWriter: @unchecked Sendable {
         do throws(Failure) {
             return try await BlockingPool.disk.run(work)
         } catch {
-            let path = ([directory] + name.directories + [name.last]).joined(separator: "/")
+            let parts = store == nil ? [directory] + name.directories + [name.last] : [TemporaryFiles.parent]
+            let path = parts.joined(separator: "/")
             let isFull = [ENOSPC, EDQUOT, EFBIG].contains(error.code)
             throw isFull ? .diskFull(path: path) : .cannotWrite(path: path, reason: error.reason)
         }
@@ -66,11 +73,12 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     private func create() throws(Failure) -> FileDescriptor {
+        if store != nil { return try TemporaryFiles.unnamed() }
         try Self.makeDirectories(directory)
         let unnamed = unsafe mocra_file_create_unnamed(directory)
         guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }
         // After a crash, the same URL takes over what it left. The lock keeps concurrent writers apart.
-        for attempt in 0..<Self.attemptsMax {
+        for attempt in 0..<FileName.attemptsMax {
             let path = "\(directory)/.\(name.source)-\(attempt).part"
             let file = try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_NOFOLLOW)
             if flock(file.number, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK { continue }
@@ -87,7 +95,7 @@ package final class FileWriter: @unchecked Sendable {
         let hash = hasher.finish()
         let parents = try makeParents()
         let parent = ([directory] + parents).joined(separator: "/")
-        for attempt in 0..<Self.attemptsMax {
+        for attempt in 0..<FileName.attemptsMax {
             let last = name.alternative(attempt)
             let path = "\(parent)/\(last)"
             let isPlaced = try Self.naming.withLock { _ throws(Failure) in try place(file, at: path) }

@@ -1,0 +1,19 @@
+/// The factory of an `UploadingSink`, whose type does not tell its file format.
+package protocol UploadingSinkFactory: SinkFactory {
+    /// The name of the type that writes the same format to a file, such as `csv`.
+    var format: String { get }
+}
+
+extension ConfiguredSink {
+    package var uploads: Bool { factory is any UploadingSinkFactory }
+
+    /// The format of a sink that uploads files, and the type of any other.
+    package var format: String { (factory as? any UploadingSinkFactory)?.format ?? type }
+}
+
+extension ComponentSettings {
+    /// Returns the size of a part, given as a number of bytes or with a unit.
+    package mutating func partSize(_ key: String, in range: ClosedRange<Int>, accepted: String) -> Int? {
+        table.bytes(key, range, accepted)
+    }
+}

@@ -1,0 +1,96 @@
+internal import FoundationEssentials
+internal import MocraConfiguration
+internal import MocraFastPath
+
+/// The standard `AWS_*` variables, and the profiles in the shared `config` and `credentials` files.
+struct AWSEnvironment: Sendable {
+    typealias Profile = [String: String]
+
+    let profileName: String
+    let profile: Profile
+    private let variables = ProcessInfo.processInfo.environment
+    private var profiles: [String: Profile] = [:]
+
+    /// - Parameter name: Overrides `AWS_PROFILE`.
+    init(profile name: String?) throws(AWSError) {
+        let variables = variables.filter { !$0.value.isEmpty }
+        let files = [("AWS_CONFIG_FILE", "config"), ("AWS_SHARED_CREDENTIALS_FILE", "credentials")]
+        var profiles: [String: Profile] = [:]
+        for (variable, file) in files {
+            guard let path = variables[variable] ?? variables["HOME"].map({ "\($0)/.aws/\(file)" }) else {
+                continue
+            }
+            do throws(TextFileError) {
+                Self.read(try TextFile(path: path), isConfig: file == "config", into: &profiles)
+            } catch {
+                // A service account often has a home directory that it cannot read.
+                if !error.isMissing, variables[variable] != nil { throw AWSError(error.description) }
+            }
+        }
+        let named = name ?? variables["AWS_PROFILE"]
+        profileName = named ?? "default"
+        profile = profiles[profileName] ?? [:]
+        self.profiles = profiles
+        if let named, named != "default" { _ = try self.profile(named: named) }
+    }
+
+    /// Nil for a variable that is unset or empty.
+    subscript(variable: String) -> String? { variables[variable].flatMap { $0.isEmpty ? nil : $0 } }
+
+    var region: String? { self["AWS_REGION"] ?? self["AWS_DEFAULT_REGION"] ?? profile["region"] }
+    var caFile: String? { self["AWS_CA_BUNDLE"] ?? profile["ca_bundle"] }
+
+    /// The endpoint that replaces AWS's own for a service, such as `S3`.
+    func endpoint(of service: String) -> String? {
+        self["AWS_ENDPOINT_URL_\(service)"] ?? self["AWS_ENDPOINT_URL"] ?? profile["endpoint_url"]
+    }
+
+    func profile(named name: String) throws(AWSError) -> Profile {
+        guard let profile = profiles[name] else {
+            throw AWSError("the AWS config and credentials files have no profile \(name.debugDescription)")
+        }
+        return profile
+    }
+
+    static func isRegion(_ text: String) -> Bool {
+        (1...63).contains(text.utf8.count)
+            && text.utf8.allSatisfy { ASCII.isLetter($0) || ASCII.isDigit($0) || "-_".utf8.contains($0) }
+    }
+
+    /// The URL of AWS's own endpoint.
+    static func standardEndpoint(of service: String, in region: String) -> String {
+        "https://\(service).\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+    }
+
+    /// Parses an endpoint. The error does not quote it, since it may contain a password.
+    static func url(_ text: String, _ what: String) throws(AWSError) -> WebURL {
+        guard let url = try? WebURL(text), !url.hasCredentials else {
+            throw AWSError("\(what) must be an http or https URL without credentials")
+        }
+        return url
+    }
+
+    /// Reads an INI file. The indented keys below `s3 =` become `s3.KEY`.
+    private static func read(_ file: TextFile, isConfig: Bool, into profiles: inout [String: Profile]) {
+        var (name, parent): (String?, String?)
+        for line in file.entries {
+            let text = line.withoutComment
+            if text.hasPrefix(";") { continue }
+            if text.hasPrefix("["), let end = text.firstIndex(of: "]") {
+                let title = text[..<end].dropFirst().trimmed
+                let isProfile = !isConfig || title == "default" || title.hasPrefix("profile ")
+                name = isProfile ? String(isConfig ? title.trimmingPrefix("profile ").trimmed : title) : nil
+                if let name { profiles[name] = profiles[name] ?? [:] }
+                parent = nil
+            } else if let name, let sign = text.firstIndex(of: "=") {
+                let (key, value) = (text[..<sign].trimmed.lowercased(), text[sign...].dropFirst().trimmed)
+                if line.text.first?.isWhitespace != true { parent = nil }
+                if value.isEmpty {
+                    parent = parent ?? key
+                } else {
+                    profiles[name]?[parent.map { "\($0).\(key)" } ?? key] = String(value)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,47 @@
+internal import MocraConfiguration
+internal import MocraFastPath
+
+/// Why a request to an AWS service failed. The message contains no secret.
+struct AWSError: Error, Sendable {
+    var message: String
+    /// Whether the same request may succeed later.
+    var isTransient = false
+    /// The service's error code, such as `NoSuchBucket`. Empty without one.
+    var code = ""
+    /// 0 without a response.
+    var status = 0
+
+    private static let transientCodes: Set<String> = [
+        "RequestTimeout", "SlowDown", "Throttling", "InternalError", "OperationAborted", "IncompleteBody",
+        "ConditionalRequestConflict", "IDPCommunicationError", "QuotaExceeded",
+        "XMinioAdminBucketQuotaExceeded",
+    ]
+
+    init(_ message: String) { self.message = message }
+
+    init(_ error: FetchError) {
+        let isUntrusted = error.kind == .tls && !error.isRetryable
+        message = error.message + (isUntrusted ? "; for a private CA, set ca_file or AWS_CA_BUNDLE" : "")
+        isTransient = !isUntrusted && error.kind != .config && error.code != "CONTENT"
+    }
+
+    /// Reads an XML error response. `secrets` are masked, in case the server echoes them.
+    init(_ response: FetchedResponse, hiding secrets: [String]) {
+        let document = XMLText(response.body)
+        (status, code) = (response.status, document.text("Code") ?? "")
+        var text = [code, document.text("Message") ?? ""].filter { !$0.isEmpty }.joined(separator: ": ")
+        for secret in secrets where !secret.isEmpty { text = text.replacing(secret, with: Redaction.mask) }
+        let detail = HumanText.printable(text.hasSuffix(".") ? String(text.dropLast()) : text)
+        message = "status \(status)" + (text.isEmpty ? "" : ", \(detail)")
+        isTransient =
+            status >= 500 && status != 501 || [307, 408, 429].contains(status)
+            || Self.transientCodes.contains(code)
+    }
+
+    /// The same error, with what was being done in front.
+    func prefixed(_ context: String) -> AWSError {
+        var error = self
+        error.message = "\(context): \(message)"
+        return error
+    }
+}

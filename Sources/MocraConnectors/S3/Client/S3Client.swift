@@ -1,0 +1,253 @@
+internal import MocraConfiguration
+internal import MocraFastPath
+internal import Synchronization
+
+/// Signs, sends and retries the requests to one bucket. Call `close` to end its I/O thread.
+final class S3Client: Sendable {
+    private struct State {
+        var region: String
+        var hasSucceeded = false
+        var isInTrouble = false
+        var progressAt = LoopInstant.now()
+        var lastError: AWSError?
+    }
+
+    private static let backoff = RetrySchedule.fullJitter(baseMs: 500, maxMs: 10_000)
+    private static let credentialCodes: Set<String> = [
+        "ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "SignatureDoesNotMatch",
+        "TokenRefreshRequired",
+    ]
+    /// From this size on, the server may reject a request before its body is sent.
+    private static let expectBytes = 1 << 20
+    private static let dayMs = 86_400_000
+
+    let bucket: String
+    private let endpoint: WebURL?
+    private let usesPathStyle: Bool
+    private let isRegionSet: Bool
+    private let timeoutMs: Int
+    private let retryMs: Int?
+    private let onTrouble: @Sendable (String?) -> Void
+    private let fetcher: Fetcher
+    private let credentials: AWSCredentialCache
+    private let state: Mutex<State>
+    private let isClosed = Atomic(false)
+
+    /// - Parameters:
+    ///   - retryMs: How long a request is retried. Nil retries until the task is cancelled.
+    ///   - onTrouble: Gets the reason when requests keep failing, and nil once they succeed again.
+    init(_ location: S3Location, retryMs: Int?, onTrouble: @escaping @Sendable (String?) -> Void = { _ in })
+        throws(AWSError)
+    {
+        let connection = location.connection
+        let environment = try AWSEnvironment(profile: connection.profile)
+        let region = connection.region ?? environment.region
+        guard region.map(AWSEnvironment.isRegion) ?? true else {
+            throw AWSError("the region must be a name such as eu-west-1")
+        }
+        var endpoint: WebURL?
+        if let text = connection.endpoint ?? environment.endpoint(of: "S3") {
+            endpoint = try AWSEnvironment.url(text, "the endpoint")
+        }
+        let style = ["path": true, "virtual": false][environment.profile["s3.addressing_style"] ?? ""]
+        // AWS's certificate covers only one label in front of its endpoint.
+        let isLabel = location.bucket.allSatisfy { $0.isLowercase || $0.isNumber || $0 == "-" }
+        usesPathStyle = connection.usesPathStyle ?? style ?? (endpoint != nil || !isLabel)
+        (bucket, self.endpoint, isRegionSet) = (location.bucket, endpoint, region != nil)
+        (timeoutMs, self.retryMs, self.onTrouble) = (connection.timeoutMs, retryMs, onTrouble)
+        state = Mutex(State(region: region ?? "us-east-1"))
+        fetcher = try Self.makeFetcher(timeoutMs: timeoutMs, caFile: connection.caFile ?? environment.caFile)
+        credentials = AWSCredentialCache(profile: connection.profile, fetcher: fetcher)
+    }
+
+    deinit {
+        // A run that fails to start does not close its sinks.
+        if !isClosed.load(ordering: .relaxed) { Task { [fetcher] in await fetcher.shutdown() } }
+    }
+
+    /// When a request last succeeded, or sent data at its first attempt.
+    var progressAt: LoopInstant { state.withLock { $0.progressAt } }
+
+    /// Why the latest attempt failed. Nil if it succeeded.
+    var lastError: AWSError? { state.withLock { $0.lastError } }
+
+    func noteProgress() { state.withLock { $0.progressAt = .now() } }
+
+    func close() async {
+        if !isClosed.exchange(true, ordering: .relaxed) { await fetcher.shutdown() }
+    }
+
+    /// Returns a successful response, or one with a status that the request expects.
+    func send(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
+        try await retrying { () async throws(AWSError) in try await sendOnce(request) }
+    }
+
+    /// Makes a single attempt.
+    func sendOnce(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
+        let (signed, signer) = try await sign(request)
+        let response: FetchedResponse
+        do throws(FetchError) {
+            response = try await fetcher.response(for: signed)
+        } catch {
+            throw AWSError(error)
+        }
+        // CompleteMultipartUpload can report an error after its status line.
+        let isLateError = request.method == "POST" && XMLText(response.body).text("Code") != nil
+        if request.expected.contains(response.status) || 200..<300 ~= response.status && !isLateError {
+            return response
+        }
+        throw error(from: response, signer)
+    }
+
+    /// Writes an object to a file. A retry starts again at the beginning.
+    func download(_ key: String, to file: FileDescriptor, bytesMax: Int) async throws(AWSError) {
+        try await retrying { () async throws(AWSError) in
+            var (request, signer) = try await sign(S3Request("GET", key))
+            (request.timeoutMs, request.bodyBytesMax) = (Self.dayMs, 1 << 40)
+            let refusal: FetchedResponse?
+            do {
+                refusal = try await receive(request, into: file, bytesMax: bytesMax)
+            } catch let error as FetchError {
+                throw AWSError(error)
+            } catch let error as FileDescriptor.Failure {
+                throw AWSError("cannot write a temporary file (\(error.reason)): set TMPDIR")
+            } catch {
+                throw error as? AWSError ?? AWSError("\(error)")
+            }
+            if let refusal { throw self.error(from: refusal, signer) }
+        }
+    }
+
+    // MARK: Requests
+
+    private static func makeFetcher(timeoutMs: Int, caFile: String?) throws(AWSError) -> Fetcher {
+        var configuration = FetchConfiguration()
+        // The operator chose the endpoint, and VPC endpoints have private addresses.
+        (configuration.addressPolicy, configuration.usesSearchDomains) = (.any, true)
+        (configuration.caFile, configuration.acceptEncoding, configuration.http2) = (caFile, "", false)
+        (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (timeoutMs, timeoutMs)
+        configuration.idleTimeoutMs = timeoutMs
+        // S3 closes idle connections within seconds, and a streamed body is not resent automatically.
+        (configuration.poolPerHost, configuration.poolIdleMs) = (64, 4_000)
+        configuration.receiveBuffers = 128
+        do throws(FetchError) {
+            configuration.proxy = try FetchProxy.fromEnvironment()
+            return try Fetcher(configuration)
+        } catch {
+            throw AWSError(error.message)
+        }
+    }
+
+    private func url(of request: S3Request, in region: String) throws(AWSError) -> WebURL {
+        let standard = AWSEnvironment.standardEndpoint(of: "s3", in: region)
+        let base = try AWSEnvironment.url(endpoint?.href ?? standard, "the endpoint")
+        var text = "\(base.scheme)://\(usesPathStyle ? "" : bucket + ".")\(base.authority)"
+        text += base.path.hasSuffix("/") ? base.path.dropLast() : base.path
+        if usesPathStyle { text += "/" + bucket }
+        if !usesPathStyle || !request.key.isEmpty {
+            text += "/" + AWSSigner.encoded(request.key, keepingSlashes: true)
+        }
+        if !request.query.isEmpty { text += "?" + AWSSigner.query(request.query) }
+        guard let url = try? WebURL(text), S3Location.isAddressable(request.key) else {
+            throw AWSError("the bucket and key do not form a valid URL at this endpoint: try path_style=true")
+        }
+        return url
+    }
+
+    private func sign(_ request: S3Request) async throws(AWSError) -> (FetchRequest, AWSSigner) {
+        let (region, isRetry) = state.withLock { ($0.region, $0.lastError != nil) }
+        var signed = FetchRequest(
+            try url(of: request, in: region), method: request.method, headers: request.headers,
+            body: request.body)
+        if let file = request.file {
+            signed.content = file.content { [self] in if !isRetry { noteProgress() } }
+            signed.expectsContinue = file.range.count >= Self.expectBytes
+            // Allows for 64 kB/s.
+            signed.timeoutMs = min(Self.dayMs, timeoutMs + file.range.count / 64)
+        }
+        let signer = AWSSigner(
+            credentials: try await credentials.credentials(region: region), region: region, service: "s3")
+        signer.sign(&signed, payload: request.file?.hash ?? ContentHash(bytes: request.body), at: .now())
+        return (signed, signer)
+    }
+
+    /// Returns the response if it is an error.
+    private func receive(_ request: FetchRequest, into file: FileDescriptor, bytesMax: Int) async throws
+        -> FetchedResponse?
+    {
+        var stream = try await fetcher.stream(request)
+        guard stream.status == 200 else {
+            var response = FetchedResponse(url: request.url, status: stream.status, headers: stream.headers)
+            while response.body.count < 1 << 16, let piece = try await stream.next() {
+                response.body += piece.copy()
+            }
+            return response
+        }
+        let tooLarge = AWSError("the object is larger than \(bytesMax >> 20) MiB")
+        guard stream.header("content-length").flatMap({ Int($0) }) ?? 0 <= bytesMax else { throw tooLarge }
+        try file.truncate(to: 0)
+        var size = 0
+        while let piece = try await stream.next() {
+            size += piece.count
+            guard size <= bytesMax else { throw tooLarge }
+            try file.write(piece.copy())
+        }
+        guard !stream.isTruncated() else {
+            throw AWSError("the server did not confirm the end of the object")
+        }
+        return nil
+    }
+
+    // MARK: Errors
+
+    private func error(from response: FetchedResponse, _ signer: AWSSigner) -> AWSError {
+        var error = AWSError(response, hiding: signer.credentials.secrets)
+        let region = response.header("x-amz-bucket-region") ?? XMLText(response.body).text("Region")
+        if [301, 400].contains(response.status), let region, region != signer.region,
+            AWSEnvironment.isRegion(region)
+        {
+            error.message += "; the bucket is in \(region), not \(signer.region): set the region"
+            if !isRegionSet {
+                state.withLock { $0.region = region }
+                error.isTransient = true
+            }
+        } else if Self.credentialCodes.contains(error.code) {
+            error.message += "; check the AWS credentials"
+            // Credentials that have worked are being rotated.
+            error.isTransient = credentials.invalidate() && state.withLock { $0.hasSucceeded }
+        } else if error.code == "NoSuchBucket" {
+            error.message += "; create the bucket, or check its name and the endpoint"
+        } else if error.code == "RequestTimeTooSkewed" {
+            error.message += "; correct this machine's clock"
+        }
+        return error
+    }
+
+    private func retrying<Value>(_ attempt: () async throws(AWSError) -> Value) async throws(AWSError)
+        -> Value
+    {
+        var (failures, deadline): (Int, LoopInstant?) = (0, nil)
+        while true {
+            do throws(AWSError) {
+                let value = try await attempt()
+                let wasInTrouble = state.withLock { state in
+                    (state.hasSucceeded, state.progressAt, state.lastError) = (true, .now(), nil)
+                    return exchange(&state.isInTrouble, with: false)
+                }
+                if wasInTrouble { onTrouble(nil) }
+                return value
+            } catch {
+                guard error.isTransient, !Task.isCancelled else { throw error }
+                state.withLock { $0.lastError = error }
+                failures += 1
+                deadline = deadline ?? retryMs.map { LoopInstant.now().advanced(byMs: $0) }
+                // The second attempt is immediate: a stale connection or a new region is no outage.
+                if failures == 1 { continue }
+                if let deadline, deadline <= .now() { throw error }
+                if !state.withLock({ exchange(&$0.isInTrouble, with: true) }) { onTrouble(error.message) }
+                let waitMs = Self.backoff.waitMs(retry: failures - 2, random: .random(in: 0...UInt64.max))
+                guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { throw error }
+            }
+        }
+    }
+}

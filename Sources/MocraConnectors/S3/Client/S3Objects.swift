@@ -1,0 +1,132 @@
+internal import MocraConfiguration
+internal import MocraFastPath
+
+/// Operations on the objects of a bucket, some of which take several requests.
+struct S3Objects: Sendable {
+    /// What `head` finds.
+    struct Summary: Sendable {
+        var bytes: Int
+        var sha256: String?
+        /// What `put` was given, and other user metadata.
+        var metadata: [String: String]
+    }
+
+    /// A smaller object takes one request, and so leaves nothing behind if the process is killed.
+    private static let multipartBytes = 256 << 20
+    private static let chunkBytes = 64 << 20
+    private static let chunksMax = 10_000
+    private static let metadataPrefix = "x-amz-meta-mocra-"
+
+    let client: S3Client
+
+    /// Checks that the key could be written, without creating an object.
+    func checkWritable(_ key: String) async throws(AWSError) {
+        await abort(try await beginUpload(key, headers: []), of: key)
+    }
+
+    func put(_ key: String, _ bytes: [UInt8], type: String) async throws(AWSError) {
+        var request = S3Request("PUT", key, headers: [HeaderField("content-type", type)])
+        request.body = bytes
+        _ = try await client.send(request)
+    }
+
+    /// Uploads a file. Returns false if the key exists and `replacing` is false.
+    func put(_ key: String, _ content: FileSlice, metadata: [String: String], replacing: Bool = true)
+        async throws(AWSError) -> Bool
+    {
+        let headers =
+            metadata.map { HeaderField(Self.metadataPrefix + $0.key, $0.value) } + [
+                HeaderField(Self.metadataPrefix + "sha256", content.hash.description),
+                HeaderField("content-type", "application/octet-stream"),
+            ]
+        let condition = replacing ? [] : [HeaderField("if-none-match", "*")]
+        guard content.range.count > Self.multipartBytes else {
+            var request = S3Request("PUT", key, headers: headers + condition)
+            (request.file, request.expected) = (content, replacing ? [] : [412])
+            return try await client.send(request).status != 412
+        }
+        var restarts = 0
+        while true {
+            let upload = try await beginUpload(key, headers: headers)
+            do throws(AWSError) {
+                try await send(content, as: upload, of: key, condition: condition)
+                return true
+            } catch {
+                await abort(upload, of: key)
+                if error.status == 412 { return false }
+                guard error.code == "NoSuchUpload", restarts < 2 else { throw error }
+                // Either the response to the completion was lost, or the server has dropped the upload.
+                if try await head(key)?.sha256 == content.hash.description { return true }
+                restarts += 1
+            }
+        }
+    }
+
+    /// Nil if the object is missing or may not be read, which S3 does not always distinguish.
+    func head(_ key: String) async throws(AWSError) -> Summary? {
+        var request = S3Request("HEAD", key)
+        // An error response to HEAD has no body, so another request has to find its cause.
+        request.expected = [400, 403, 404]
+        let response = try await client.send(request)
+        guard response.status == 200 else { return nil }
+        var metadata: [String: String] = [:]
+        for field in response.headers where field.name.lowercased().hasPrefix(Self.metadataPrefix) {
+            metadata[field.name.dropFirst(Self.metadataPrefix.count).lowercased()] = field.value
+        }
+        return Summary(
+            bytes: response.header("content-length").flatMap { Int($0) } ?? 0, sha256: metadata["sha256"],
+            metadata: metadata)
+    }
+
+    /// All keys that begin with `prefix`, in order.
+    func list(_ prefix: String) async throws(AWSError) -> [String] {
+        var request = S3Request("GET", "", query: ["list-type": "2", "prefix": prefix])
+        var keys: [String] = []
+        while true {
+            let page = XMLText(try await client.send(request).body)
+            keys += page.texts("Key")
+            let (isTruncated, token) = (page.text("IsTruncated"), page.text("NextContinuationToken"))
+            if isTruncated == "false" { return keys }
+            guard let token, request.query.updateValue(token, forKey: "continuation-token") != token else {
+                throw AWSError("the server's list of objects is incomplete")
+            }
+        }
+    }
+
+    // MARK: Multipart uploads
+
+    private func beginUpload(_ key: String, headers: [HeaderField]) async throws(AWSError) -> String {
+        let response = try await client.send(S3Request("POST", key, query: ["uploads": ""], headers: headers))
+        guard let upload = XMLText(response.body).text("UploadId") else {
+            throw AWSError("the endpoint did not respond like an S3 server")
+        }
+        return upload
+    }
+
+    private func send(_ content: FileSlice, as upload: String, of key: String, condition: [HeaderField])
+        async throws(AWSError)
+    {
+        let (size, end) = (
+            max(Self.chunkBytes, content.range.count / Self.chunksMax + 1), content.range.upperBound
+        )
+        var body = "<CompleteMultipartUpload>"
+        for (index, start) in stride(from: content.range.lowerBound, to: end, by: size).enumerated() {
+            var request = S3Request("PUT", key, query: ["partNumber": "\(index + 1)", "uploadId": upload])
+            request.file = try await FileSlice.read(content.file, start..<min(start + size, end))
+            let tag = XMLText.escaped(try await client.send(request).header("etag") ?? "")
+            body += "<Part><PartNumber>\(index + 1)</PartNumber><ETag>\(tag)</ETag></Part>"
+        }
+        var request = S3Request(
+            "POST", key, query: ["uploadId": upload],
+            headers: condition + [HeaderField("content-type", "application/xml")])
+        request.body = Array((body + "</CompleteMultipartUpload>").utf8)
+        guard XMLText(try await client.send(request).body).text("ETag") != nil else {
+            throw AWSError("the server did not confirm the multipart upload")
+        }
+    }
+
+    private func abort(_ upload: String, of key: String) async {
+        // An upload that stays behind is invisible, and a lifecycle rule removes it.
+        _ = try? await client.sendOnce(S3Request("DELETE", key, query: ["uploadId": upload]))
+    }
+}

@@ -1,0 +1,105 @@
+internal import Glibc
+internal import MocraConfiguration
+internal import MocraFastPath
+
+/// Converts a sealed part from JSON Lines to the destination's format. Its calls block.
+///
+/// The first part decides the columns of CSV and the schema of Parquet, which later parts then share.
+struct PartEncoder: Sendable {
+    /// What `format.json` holds.
+    struct Format: Codable {
+        var escapesFormulas: Bool
+        var csvColumns: [String]?
+        var parquetSchema: String?
+    }
+
+    private static let outputFile = "encoded"
+
+    let destination: S3Destination
+    let spool: SpoolDirectory
+    let columns: CSVColumns
+    let fieldTypes: [DeclaredFieldType]
+    let onProgress: @Sendable () -> Void
+
+    /// Returns the file to upload, and its number of items.
+    func encode(_ source: String) throws(SinkError) -> (file: String, items: Int) {
+        if destination.format == .jsonl, destination.compression == .none {
+            return (source, try forEachBlock(of: source) { _ throws(SinkError) in })
+        }
+        var format =
+            try spool.read(Format.self, from: SpoolDirectory.formatFile) ?? Format(escapesFormulas: true)
+        let items =
+            destination.format == .parquet
+            ? try writeParquet(source, &format) : try writeText(source, &format)
+        try spool.write(format, to: SpoolDirectory.formatFile)
+        return (Self.outputFile, items)
+    }
+
+    private func writeParquet(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
+        let writer = try ParquetWriter(
+            path: spool.path(of: Self.outputFile), columns: columns,
+            schema: format.parquetSchema.map { Array($0.utf8) })
+        let items = try forEachBlock(of: source) { lines throws(SinkError) in try writer.write(lines) }
+        try writer.finish()
+        format.parquetSchema = writer.schema.map { String(decoding: $0, as: UTF8.self) }
+        return items
+    }
+
+    private func writeText(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
+        let output = try Output(spool, Self.outputFile, destination.compression)
+        guard destination.format == .csv else {
+            return try forEachBlock(of: source) { lines throws(SinkError) in try output.write(lines) }
+        }
+        var table = CSVTable(
+            columns == .ofFirstItems ? format.csvColumns.map { .atLeast($0) } ?? columns : columns)
+        table.escapesFormulas = format.escapesFormulas
+        var hasHeader = false
+        let items = try forEachBlock(of: source) { lines throws(SinkError) in
+            let rows: [UInt8]
+            do throws(CSVTable.Fault) {
+                rows = try table.rows(lines) + table.decide()
+            } catch {
+                throw .unfit(path: destination.location.place, reason: error.reason)
+            }
+            try output.write(exchange(&hasHeader, with: true) ? rows : (table.header ?? []) + rows)
+        }
+        format.csvColumns = table.names
+        return items
+    }
+
+    private func forEachBlock(of source: String, _ body: ([UInt8]) throws(SinkError) -> Void)
+        throws(SinkError) -> Int
+    {
+        try spool.forEachBlock(of: source) { lines throws(SinkError) in
+            onProgress()
+            try body(lines)
+        }
+    }
+}
+
+/// A new file, in which each write becomes one gzip member or zstd frame if it is compressed.
+private final class Output {
+    private let spool: SpoolDirectory
+    private let name: String
+    private let file: FileDescriptor
+    private var packer: FramePacker?
+    private let isCompressed: Bool
+
+    init(_ spool: SpoolDirectory, _ name: String, _ compression: OutputCompression) throws(SinkError) {
+        (self.spool, self.name, isCompressed) = (spool, name, compression != .none)
+        file = try spool.access(name) { path throws(FileDescriptor.Failure) in
+            try FileDescriptor(path, flags: O_WRONLY | O_CREAT | O_TRUNC)
+        }
+        if isCompressed { packer = FramePacker(compression == .gzip ? .gzip : .zstd) }
+    }
+
+    func write(_ bytes: [UInt8]) throws(SinkError) {
+        var frame: [UInt8] = []
+        guard !isCompressed || packer?.pack(bytes.span, into: &frame) == true else {
+            throw .cannotWrite(path: spool.path(of: name), reason: "out of memory for compression")
+        }
+        try spool.access(name) { _ throws(FileDescriptor.Failure) in
+            try file.write(isCompressed ? frame : bytes)
+        }
+    }
+}

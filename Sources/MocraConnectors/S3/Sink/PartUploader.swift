@@ -1,0 +1,274 @@
+internal import Glibc
+internal import MocraConfiguration
+internal import MocraFastPath
+internal import Synchronization
+
+/// A part that takes no more data, and how to turn it into objects.
+struct SealedPart: Sendable {
+    /// A file in the spool directory, and its name in the bucket.
+    struct Object: Sendable {
+        var file: String
+        var name: String
+    }
+
+    /// The part's object, its number of items, and an index that accompanies it.
+    typealias Prepared = (object: Object, items: Int, index: Object?)
+
+    var number: Int
+    /// The file to remove after the upload.
+    var source: String
+    /// Blocks.
+    var prepare: @Sendable () throws(SinkError) -> Prepared
+}
+
+/// Uploads a sink's parts in order, and writes its manifest. It retries for as long as the sink is open.
+final class PartUploader: Sendable {
+    private struct State {
+        var names: PartNames?
+        /// Set for a sharded run.
+        var writer: String?
+        /// The first is being uploaded.
+        var queue: [SealedPart] = []
+        var lastUploaded = 0
+        var isVerified = false
+        var writesManifest = false
+        var isClosing = false
+        var failure: SinkError?
+        var task: Task<Void, Never>?
+        var waiters: [AsyncStream<Void>.Continuation] = []
+    }
+
+    /// Sealed parts that may wait on the disk.
+    private static let queueMax = 2
+    private static let encoding = BlockingPool(name: "mocra-encode", threadsMax: 2)
+
+    let name: String
+    let destination: S3Destination
+    let spool: SpoolDirectory
+    let client: S3Client
+    private let context: SinkContext
+    private let state = Mutex(State())
+
+    init(_ destination: S3Destination, _ context: SinkContext) throws(SinkError) {
+        let place = destination.location.place
+        name = place + (destination.location.connection.endpoint.map { " at \($0)" } ?? "")
+        (self.destination, self.context) = (destination, context)
+        spool = try SpoolDirectory(in: context.directory, for: name)
+        do throws(AWSError) {
+            client = try S3Client(destination.location, retryMs: nil) { reason in
+                context.reportTrouble(reason.map { "cannot upload to \(place): \($0); retrying" })
+            }
+        } catch {
+            spool.removeIfTemporary()
+            throw .refused(place: place, reason: error.message)
+        }
+    }
+
+    deinit {
+        if state.withLock({ $0.queue.isEmpty }) { spool.removeIfTemporary() }
+    }
+
+    var isShared: Bool { state.withLock { $0.writer != nil } }
+    var hasRoom: Bool { state.withLock { $0.queue.count < Self.queueMax } }
+
+    func share() { state.withLock { $0.writer = Self.randomToken() } }
+
+    func runHasCompleted() { state.withLock { $0.writesManifest = true } }
+
+    // MARK: Parts
+
+    /// Prepares the spool directory for a new run. Blocks.
+    func begin() throws(SinkError) {
+        let time = context.time.isEmpty ? AWSSigner.timestamp(.now()) : context.time
+        let names = destination.names(
+            run: context.runID ?? "\(time)-\(Self.randomToken())",
+            module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time)
+        try spool.clear()
+        try spool.write(names, to: SpoolDirectory.namesFile)
+        state.withLock { $0.names = names }
+    }
+
+    /// Continues the run in the spool directory, and returns its uploaded parts. Nil without one. Blocks.
+    func resume() throws(SinkError) -> Set<Int>? {
+        guard let names = try spool.read(PartNames.self, from: SpoolDirectory.namesFile) else { return nil }
+        state.withLock { $0.names = names }
+        return Set(
+            try spool.ledger().compactMap {
+                names.part(named: String($0.key.dropFirst(names.directory.count)))
+            })
+    }
+
+    /// After `begin` or `resume`.
+    var names: PartNames {
+        guard let names = state.withLock({ $0.names }) else { preconditionFailure("the run has not begun") }
+        return names
+    }
+
+    func name(of part: Int) -> String { names.name(of: part, writer: state.withLock { $0.writer }) }
+
+    /// Queues a part, even without room. It waits until `start` has been called.
+    func add(_ part: SealedPart) { change { $0.queue.append(part) } }
+
+    /// Starts uploading if that has not begun, and throws the error that has ended it, if any.
+    func start() throws(SinkError) {
+        try state.withLock { state throws(SinkError) in
+            if let failure = state.failure { throw failure }
+            if state.task == nil { state.task = Task.detached { await self.run() } }
+        }
+    }
+
+    /// Makes every later call fail, unless an earlier error already does.
+    func fail(_ error: SinkError) { change { $0.failure = $0.failure ?? error } }
+
+    func waitForRoom() async throws(SinkError) { try await wait { $0.queue.count < Self.queueMax } }
+
+    /// As above, but fails the sink once uploads have made no progress for `stallMs`.
+    func waitForRoom(stallMs: Int) async throws(SinkError) {
+        let watchdog = Task { [self] in
+            let startedAt = LoopInstant.now()
+            while isAlive(startedAt, stallMs) {
+                guard (try? await Task.sleep(for: .seconds(1))) != nil else { return }
+            }
+            giveUp()
+        }
+        defer { watchdog.cancel() }
+        try await waitForRoom()
+    }
+
+    /// Waits until the server has confirmed that the destination can be written.
+    func waitUntilVerified() async throws(SinkError) { try await wait { $0.isVerified } }
+
+    func waitForUpload(of part: Int) async throws(SinkError) { try await wait { $0.lastUploaded >= part } }
+
+    // MARK: Closing
+
+    /// Uploads the queued parts and, if the run has completed, its manifest.
+    ///
+    /// - Parameter isOptional: The parts' items are also stored elsewhere, so they only get a moment.
+    func close(isOptional: Bool = false) async throws(SinkError) {
+        let (hasWork, writesManifest) = change { state in
+            state.isClosing = true
+            return (
+                state.failure == nil && (state.writesManifest || !state.queue.isEmpty), state.writesManifest
+            )
+        }
+        // The failure is thrown below.
+        if hasWork { try? start() }
+        let task = state.withLock { $0.task }
+        let isBrief = isOptional && !writesManifest
+        // A persistent run keeps its parts, and a sharded run's coordinator tries again.
+        let idleMs = !isShared && (writesManifest || !spool.isPersistent) ? 60_000 : 10_000
+        let watchdog = Task { [self] in
+            let startedAt = LoopInstant.now()
+            while hasWork, isBrief ? startedAt.milliseconds(to: .now()) < 3_000 : isAlive(startedAt, idleMs) {
+                guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+            }
+            if hasWork, !isBrief { giveUp() }
+            task?.cancel()
+        }
+        await task?.value
+        watchdog.cancel()
+        await client.close()
+        let (failure, isEmpty) = change { state in
+            (exchange(&state.failure, with: state.failure ?? .closed(path: name)), state.queue.isEmpty)
+        }
+        if isEmpty {
+            spool.removeIfTemporary()
+        } else if !spool.isPersistent {
+            context.onWarning("the data that was not uploaded is in \(spool.path)")
+        }
+        if let failure { throw failure }
+    }
+
+    private func giveUp() { fail(refusal(client.lastError?.message ?? "the upload timed out")) }
+
+    private func isAlive(_ startedAt: LoopInstant, _ idleMs: Int) -> Bool {
+        max(startedAt, client.progressAt).milliseconds(to: .now()) < idleMs
+    }
+
+    // MARK: The uploading task
+
+    private func run() async {
+        let objects = S3Objects(client: client)
+        do {
+            try await objects.checkWritable(names.directory + name(of: 0))
+            change { $0.isVerified = true }
+            while true {
+                try await wait { !$0.queue.isEmpty || $0.isClosing }
+                guard let part = state.withLock({ $0.queue.first }) else { break }
+                try await upload(part, objects)
+                change { $0.lastUploaded = $0.queue.removeFirst().number }
+            }
+            if state.withLock({ $0.writesManifest }) { try await writeManifest(objects) }
+        } catch {
+            // Only `close` cancels the task, and reports why.
+            guard !Task.isCancelled else { return }
+            fail(error as? SinkError ?? refusal((error as? AWSError)?.message ?? "\(error)"))
+        }
+    }
+
+    private func upload(_ part: SealedPart, _ objects: S3Objects) async throws {
+        let (object, items, index) = try await Self.encoding.run(part.prepare)
+        if let index { _ = try await upload(index, items: items, objects) }
+        let uploaded = try await upload(object, items: items, objects)
+        try await BlockingPool.disk.run { [spool] () throws(SinkError) in
+            try spool.record(uploaded)
+            for file in [index?.file, object.file, part.source].compactMap(\.self) { try spool.remove(file) }
+        }
+    }
+
+    private func upload(_ object: SealedPart.Object, items: Int, _ objects: S3Objects) async throws
+        -> Manifest.Part
+    {
+        let (file, size) = try spool.access(object.file) { path throws(FileDescriptor.Failure) in
+            let file = try FileDescriptor(path, flags: O_RDONLY)
+            return (file, try file.size())
+        }
+        let (key, content) = (names.directory + object.name, try await FileSlice.read(file, 0..<size))
+        _ = try await objects.put(key, content, metadata: ["items": "\(items)"])
+        return Manifest.Part(key: key, items: items, bytes: size, sha256: content.hash.description)
+    }
+
+    private func writeManifest(_ objects: S3Objects) async throws {
+        let parts: [Manifest.Part]
+        if isShared {
+            parts = try await Manifest.listParts(names, in: objects)
+        } else {
+            parts = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
+        }
+        try await objects.put(
+            names.manifestKey, Manifest(parts, names, destination).jsonLine, type: "application/json")
+    }
+
+    // MARK: Helpers
+
+    private func refusal(_ reason: String) -> SinkError {
+        .refused(place: destination.location.place, reason: reason)
+    }
+
+    private static func randomToken() -> String {
+        String(String(UInt64.random(in: 1 << 48..<1 << 49), radix: 16).dropFirst())
+    }
+
+    /// Changes the state and wakes all waiters.
+    private func change<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
+        let (value, waiters) = state.withLock { (body(&$0), exchange(&$0.waiters, with: [])) }
+        for waiter in waiters { waiter.finish() }
+        return value
+    }
+
+    private func wait(until isMet: (State) -> Bool) async throws(SinkError) {
+        while true {
+            let changes = try state.withLock { state throws(SinkError) -> AsyncStream<Void>? in
+                if let failure = state.failure { throw failure }
+                if isMet(state) { return nil }
+                guard !Task.isCancelled else { throw .closed(path: name) }
+                let (changes, waiter) = AsyncStream<Void>.makeStream()
+                state.waiters.append(waiter)
+                return changes
+            }
+            guard let changes else { return }
+            for await _ in changes {}
+        }
+    }
+}

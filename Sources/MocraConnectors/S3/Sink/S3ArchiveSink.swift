@@ -1,0 +1,194 @@
+internal import Glibc
+internal import MocraConfiguration
+internal import Synchronization
+
+/// Delivers responses to a bucket, as WARC parts that each have their own index and can be read alone.
+///
+/// A page is done once the local part has it. A resumed run uploads the parts that an earlier process left.
+final class S3ArchiveSink: ArchiveSink, UploadingSink {
+    private let uploader: PartUploader
+    private let spool: ArchiveSpool
+    private let events: AsyncStream<ArchiveSpool.Event>.Continuation
+    private let task: Task<Void, Never>
+    private let isClosed = Atomic(false)
+
+    init(_ uploader: PartUploader, _ context: SinkContext) {
+        let (stream, events) = AsyncStream<ArchiveSpool.Event>.makeStream()
+        let spool = ArchiveSpool(uploader, context, events)
+        (self.uploader, self.spool, self.events) = (uploader, spool, events)
+        task = Task.detached { await spool.run(stream) }
+    }
+
+    deinit { events.finish() }
+
+    var name: String { uploader.name }
+
+    func write(_ items: ItemBatch) async throws(SinkError) {}
+
+    func begin(isDurable: Bool, _ facts: [(name: String, value: String)]) {
+        events.yield(.begin(isDurable: isDurable, facts))
+    }
+
+    func add(_ page: ArchivedPage) -> ArchiveReceipt {
+        let receipt = ArchiveReceipt()
+        spool.pages.withLock { $0.append((page, receipt)) }
+        if case .terminated = events.yield(.pages) { spool.refuseWaitingPages(.closed(path: name)) }
+        return receipt
+    }
+
+    func close() async throws(SinkError) {
+        guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        events.yield(.close)
+        events.finish()
+        await task.value
+        try await uploader.close()
+    }
+
+    func share() { uploader.share() }
+    func runHasCompleted() { uploader.runHasCompleted() }
+}
+
+/// Writes the open WARC part, and seals it by size or age.
+private actor ArchiveSpool {
+    enum Event {
+        case begin(isDurable: Bool, [(name: String, value: String)])
+        case pages
+        case aged(part: Int)
+        case close
+    }
+
+    /// How long pages wait for the uploader before the run fails. Nothing cancels their wait.
+    private static let stallMs = 60_000
+
+    nonisolated let pages = Mutex<[(page: ArchivedPage, receipt: ArchiveReceipt)]>([])
+
+    private nonisolated let thread = NamedThread(name: "mocra-archive")
+    private let uploader: PartUploader
+    private let context: SinkContext
+    private let events: AsyncStream<Event>.Continuation
+    private var options = WARCFiles.Options()
+    private var (hasBegun, isDurable) = (false, false)
+    private var number = 1
+    private var part: WARCFiles?
+    private var timer: Task<Void, Never>?
+
+    nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
+
+    init(_ uploader: PartUploader, _ context: SinkContext, _ events: AsyncStream<Event>.Continuation) {
+        (self.uploader, self.context, self.events) = (uploader, context, events)
+    }
+
+    deinit { thread.stop() }
+
+    nonisolated func refuseWaitingPages(_ error: SinkError) {
+        for (_, receipt) in pages.withLock({ exchange(&$0, with: []) }) { receipt.tell(error) }
+    }
+
+    func run(_ stream: AsyncStream<Event>) async {
+        for await event in stream {
+            preconditionIsolated()
+            do throws(SinkError) {
+                switch event {
+                case .begin(let isDurable, let facts): (self.isDurable, options.facts) = (isDurable, facts)
+                case .pages: try await writePages()
+                case .aged(let part): if part == number { try sealAged() }
+                case .close:
+                    try begin()
+                    try seal()
+                }
+            } catch {
+                uploader.fail(error)
+                refuseWaitingPages(error)
+            }
+        }
+        timer?.cancel()
+        refuseWaitingPages(.closed(path: uploader.name))
+    }
+
+    /// Writes the waiting pages with one sync.
+    private func writePages() async throws(SinkError) {
+        guard pages.withLock({ !$0.isEmpty }) else { return }
+        try begin()
+        try uploader.start()
+        if part?.byteCount ?? 0 >= uploader.destination.rotateBytes {
+            try await uploader.waitForRoom(stallMs: Self.stallMs)
+            try seal()
+        }
+        let batch = pages.withLock { exchange(&$0, with: []) }
+        do throws(SinkError) {
+            if part == nil { try open() }
+            for (page, _) in batch { try part?.append(page) }
+            try part?.commit(isDurable: isDurable)
+        } catch {
+            // The next start cuts off a partial record.
+            part = nil
+            for (_, receipt) in batch { receipt.tell(error) }
+            throw error
+        }
+        for (_, receipt) in batch { receipt.tell(nil) }
+        if part?.byteCount ?? 0 >= uploader.destination.rotateBytes, uploader.hasRoom { try seal() }
+    }
+
+    private func open() throws(SinkError) {
+        part = try WARCFiles(
+            path: uploader.spool.path(of: uploader.name(of: number)), appending: false, options)
+        if isDurable { try uploader.spool.sync() }
+        startTimer(ms: uploader.destination.rotateMs)
+    }
+
+    private func startTimer(ms: Int) {
+        timer = Task { [events, number] in
+            if (try? await Task.sleep(for: .milliseconds(ms))) != nil { events.yield(.aged(part: number)) }
+        }
+    }
+
+    private func sealAged() throws(SinkError) {
+        if uploader.hasRoom { try seal() } else { startTimer(ms: 1_000) }
+    }
+
+    private func seal() throws(SinkError) {
+        guard part != nil else { return }
+        defer { part = nil }
+        timer?.cancel()
+        try part?.close()
+        enqueue(number, uploader.name(of: number))
+        number += 1
+    }
+
+    private func enqueue(_ number: Int, _ name: String) {
+        let index = WARCFiles.indexPath(name)
+        uploader.add(
+            SealedPart(number: number, source: name) { [spool = uploader.spool] () throws(SinkError) in
+                let responses = try spool.forEachBlock(of: index) { _ throws(SinkError) in }
+                return (.init(file: name, name: name), responses, .init(file: index, name: index))
+            })
+    }
+
+    private func begin() throws(SinkError) {
+        guard !hasBegun else { return }
+        let spool = uploader.spool
+        guard context.isResuming, let uploaded = try uploader.resume() else {
+            try uploader.begin()
+            hasBegun = true
+            guard uploader.isShared else { return }
+            return context.onWarning(
+                "\(uploader.name): the WARC parts that this node has not uploaded yet are lost with its disk")
+        }
+        let names = uploader.names
+        let left = try spool.files().compactMap { name in names.part(named: name).map { ($0, name) } }
+        for (part, name) in left.sorted(by: <) {
+            var isEmpty = uploaded.contains(part)
+            if !isEmpty {
+                var files = try WARCFiles(path: spool.path(of: name), appending: true, options)
+                isEmpty = files.byteCount == 0
+                try files.close()
+            }
+            guard isEmpty else {
+                enqueue(part, name)
+                continue
+            }
+            for file in [WARCFiles.indexPath(name), name] { try spool.remove(file) }
+        }
+        (hasBegun, number) = (true, (uploaded.union(left.map(\.0)).max() ?? 0) + 1)
+    }
+}

@@ -1,0 +1,79 @@
+internal import MocraConfiguration
+
+/// Where a sink's parts go, and their format, which the URL's file name selects.
+struct S3Destination: Sendable {
+    enum Format: String {
+        case jsonl, csv, parquet, warc
+    }
+
+    private static let placeholders = ["{run}", "{module}", "{time}"]
+
+    let location: S3Location
+    let format: Format
+    let compression: OutputCompression
+    /// The key without its extension.
+    private let template: String
+    /// Such as `.jsonl.gz`.
+    let suffix: String
+
+    init(_ location: S3Location) throws(AWSError) {
+        self.location = location
+        let key = location.prefix == location.key ? location.key + "items.jsonl" : location.key
+        compression = OutputCompression(path: key)
+        let plain = key.dropLast(compression.suffix.count)
+        let name = plain.split(separator: "/", omittingEmptySubsequences: false).last ?? ""
+        let ending = name.lastIndex(of: ".").map { name[$0...].dropFirst().lowercased() } ?? ""
+        guard let format = ["json", "ndjson"].contains(ending) ? .jsonl : Format(rawValue: ending),
+            compression == .none || format != .parquet && (format != .warc || compression == .gzip)
+        else {
+            throw AWSError(
+                "the key must end in .jsonl or .csv, optionally with .gz or .zst, or in .parquet, .warc or"
+                    + " .warc.gz")
+        }
+        self.format = format
+        template = String(plain.dropLast(ending.count + 1))
+        suffix = String(key.dropFirst(template.count))
+        guard !Self.placeholders.reduce(template, { $0.replacing($1, with: "") }).contains("{") else {
+            throw AWSError("unknown placeholder, accepted: \(Self.placeholders.joined(separator: ", "))")
+        }
+    }
+
+    /// A part ends when it has this many bytes, counted before items are encoded or compressed.
+    var rotateBytes: Int { location.rotateBytes ?? 128_000_000 }
+    var rotateMs: Int { location.rotateMs ?? 300_000 }
+
+    /// The names of one run's objects. They contain its id, so that runs never overwrite each other.
+    func names(run: String, module: String, time: String) -> PartNames {
+        var key = zip(Self.placeholders, [run, module, time]).reduce(template) {
+            $0.replacing($1.0, with: $1.1)
+        }
+        if !template.contains("{run}") { key += "-" + run }
+        let start = key.lastIndex(of: "/").map { key.index(after: $0) } ?? key.startIndex
+        return PartNames(
+            run: run, directory: String(key[..<start]), stem: String(key[start...]), suffix: suffix)
+    }
+}
+
+/// The keys of one run's parts and manifest.
+struct PartNames: Codable, Sendable {
+    var run: String
+    /// Empty, or with a slash at its end.
+    var directory: String
+    var stem: String
+    var suffix: String
+
+    /// Query engines skip files whose names begin with an underscore.
+    var manifestKey: String { "\(directory)_\(stem)\(suffix).manifest.json" }
+
+    /// - Parameter writer: Distinguishes the processes that write parts of a sharded run.
+    func name(of part: Int, writer: String?) -> String {
+        let digits = String(repeating: "0", count: max(0, 5 - String(part).count)) + String(part)
+        return "\(stem)-\(writer.map { $0 + "-" } ?? "")\(digits)\(suffix)"
+    }
+
+    /// The inverse of `name`. Nil for another name.
+    func part(named name: String) -> Int? {
+        guard name.hasPrefix(stem + "-"), name.hasSuffix(suffix), !name.contains("/") else { return nil }
+        return name.dropLast(suffix.count).split(separator: "-").last.flatMap { Int($0) }
+    }
+}

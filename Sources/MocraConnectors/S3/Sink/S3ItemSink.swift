@@ -1,0 +1,61 @@
+internal import MocraConfiguration
+internal import Synchronization
+
+/// Delivers items to a bucket, as parts in JSON Lines, CSV or Parquet. `ItemSpool` has the guarantees.
+final class S3ItemSink: ItemUploadingSink {
+    private let uploader: PartUploader
+    private let spool: ItemSpool
+    /// Bytes that collect in memory before they go to the spool's thread.
+    private let bufferBytes: Int
+    private let isClosed = Atomic(false)
+
+    init(_ uploader: PartUploader, _ context: SinkContext) {
+        self.uploader = uploader
+        spool = ItemSpool(uploader, context)
+        bufferBytes = min(256 << 10, uploader.destination.rotateBytes / 16)
+    }
+
+    var name: String { uploader.name }
+
+    /// A part ends at a commit, so commits must be small beside it. Without a state directory, each commit
+    /// uploads a part.
+    var commitBytes: ClosedRange<Int> {
+        let partBytes = uploader.destination.rotateBytes
+        return uploader.spool.isPersistent ? 0...min(4 << 20, partBytes / 16) : partBytes...partBytes
+    }
+
+    func write(_ items: ItemBatch) async throws(SinkError) {
+        try checkOpen()
+        let (wasEmpty, isFull) = spool.buffer.withLock { buffer in
+            let wasEmpty = buffer.isEmpty
+            buffer += items.lines
+            return (wasEmpty, buffer.count >= bufferBytes)
+        }
+        if isFull { try await spool.drain() } else if wasEmpty { try await spool.expectItems() }
+    }
+
+    func commit() async throws(SinkError) -> UInt64? {
+        try checkOpen()
+        return try await spool.commit()
+    }
+
+    func rewind(to position: UInt64) async throws(SinkError) { try await spool.rewind(to: position) }
+
+    func close() async throws(SinkError) {
+        guard !isClosed.exchange(true, ordering: .acquiringAndReleasing) else { return }
+        await spool.close()
+        try await uploader.close(isOptional: uploader.isShared)
+    }
+
+    func share() { uploader.share() }
+    func runHasCompleted() { uploader.runHasCompleted() }
+    func setEscapesFormulas(_ escapes: Bool) { spool.escapesFormulas.store(escapes, ordering: .relaxed) }
+    func commitIsRecorded() async { await spool.commitIsRecorded() }
+    func lastPart() async -> Int { await spool.lastPart }
+    func flush() async { await spool.flush() }
+    func waitForUpload(of part: Int) async throws(SinkError) { try await uploader.waitForUpload(of: part) }
+
+    private func checkOpen() throws(SinkError) {
+        if isClosed.load(ordering: .acquiring) { throw .closed(path: name) }
+    }
+}

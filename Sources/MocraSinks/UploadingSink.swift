@@ -1,0 +1,66 @@
+import Synchronization
+
+/// A sink that collects its output in parts on the local disk, and uploads each finished part.
+package protocol UploadingSink: Sink {
+    /// Call it before any other method if the shards of a run share the sink. Other nodes then write to the
+    /// same destination, and the disk may be lost.
+    func share()
+
+    /// Makes `close` write the manifest of the run.
+    func runHasCompleted()
+}
+
+/// An uploading sink for items. Its parts are numbered from 1, and are uploaded in that order.
+package protocol ItemUploadingSink: UploadingSink {
+    /// As `CSVSink.escapesFormulas`.
+    func setEscapesFormulas(_ escapes: Bool)
+
+    /// The engine has stored the position of the last `commit`, so it will not rewind past it.
+    func commitIsRecorded() async
+
+    /// The part that has the last committed item, or 0.
+    func lastPart() async -> Int
+
+    /// Finishes the open part now, whatever its size and age.
+    func flush() async
+
+    func waitForUpload(of part: Int) async throws(SinkError)
+}
+
+/// Tells one shard when the items that it gave to a shared sink are uploaded. Until then they stay in its
+/// journal, while the shard continues to deliver more.
+package final class UploadReceipts: Sendable {
+    /// The parts that have items of the shard, in order. It ends after `finish`.
+    package let parts: AsyncStream<Int>
+    private let continuation: AsyncStream<Int>.Continuation
+    private let sink: any ItemUploadingSink
+    /// By part, the shard's last outbox row in it.
+    private let sequences = Mutex<[Int: UInt64]>([:])
+
+    init(_ sink: any ItemUploadingSink) {
+        self.sink = sink
+        (parts, continuation) = AsyncStream.makeStream()
+    }
+
+    /// Notes that the sink has committed the rows up to `sequence`.
+    package func add(_ sequence: UInt64) async {
+        let part = await sink.lastPart()
+        if sequences.withLock({ $0.updateValue(sequence, forKey: part) }) == nil { continuation.yield(part) }
+    }
+
+    /// No more rows follow, so their part need not wait for more.
+    package func finish() async {
+        let open = await sink.lastPart()
+        if sequences.withLock({ $0[open] }) != nil { await sink.flush() }
+        continuation.finish()
+    }
+
+    /// Waits for the upload of one of `parts`, and returns the last row that is delivered with it.
+    package func sequence(deliveredWith part: Int) async throws(SinkError) -> UInt64 {
+        try await sink.waitForUpload(of: part)
+        guard let sequence = sequences.withLock({ $0.removeValue(forKey: part) }) else {
+            preconditionFailure("a part is awaited once for each time that it is announced")
+        }
+        return sequence
+    }
+}
