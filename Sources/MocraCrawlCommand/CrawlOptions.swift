@@ -7,7 +7,7 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 """
                 Read more seed URLs from a text, CSV or TSV list of URLs or domains. Use - for standard \
-                input.
+                input, or an s3:// URL.
                 """, valueName: "file"))
         var from: String?
         @Flag(
@@ -72,7 +72,8 @@ extension CrawlCommand {
                 responses, a URL receives items as POST requests, and postgres:TABLE stores them as rows. \
                 kafka://HOST/TOPIC and nats://HOST/SUBJECT publish them to a broker, as do \
                 amqp://HOST/QUEUE, mqtt://HOST/TOPIC and redis://HOST/STREAM. A .sqlite or .db file and \
-                mysql://HOST/DATABASE/TABLE add rows to a table. \
+                mysql://HOST/DATABASE/TABLE add rows to a table. A .parquet file has typed columns. \
+                s3://BUCKET/items.parquet uploads parts, in any of the file formats. \
                 After a crash, standard output and pipes may repeat an item with the same _mocra_id. \
                 Repeatable.
                 """, valueName: "file"))

@@ -155,7 +155,7 @@ package struct CrawlOutputs {
 
 extension ComponentRegistry {
     /// The sinks and downloaders of the `mocra` command.
-    static let commandLine: ComponentRegistry = {
+    package static let commandLine: ComponentRegistry = {
         var registry = ComponentRegistry()
         registry.linkBrokers(clients: nil)
         let linked = Program.linkedTypes.withLock { $0 }

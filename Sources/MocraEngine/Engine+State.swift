@@ -95,6 +95,7 @@ extension Engine {
     ) async throws(EngineError) -> RunState? {
         if !configuration.csv.escapeFormulas {
             for case let sink as CSVSink in sinks { sink.escapesFormulas = false }
+            for case let sink as any ItemUploadingSink in sinks { sink.setEscapesFormulas(false) }
         }
         let isOnDisk = configuration.channel.backend == .rocksdb
         guard given != nil || isOnDisk else { return nil }

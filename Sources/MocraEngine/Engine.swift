@@ -279,7 +279,7 @@ public final class Engine: Sendable {
         let (sinkError, isLate) = await Self.end(
             draining, end, within: options.maxTimeMs.map { $0 - startedAt.milliseconds(to: .now()) })
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
-        let unwritten = options.part == nil ? await Self.close(sinks) : nil
+        let unwritten = await close(sinks, lanes, context, end: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? unwritten }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {

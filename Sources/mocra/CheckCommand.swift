@@ -24,6 +24,7 @@ struct CheckCommand: ParsableCommand {
             do throws(FileFaults) {
                 let modules = try DeclaredModule.read(path: file)
                 var layers = ConfigurationLayers()
+                layers.registry = .commandLine
                 layers.read(file: file)
                 _ = try layers.finish()
                 for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }

@@ -13,6 +13,7 @@ import io
 import json
 import os
 import random
+import re
 import signal
 import ssl
 import subprocess
@@ -119,8 +120,12 @@ def check_formats(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
 
     items = store.items(bucket, f"{AWKWARD}/jsonl/")
     assert urls(items) == pages
-    assert [json.loads(line) for part in parts("jsonl.gz") for line in gzip.decompress(part).splitlines()] == items
-    texts = [pyarrow.input_stream(pyarrow.py_buffer(part), "zstd").read().decode() for part in parts("csv.zst")]
+    assert [
+        json.loads(line) for part in parts("jsonl.gz") for line in gzip.decompress(part).splitlines()
+    ] == items
+    texts = [
+        pyarrow.input_stream(pyarrow.py_buffer(part), "zstd").read().decode() for part in parts("csv.zst")
+    ]
     assert urls([row for text in texts for row in csv.DictReader(io.StringIO(text))]) == pages
     tables = [pyarrow.parquet.read_table(io.BytesIO(part)) for part in parts("parquet")]
     rows = pyarrow.concat_tables(tables).to_pylist()
@@ -139,11 +144,14 @@ def check_formats(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
 
 def check_files(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
     # The first two ask for one name, and the last has a path that is too long for a key.
-    paths = ["/a:b.pdf", "/a_b.pdf", "/..%2F..%2Fup%00%0A.pdf", f"/{quote(AWKWARD)}.pdf", f"/{'d' * 168}" * 7]
+    paths = ["/a:b.pdf", "/a_b.pdf", "/..%2F..%2Fup%00%0A.pdf", f"/{quote(AWKWARD)}.pdf"]
+    paths.append("".join(f"/{letter * 168}" for letter in "abcdefg"))
     files = {path: b"%PDF" + os.urandom(100_000) for path in paths}
     site, bucket = serve_files(lab, files), store.bucket()
     for _ in range(2):
-        crawl(lab, server, site, "--save", f"s3://{bucket}/files", "-o", "items.jsonl").wait(0, "file_renamed")
+        crawl(lab, server, site, "--save", f"s3://{bucket}/files", "-o", "items.jsonl").wait(
+            0, "file_renamed"
+        )
         items = [json.loads(line) for line in (lab.directory / "items.jsonl").read_text().splitlines()]
         saved = {f"files/{item['path']}": item for item in items if item.get("path")}
         assert store.keys(bucket) == sorted(saved) and len(saved) == len(files), saved
@@ -236,8 +244,10 @@ def test_seed_lists_and_a_node(lab: Lab) -> None:
     store.client.create_bucket(Bucket=late)
     wait_until("readiness", lambda: node.get("/ready") is not False)
     run = node.wait_for_run(node.dispatch("pages"))["id"]
-    assert store.keys(late) == [f"pages/_{run}.jsonl.manifest.json", f"pages/{run}-00001.jsonl"]
-    assert store.keys(bucket, "files/") == sorted(f"files/{item['copy']['path']}" for item in store.items(late))
+    assert store.keys(late) == [f"pages/{run}-00001.jsonl", f"pages/_{run}.jsonl.manifest.json"]
+    assert store.keys(bucket, "files/") == sorted(
+        f"files/{item['copy']['path']}" for item in store.items(late)
+    )
 
 
 def credential_sources(lab: Lab, gateway: Gateway) -> dict[str, dict[str, str]]:
@@ -356,6 +366,17 @@ def test_a_full_or_slow_server_is_retried_with_bounded_disk(lab: Lab) -> None:
     assert urls(gateway.store.items(bucket)) == sorted(origin.urls(1, pages=60))
 
 
+def test_an_upload_that_the_server_stops_reading_is_repeated(lab: Lab) -> None:
+    # The file is larger than the sockets' buffers.
+    gateway, content, end = Gateway(lab), os.urandom(16 << 20), threading.Event()
+    lab.callback(end.set)
+    bucket, gateway.stalls = gateway.store.bucket(), [end]
+    crawl(
+        lab, gateway, serve_files(lab, {"/a.pdf": content}), "--save", f"s3://{bucket}?timeout_ms=3000"
+    ).wait()
+    assert [gateway.store.get(bucket, key) for key in gateway.store.keys(bucket)] == [content]
+
+
 def test_tls_and_virtual_hosts(lab: Lab) -> None:
     bucket, origin = Gateway(lab).store.bucket(), lab.origin()
     certificate, key = lab.directory / "ca.pem", lab.directory / "key.pem"
@@ -372,7 +393,9 @@ def test_tls_and_virtual_hosts(lab: Lab) -> None:
 
 def test_damaged_responses_and_profiles_never_crash(lab: Lab) -> None:
     gateway, rng = Gateway(lab), random.Random(7)
-    pieces = "<Key> </Key> <IsTruncated>false</IsTruncated> <Code> </Code> <Message> </Message> <Region>".split()
+    pieces = (
+        "<Key> </Key> <IsTruncated>false</IsTruncated> <Code> </Code> <Message> </Message> <Region>".split()
+    )
     pieces += "</Region> a.warc ../ &#x110000; &#0; &amp; &# ; < \xff [ ] = [default] [profile region".split()
     pieces += ["\n", " ", "<NextContinuationToken>a</NextContinuationToken>", "<Key>../../b.warc</Key>"]
 
@@ -383,9 +406,46 @@ def test_damaged_responses_and_profiles_never_crash(lab: Lab) -> None:
     config = lab.directory / "config"
     for _ in range(60 if lab.options.full else 8):
         config.write_bytes(noise())
-        process = Mocra(lab, gateway.endpoint, "replay", "--warc", "s3://bucket/", AWS_CONFIG_FILE=str(config))
+        process = Mocra(
+            lab, gateway.endpoint, "replay", "--warc", "s3://bucket/", AWS_CONFIG_FILE=str(config)
+        )
         assert process.process.wait(120) in (1, 2), process.output
     assert gateway.log and not list(lab.directory.rglob("*.warc"))
+
+
+def test_csv_options(lab: Lab) -> None:
+    gateway = Gateway(lab)
+    bucket, seed = gateway.store.bucket(), lab.origin().url(1, "=1+1")
+    for escapes, cell in (("true", "'=1+1 0"), ("false", "=1+1 0")):
+        flags = ["--select", "h=css:h1::text", "--fields", "h", "--set", f"csv.escape_formulas={escapes}"]
+        crawl(lab, gateway, seed, "-o", f"s3://{bucket}/{escapes}/a.csv", *flags).wait()
+        assert list(gateway.store.parts(bucket, escapes)[1].values()) == [f"h\r\n{cell}\r\n".encode()]
+
+
+def test_a_sharded_run_pauses_without_repeats_and_waits_for_its_manifest(lab: Lab) -> None:
+    gateway, web = Gateway(lab), Web(lab, hosts=12, pages=20)
+    bucket = gateway.store.bucket()
+    gateway.fault = lambda call: (
+        error(403, "AccessDenied") if "manifest" in call.target else gateway.forward(call)
+    )
+    config = {"modules": [web.module()], "sinks": [{"type": "s3", "url": f"s3://{bucket}"}]}
+    # A lease that lapses on a busy machine would repeat items.
+    timing = {"politeness": {"delay_ms": 150}, "raft": {"lease_ms": 20_000}}
+    cluster = Cluster(lab, sharded(NATS(lab), 4, config, timing))
+    node = cluster.add()
+    node.environment = environment(gateway.endpoint)
+    wait_balanced(cluster.start())
+    lab.mocra("check", node.directory / "mocra.toml")
+    run = node.dispatch("pages")
+    wait_until("some pages", lambda: len(web.log) > 40)
+    node.post("/control/pause", {"scope": "module:pages"})
+    wait_until("the pause to upload a part", lambda: gateway.store.keys(bucket))
+    node.post("/control/resume", {"scope": "module:pages"})
+    wait_until("the reason", lambda: "manifest is not written" in (node.run(run).get("reason") or ""))
+    gateway.fault = None
+    node.wait_for_run(run)
+    assert urls(gateway.store.items(bucket)) == web.urls()
+    assert len(gateway.store.keys(bucket)) <= 2 * 4 + 1, "each shard may end one part whenever it stops"
 
 
 def test_minio_formats_and_files(lab: Lab) -> None:
@@ -425,7 +485,9 @@ def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
         cluster.add().environment = environment(minio.endpoint)
     wait_balanced(cluster.start())
     run = cluster.nodes[0].dispatch("pages")
-    wait_until("parts of all nodes", lambda: len({key.split("-")[-2] for key in minio.keys(bucket, "early/")}) == 3)
+    wait_until(
+        "parts of all nodes", lambda: len({key.split("-")[-2] for key in minio.keys(bucket, "early/")}) == 3
+    )
     lost = cluster.named(cluster.nodes[0].wait_for_run(run, "running")["node"])
     survivor, other = cluster.others(lost)
     assert any(path.stat().st_size for path in lost.data.glob("runs/*/s3-*/*.items"))
@@ -444,9 +506,13 @@ def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
         (lab.directory / prefix).mkdir()
         for key, data in parts.items():
             (lab.directory / key).write_bytes(data)
-        rows = database.execute(f"SELECT url, _mocra_id FROM {reader}(?)", [f"{lab.directory / prefix}/*"]).fetchall()
+        rows = database.execute(
+            f"SELECT url, _mocra_id FROM {reader}(?)", [f"{lab.directory / prefix}/*"]
+        ).fetchall()
         assert len(rows) == manifest["items"]
-        assert sorted(url for url, _ in set(rows)) == web.urls(), "an item is missing, or a repeat has another id"
+        assert sorted(url for url, _ in set(rows)) == web.urls(), (
+            "an item is missing, or a repeat has another id"
+        )
         print(f"{prefix}: {len(rows)} rows for {len(web.urls())} items in {len(parts)} parts")
     assert len(parts) <= 20, "commits must not each make an object"
     assert len(web.log) < 1.2 * len(web.urls()), "the crawl started over"
@@ -455,6 +521,7 @@ def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
-    parser.add_argument("--full", action="store_true", help="also run the tests on MinIO")
+    parser.add_argument("--full", action="store_true", help="also run the slow tests, most of them on MinIO")
     tests = {name: test for name, test in globals().items() if name.startswith("test_")}
-    main([test for name, test in tests.items() if "--full" in sys.argv or "minio" not in name], parser)
+    slow = re.compile("minio|sharded|stops_reading")
+    main([test for name, test in tests.items() if "--full" in sys.argv or not slow.search(name)], parser)

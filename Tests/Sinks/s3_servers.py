@@ -126,7 +126,9 @@ def moto() -> Store:
     command = [sys.executable, "-m", "moto.server", "-H", "127.0.0.1", "-p", str(store.port)]
     # Short pages exercise the continuation of listings.
     variables = os.environ | {"MOTO_S3_DEFAULT_MAX_KEYS": "7"}
-    store.process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=variables)
+    store.process = subprocess.Popen(
+        command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=variables
+    )
     atexit.register(store.kill)
     wait_until("moto", lambda: responds(store.port, "/"), timeout=180)
     return store
@@ -153,7 +155,13 @@ class MinIO(Store):
             "HOME": str(self.directory),
             "PATH": os.environ["PATH"],
         }
-        command = [self.program, "server", "--address", f"127.0.0.1:{self.port}", str(self.directory / "data")]
+        command = [
+            self.program,
+            "server",
+            "--address",
+            f"127.0.0.1:{self.port}",
+            str(self.directory / "data"),
+        ]
         with open(self.directory / "log", "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env=variables)
         wait_until("MinIO", lambda: responds(self.port, "/minio/health/cluster"), timeout=120)
@@ -206,8 +214,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def respond(self) -> None:
         length = int(self.headers.get("Content-Length", 0))
-        body = self.rfile.read(length)
         gateway = self.server.gateway
+        if self.command == "PUT" and gateway.stalls:
+            gateway.stalls.pop().wait()
+        body = self.rfile.read(length)
         is_live = len(body) == length and gateway.server is self.server
         reply = gateway.serve(Call(self.command, self.path, self.headers, body)) if is_live else None
         if not reply:
@@ -243,6 +253,8 @@ class Gateway:
         self.refusals: list[str] = []
         # Replaces `forward`. None drops the connection.
         self.fault: Callable[[Call], Reply | None] | None = None
+        # Each makes one PUT wait before its body is read.
+        self.stalls: list[threading.Event] = []
         self.server: Any = None
         lab.callback(self.kill)
         self.start()
@@ -289,7 +301,9 @@ class Gateway:
         return None if is_signed else error(403, "SignatureDoesNotMatch")
 
     def forward(self, call: Call) -> Reply:
-        headers = {name: value for name, value in call.headers.items() if name.lower() not in ("host", "expect")}
+        headers = {
+            name: value for name, value in call.headers.items() if name.lower() not in ("host", "expect")
+        }
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.store.port)) as connection:
             connection.request(call.method, call.target, call.body, headers)
             response = connection.getresponse()

@@ -111,7 +111,8 @@ struct DeclaredModuleReader {
     /// Where the module's `file` fields are saved.
     private func directory(_ module: inout TableReader) -> String {
         let name = module.text("files_dir") ?? "files"
-        if let reason = FilePaths.refusal(of: name) { module.fault("files_dir", reason) }
+        if let reason = RemoteFiles.refusal(of: name) { module.fault("files_dir", reason) }
+        if RemoteFiles.store(for: name) != nil { return filesDirectory ?? name }
         return filesDirectory ?? URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
     }
 
@@ -259,13 +260,13 @@ struct DeclaredModuleReader {
 
     private func addSeeds(inFile name: String, to starts: inout DeclaredStarts, _ table: TableReader) {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
-        do throws(TextFileError) {
-            let list = try SeedList(path: path)
+        do {
+            let list = try RemoteFiles.seedList(at: name, orPath: path)
             for problem in list.problems { table.fault("from", "\(name), \(problem)") }
             starts.urls += list.urls
             starts.warnings += list.warnings.map { "\(name): \($0)" }
         } catch {
-            table.fault("from", error.description)
+            table.fault("from", "\(error)")
         }
     }
 

@@ -227,7 +227,7 @@ final class Outbox: Sendable {
             for index in sinks.indices {
                 group.addTask { [self] in
                     do throws(EngineError) {
-                        try await drain(index)
+                        try await deliver(index, onFailure)
                         return .ended
                     } catch {
                         fail(index)
@@ -275,6 +275,35 @@ final class Outbox: Sendable {
             }
         }
         if !places.isEmpty { try await write(places) }
+    }
+
+    /// Drains a sink. If a shard's items count as delivered only once uploaded, records that meanwhile.
+    private func deliver(_ index: Int, _ onFailure: @escaping @Sendable (EngineError) -> Void)
+        async throws(EngineError)
+    {
+        guard let receipts = (sinks[index] as? SinkShare)?.receipts else { return try await drain(index) }
+        async let failure = record(receipts, index, onFailure)
+        try await drain(index)
+        await receipts.finish()
+        if let error = await failure { throw error }
+    }
+
+    /// Reports its failure at once, since the drain may be waiting for items.
+    private func record(_ receipts: UploadReceipts, _ index: Int, _ onFailure: (EngineError) -> Void) async
+        -> EngineError?
+    {
+        do {
+            for await part in receipts.parts {
+                let sequence = try await receipts.sequence(deliveredWith: part)
+                try await write([names[index]: Position.Place(sequence: sequence, position: nil)])
+            }
+            try Task.checkCancellation()
+            return nil
+        } catch {
+            let failure = error as? EngineError ?? .sink(error as? SinkError ?? .closed(path: names[index]))
+            if !Task.isCancelled { onFailure(failure) }
+            return failure
+        }
     }
 
     private func drain(_ index: Int) async throws(EngineError) {
@@ -385,6 +414,7 @@ final class Outbox: Sendable {
             }
             state.withLock { $0.lines[index].progress.checkpoints += 1 }
         }
+        if let receipts = (sinks[index] as? SinkShare)?.receipts { return await receipts.add(sequence) }
         try await write([names[index]: Position.Place(sequence: sequence, position: end)])
     }
 
@@ -415,6 +445,9 @@ final class Outbox: Sendable {
             }
         } catch {
             throw .store(error)
+        }
+        for (name, sink) in zip(names, sinks) where places[name] != nil {
+            await (sink as? any ItemUploadingSink)?.commitIsRecorded()
         }
     }
 }

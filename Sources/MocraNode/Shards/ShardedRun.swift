@@ -70,7 +70,7 @@ struct ShardedRun {
             guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
         }
         let end = end ?? completion
-        guard await postProcess(end) else { return }
+        guard await writeManifests(end), await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
         (record.isInPostProcess, record.endedAt) = (nil, WallClockInstant.now().description)
         guard await insist(on: ControlRun.Phase(end.state)) else { return }
@@ -78,6 +78,24 @@ struct ShardedRun {
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
         log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
+    }
+
+    /// Retries until a completed run has its manifests, or an operator cancels it. False if the task is
+    /// cancelled.
+    private mutating func writeManifests(_ end: PartEnd) async -> Bool {
+        while end.state == .completed, let problem = await context.outputs.writeManifests(of: record) {
+            let reason = "its manifest is not written: \(problem)"
+            if context.client.replica.read({ [id = record.id] in $0.runs[id]?.cancellation }) != nil {
+                record.figures.notices.append(reason)
+                break
+            }
+            if exchange(&record.reason, with: reason) != reason {
+                context.log.error("run \(record.id): \(reason)")
+            }
+            await report(.active)
+            guard (try? await Task.sleep(for: .milliseconds(Self.reportMs))) != nil else { return false }
+        }
+        return !Task.isCancelled
     }
 
     /// Calls the modules' hook at most once, since it may crash the node. False if the task is cancelled.

@@ -70,8 +70,7 @@ struct AWSCredentialChain {
             let other = ["credential_process", "sso_session", "sso_start_url"].first { keys[$0] != nil }
             guard own == nil, let other else { return own }
             throw AWSError(
-                "profile \(name) uses \(other), which is not supported: use `aws configure export-credentials`"
-            )
+                "profile \(name) uses \(other), which is not supported: use keys or a role")
         }
         let session = keys["role_session_name"]
         if let path = keys["web_identity_token_file"] {

@@ -12,6 +12,10 @@ final class S3Client: Sendable {
         var lastError: AWSError?
     }
 
+    private final class SharedInstant: Sendable {
+        let value = Mutex(LoopInstant.now())
+    }
+
     private static let backoff = RetrySchedule.fullJitter(baseMs: 500, maxMs: 10_000)
     private static let credentialCodes: Set<String> = [
         "ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "SignatureDoesNotMatch",
@@ -85,12 +89,12 @@ final class S3Client: Sendable {
     /// Makes a single attempt.
     func sendOnce(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
         let (signed, signer) = try await sign(request)
-        let response: FetchedResponse
-        do throws(FetchError) {
-            response = try await fetcher.response(for: signed)
-        } catch {
-            throw AWSError(error)
-        }
+        let response =
+            if let file = request.file {
+                try await upload(file, with: signed).get()
+            } else {
+                try await fetch(signed).get()
+            }
         // CompleteMultipartUpload can report an error after its status line.
         let isLateError = request.method == "POST" && XMLText(response.body).text("Code") != nil
         if request.expected.contains(response.status) || 200..<300 ~= response.status && !isLateError {
@@ -155,20 +159,52 @@ final class S3Client: Sendable {
     }
 
     private func sign(_ request: S3Request) async throws(AWSError) -> (FetchRequest, AWSSigner) {
-        let (region, isRetry) = state.withLock { ($0.region, $0.lastError != nil) }
+        let region = state.withLock { $0.region }
         var signed = FetchRequest(
             try url(of: request, in: region), method: request.method, headers: request.headers,
             body: request.body)
-        if let file = request.file {
-            signed.content = file.content { [self] in if !isRetry { noteProgress() } }
-            signed.expectsContinue = file.range.count >= Self.expectBytes
-            // Allows for 64 kB/s.
-            signed.timeoutMs = min(Self.dayMs, timeoutMs + file.range.count / 64)
-        }
         let signer = AWSSigner(
             credentials: try await credentials.credentials(region: region), region: region, service: "s3")
         signer.sign(&signed, payload: request.file?.hash ?? ContentHash(bytes: request.body), at: .now())
         return (signed, signer)
+    }
+
+    private func fetch(_ request: FetchRequest) async -> Result<FetchedResponse, AWSError> {
+        do throws(FetchError) {
+            return .success(try await fetcher.response(for: request))
+        } catch {
+            return .failure(AWSError(error))
+        }
+    }
+
+    /// Streams a body for as long as the server keeps reading. The fetcher has no timeout for that.
+    private func upload(_ file: FileSlice, with request: FetchRequest) async -> Result<
+        FetchedResponse, AWSError
+    > {
+        let isRetry = lastError != nil
+        let sentAt = SharedInstant()
+        var request = request
+        (request.timeoutMs, request.expectsContinue) = (Self.dayMs, file.range.count >= Self.expectBytes)
+        request.content = file.content { [self] in
+            sentAt.value.withLock { $0 = .now() }
+            if !isRetry { noteProgress() }
+        }
+        var stalled = AWSError("the upload stalled for \(HumanText.duration(ms: timeoutMs))")
+        stalled.isTransient = true
+        return await withTaskGroup(of: Result<FetchedResponse, AWSError>.self) { [request, stalled] group in
+            group.addTask { await self.fetch(request) }
+            group.addTask { [timeoutMs] in
+                while case let deadline = sentAt.value.withLock({ $0.advanced(byMs: timeoutMs) }),
+                    deadline > .now()
+                {
+                    let waitMs = LoopInstant.now().milliseconds(to: deadline)
+                    guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { break }
+                }
+                return .failure(stalled)
+            }
+            defer { group.cancelAll() }
+            return await group.next() ?? .failure(stalled)
+        }
     }
 
     /// Returns the response if it is an error.

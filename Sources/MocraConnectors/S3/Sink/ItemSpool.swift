@@ -233,8 +233,7 @@ actor ItemSpool {
         (hasBegun, number) = (true, max(sealedEnd, (uploaded.max() ?? 0) + 1))
         if number > sealedEnd {
             warn(
-                "\(uploader.name) has parts that are newer than the run's state, so some items may be repeated"
-            )
+                "\(uploader.name) has parts newer than the run's state, so items may be repeated")
         }
     }
 

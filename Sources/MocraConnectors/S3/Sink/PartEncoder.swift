@@ -37,7 +37,7 @@ struct PartEncoder: Sendable {
 
     private func writeParquet(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
         let writer = try ParquetWriter(
-            path: spool.path(of: Self.outputFile), columns: columns,
+            path: spool.path(of: Self.outputFile), columns: columns, types: fieldTypes,
             schema: format.parquetSchema.map { Array($0.utf8) })
         let items = try forEachBlock(of: source) { lines throws(SinkError) in try writer.write(lines) }
         try writer.finish()
