@@ -12,6 +12,9 @@ package enum BrokerError: Error, Sendable, Equatable {
     case offsetOutOfRange(String)
     /// The broker will never accept this record, usually because of its size.
     case recordRejected(String)
+
+    /// Whether the same call may succeed later, without an operator.
+    package var isTransient: Bool { if case .unavailable = self { true } else { false } }
 }
 
 extension BrokerError: CustomStringConvertible {

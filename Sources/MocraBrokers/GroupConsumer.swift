@@ -14,6 +14,9 @@ package protocol GroupConsumer: Sendable {
     /// A position that this member no longer holds is ignored.
     func acknowledge(_ position: BrokerPosition)
 
+    /// Ends the wait that ``GroupEvent/revoking(_:)`` began. Earlier acknowledgements are committed first.
+    func handOver()
+
     /// Stops or resumes the delivery of messages, without leaving the group. Other events still arrive.
     func setPaused(_ isPaused: Bool)
 
@@ -33,6 +36,9 @@ package enum GroupEvent: Sendable, Equatable {
     case messages([BrokerMessage])
     /// This member now reads these partitions too. On NATS, all members share partition 0.
     case assigned([Int32])
+    /// Kafka is moving these partitions to another member. This one keeps them until it has acknowledged
+    /// their messages or calls ``GroupConsumer/handOver()``, for at most ``GroupOptions/handoverMs``.
+    case revoking([Int32])
     /// Kafka took these partitions away. Their unacknowledged messages go to the next owner, which may be
     /// this member again.
     case revoked([Int32])
@@ -42,6 +48,10 @@ package enum GroupEvent: Sendable, Equatable {
 
 /// How a member takes part in its group.
 package struct GroupOptions: Sendable {
+    /// How long messages in progress get to finish before they move to another member. It is below Kafka's
+    /// shortest session timeout, so a rebalance never drops a member that is still waiting.
+    package static let handoverMs: Int = 5_000
+
     /// The Kafka group id, or the name of the durable NATS consumer.
     package var group: String
     /// A partition is paused while this member holds this many unacknowledged messages from it.

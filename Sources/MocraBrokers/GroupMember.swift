@@ -9,6 +9,9 @@ protocol GroupDriver: AnyObject {
 
     func acknowledge(_ positions: [BrokerPosition])
 
+    /// Gives up the partitions of a revocation in progress.
+    func handOver()
+
     /// Keeps the membership alive, and takes at most `limit` messages.
     func poll(limit: Int) -> [GroupEvent]
 
@@ -25,7 +28,9 @@ final class GroupMember: GroupConsumer {
         var saturatedPartitions = 0
         var isPaused = false
         var isClosed = false
-        var lastFailureAt: LoopInstant?
+        var handsOver: Bool = false
+        /// By whether the failure was transient, so that a noisy outage cannot hide a refusal.
+        var lastFailureAt: [Bool: LoopInstant] = [:]
 
         /// Gives the waiting task its next event, if there is one.
         mutating func serve() {
@@ -44,20 +49,22 @@ final class GroupMember: GroupConsumer {
         mutating func add(_ event: GroupEvent) {
             switch event {
             case .messages, .assigned: break
-            case .revoked(let partitions):
+            case .revoking(let partitions), .revoked(let partitions):
                 events = events.compactMap { queued in
                     guard let messages = queued.messages else { return queued }
                     let kept = messages.filter { !partitions.contains($0.position.partition) }
                     return kept.isEmpty ? nil : .messages(kept)
                 }
             case .failure(.offsetOutOfRange): break
-            case .failure:
+            case .failure(let error):
                 // A broker that is down fails many times a second.
                 let now = LoopInstant.now()
-                if let last = lastFailureAt, now < last.advanced(byMs: GroupMember.failureIntervalMs) {
+                if let last = lastFailureAt[error.isTransient],
+                    now < last.advanced(byMs: GroupMember.failureIntervalMs)
+                {
                     return
                 }
-                lastFailureAt = now
+                lastFailureAt[error.isTransient] = now
                 events.removeAll { $0 == event }
             }
             events.append(event)
@@ -66,7 +73,7 @@ final class GroupMember: GroupConsumer {
 
     private static let tickMs: Int32 = 100
     private static let failureIntervalMs = 10_000
-    private static let closeLimitMs = 10_000
+    private static let closeLimitMs = 12_000
 
     private let state = Mutex(State())
     private let wakeup: Wakeup
@@ -114,6 +121,11 @@ final class GroupMember: GroupConsumer {
         if isAwaited { wakeup.signal() }
     }
 
+    func handOver() {
+        state.withLock { $0.handsOver = true }
+        wakeup.signal()
+    }
+
     func setPaused(_ isPaused: Bool) {
         state.withLock { state in
             state.isPaused = isPaused
@@ -137,12 +149,14 @@ final class GroupMember: GroupConsumer {
 
     private func run(_ driver: any GroupDriver) {
         while true {
-            let (acknowledged, limit, isClosed) = state.withLock { state in
-                defer { state.acknowledged = [] }
-                return (state.acknowledged, state.isPaused ? 0 : state.waiter?.limit ?? 0, state.isClosed)
+            let (acknowledged, limit, handsOver, isClosed) = state.withLock { state in
+                defer { (state.acknowledged, state.handsOver) = ([], false) }
+                let limit = state.isPaused ? 0 : state.waiter?.limit ?? 0
+                return (state.acknowledged, limit, state.handsOver, state.isClosed)
             }
             driver.acknowledge(acknowledged)
             if isClosed { return driver.leave() }
+            if handsOver { driver.handOver() }
             let events = driver.poll(limit: limit)
             let saturatedPartitions = driver.saturatedPartitions
             state.withLock { state in

@@ -54,6 +54,26 @@ struct KafkaMachineTests {
         }
     }
 
+    @Test func aTransactionMarkerAtTheEndIsNoLag() {
+        var window = OffsetWindowMachine(nil)
+        _ = window.receive(0)
+        window.reach(end: 2)
+        #expect(window.checkpoint?.lag(in: 0..<2) == 1)
+        window.acknowledge(0)
+        #expect(window.checkpoint == OffsetCheckpoint(next: 2, pending: []))
+    }
+
+    @Test func theTopicPlanWarnsOfUnsafeRetention() {
+        var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 1, replication: 3)
+        #expect(plan.command.contains("unclean.leader.election.enable=false"))
+        #expect(plan.warnings(settings: ["retention.ms": "604800000"], replicas: 3) == [])
+        for (key, value) in [("retention.ms", "60000"), ("retention.ms", "-1"), ("retention.bytes", "9")] {
+            #expect(plan.warnings(settings: [key: value], replicas: 3).count == 1)
+        }
+        plan.offsetsRetentionMs = 2_000_000_000
+        #expect(plan.warnings(settings: ["retention.ms": "1000000000"], replicas: 3) == [])
+    }
+
     @Test func theTopicPlanNamesWhatIsNeeded() {
         var plan = KafkaTopicPlan(.init("demo.task", purpose: .tasks), partitions: 12, replication: nil)
         plan.brokers = 5

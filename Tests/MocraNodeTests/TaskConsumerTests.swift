@@ -52,6 +52,21 @@ struct TaskConsumerTests {
         #expect(rig.send(.ended(2, .done)) == acknowledged(2) + [.attempt(3), .setPaused(false)])
     }
 
+    @Test func aPartitionIsHandedOverOnceItsRunningTasksHaveEnded() {
+        let rig = Rig(slots: 4)
+        for ticket in 1...3 { _ = rig.receive(ticket) }
+        _ = rig.receive(4, partition: 1)
+        _ = rig.receive(5)
+        #expect(rig.send(.revoking([0])) == [.release(5)])
+        #expect(rig.send(.ended(1, .done)) == acknowledged(1))
+        // The next owner makes the retry, and a paused run is not worth waiting for.
+        #expect(rig.send(.ended(2, .failed)) == [.release(2)])
+        #expect(rig.send(.blocked(3, true)) == [.handOver])
+        #expect(rig.send(.revoked([0])) == [])
+        #expect(rig.send(.ended(3, .done)) == [.release(3)])
+        #expect(rig.receive(6) == [.attempt(6)])
+    }
+
     @Test func retriesWithBackoffThenDeadLetters() {
         let rig = Rig(slots: 1)
         _ = rig.receive(1)
@@ -126,7 +141,7 @@ struct TaskConsumerTests {
                     let ticket = Int(position.offset)
                     #expect(mayAcknowledge.contains(ticket) && owed.remove(ticket) != nil)
                 case .release(let ticket): #expect(!owed.contains(ticket))
-                case .setPaused: break
+                case .setPaused, .handOver: break
                 }
             }
             #expect(rig.count <= capacity)

@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 from pathlib import Path
+from typing import NamedTuple
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "Cluster"))
 
@@ -21,6 +22,21 @@ def program(name: str) -> str:
     if not path:
         raise Skip(f"{name} is not installed: run scripts/bootstrap --test")
     return path
+
+
+class Login(NamedTuple):
+    user: str
+    password_file: Path
+    # Kafka only.
+    mechanism: str = "PLAIN"
+
+    @property
+    def password(self) -> str:
+        return self.password_file.read_text().strip()
+
+    @property
+    def config(self) -> Config:
+        return {"username": self.user, "password_file": self.password_file.resolve()}
 
 
 class MockCluster:
@@ -41,6 +57,12 @@ class MockCluster:
     def create(self, topic: str, partitions: int) -> None:
         assert self.library.rd_kafka_mock_topic_create(self.cluster, topic.encode(), partitions, 1) == 0
 
+    def fail(self, request: int, codes: list[int]) -> None:
+        """Fails the next requests with this API key, one for each code."""
+        array = (ctypes.c_int * len(codes))(*codes)
+        count = ctypes.c_size_t(len(codes))
+        self.library.rd_kafka_mock_push_request_errors_array(self.cluster, request, count, array)
+
     def set_up(self, is_up: bool) -> None:
         call = (
             self.library.rd_kafka_mock_broker_set_up if is_up else self.library.rd_kafka_mock_broker_set_down
@@ -53,19 +75,28 @@ class MockCluster:
 
 
 class Kafka:
-    """The broker at MOCRA_TEST_KAFKA, or else a mock cluster.
+    """The broker at `address` or MOCRA_TEST_KAFKA, or else a mock cluster.
 
     Tests that interrupt a real broker run the commands in MOCRA_TEST_KAFKA_STOP and MOCRA_TEST_KAFKA_START.
     """
 
     kind = "kafka"
 
-    def __init__(self, lab: Lab) -> None:
-        self.directory, self.kcat = lab.directory, program("kcat")
+    def __init__(self, lab: Lab, address: str = "", login: Login | None = None) -> None:
+        self.directory, self.kcat, self.login = lab.directory, [program("kcat")], login
+        if login:
+            settings = self.directory / "kcat.conf"
+            settings.touch(0o600)
+            settings.write_text(
+                f"security.protocol=sasl_plaintext\nsasl.mechanism={login.mechanism}\n"
+                f"sasl.username={login.user}\nsasl.password={login.password}\n"
+            )
+            self.kcat += ["-F", str(settings), "-q"]
         # A real broker outlives the test.
         self.name = "test-" + os.urandom(4).hex()
-        self.mock = None if os.environ.get("MOCRA_TEST_KAFKA") else MockCluster()
-        self.address = self.mock.address if self.mock else os.environ["MOCRA_TEST_KAFKA"]
+        address = address or os.environ.get("MOCRA_TEST_KAFKA", "")
+        self.mock = None if address else MockCluster()
+        self.address = self.mock.address if self.mock else address
         self.is_stopped = False
         if self.mock:
             lab.callback(self.mock.close)
@@ -80,20 +111,22 @@ class Kafka:
         properties = {"session.timeout.ms": "6000", "heartbeat.interval.ms": "500"}
         if self.mock:
             properties["fetch.wait.max.ms"] = "10"
-        kafka = {"brokers": [self.address], "partitions": 6, "properties": properties}
+        kafka: Config = {"brokers": self.address.split(","), "partitions": 6, "properties": properties}
+        if self.login:
+            kafka |= self.login.config | {"sasl_mechanism": self.login.mechanism}
         sink = {"type": "kafka", "topic": f"{self.name}.items"}
         return {"name": self.name, "channel_config": {"kafka": kafka}, "sinks": [sink]}
 
     def publish(self, messages: Iterable[bytes]) -> None:
         separator = os.urandom(8).hex()
-        command = [self.kcat, "-P", "-b", self.address, "-t", f"{self.name}.task", "-D", separator]
+        command = [*self.kcat, "-P", "-b", self.address, "-t", f"{self.name}.task", "-D", separator]
         # Without this, the client sends a burst of keyless messages to a single partition.
         command += ["-X", "sticky.partitioning.linger.ms=0"]
         subprocess.run(command, input=separator.encode().join(messages), check=True, timeout=120)
 
     def read(self, topic: str) -> list[bytes]:
         separator = os.urandom(8).hex()
-        command = [self.kcat, "-C", "-b", self.address, "-t", f"{self.name}.{topic}", "-D", separator]
+        command = [*self.kcat, "-C", "-b", self.address, "-t", f"{self.name}.{topic}", "-D", separator]
         command += ["-e", "-q", "-X", "fetch.wait.max.ms=10"]
         done = subprocess.run(command, capture_output=True, timeout=120)
         assert done.returncode == 0, done.stderr
@@ -119,13 +152,14 @@ class Kafka:
 class NATSClient:
     """Enough of the NATS protocol for requests."""
 
-    def __init__(self, port: int, host: str = "127.0.0.1") -> None:
+    def __init__(self, port: int, host: str = "127.0.0.1", login: Login | None = None) -> None:
         self.socket = socket.create_connection((host, port), timeout=30)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb")
-        self.socket.sendall(
-            b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\nSUB reply 1\r\n'
-        )
+        options: Config = {"verbose": False, "headers": True, "no_responders": True}
+        if login:
+            options |= {"user": login.user, "pass": login.password}
+        self.socket.sendall(f"CONNECT {json.dumps(options)}\r\nSUB reply 1\r\n".encode())
 
     def __enter__(self) -> "NATSClient":
         return self
@@ -158,26 +192,60 @@ class NATSClient:
         return names[0]
 
 
-class NATS:
-    """A nats-server with JetStream."""
+class NATSServers:
+    """Servers that are already running, at `nats://HOST:PORT` addresses separated by commas."""
 
     kind = "nats"
-    name = "test"
 
-    def __init__(self, lab: Lab, port: int | None = None) -> None:
-        self.directory, self.port = lab.directory / "nats", port or free_port()
-        self.start()
-        lab.callback(self.stop)
+    def __init__(self, url: str, name: str, login: Login | None = None) -> None:
+        self.url, self.name, self.login = url, name, login
 
     @property
     def config(self) -> Config:
-        nats = {"url": f"nats://127.0.0.1:{self.port}"}
+        nats = {"url": self.url} | (self.login.config if self.login else {})
         sink = {"type": "nats", "topic": f"{self.name}.items"}
         return {"name": self.name, "channel_config": {"nats": nats}, "sinks": [sink]}
+
+    def client(self) -> NATSClient:
+        host, port = self.url.split(",")[0].removeprefix("nats://").rsplit(":", 1)
+        return NATSClient(int(port), host, self.login)
+
+    def publish(self, messages: Iterable[bytes]) -> None:
+        with self.client() as client:
+            for message in messages:
+                client.request(f"{self.name}.task", message)
+
+    def read(self, topic: str) -> list[bytes]:
+        with self.client() as client:
+            stream = client.stream(f"{self.name}.{topic}")
+            settings = {"ack_policy": "none", "filter_subject": f"{self.name}.{topic}"}
+            body = {"stream_name": stream, "config": settings}
+            consumer = client.request(f"$JS.API.CONSUMER.CREATE.{stream}", body)
+            if count := consumer["num_pending"]:
+                client.send(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer['name']}", str(count).encode())
+            return [client.receive() for _ in range(count)]
+
+    def delete(self, topic: str) -> None:
+        with self.client() as client:
+            client.request(f"$JS.API.STREAM.DELETE.{client.stream(f'{self.name}.{topic}')}", b"")
+
+
+class NATS(NATSServers):
+    """A nats-server with JetStream. `settings` is the text of its configuration file."""
+
+    def __init__(self, lab: Lab, port: int | None = None, settings: str = "") -> None:
+        self.directory, self.port, self.settings = lab.directory / "nats", port or free_port(), settings
+        super().__init__(f"nats://127.0.0.1:{self.port}", "test")
+        self.start()
+        lab.callback(self.stop)
 
     def start(self) -> None:
         command = [program("nats-server"), "-js", "-a", "127.0.0.1", "-p", str(self.port)]
         command += ["-sd", str(self.directory), "-l", f"{self.directory}.log"]
+        if self.settings:
+            path = self.directory.with_suffix(".conf")
+            path.write_text(self.settings)
+            command += ["-c", str(path)]
         self.process = subprocess.Popen(command)
 
         def is_ready() -> bool:
@@ -192,24 +260,6 @@ class NATS:
     def stop(self) -> None:
         self.process.kill()
         self.process.wait()
-
-    def publish(self, messages: Iterable[bytes]) -> None:
-        with NATSClient(self.port) as client:
-            for message in messages:
-                client.request(f"{self.name}.task", message)
-
-    def read(self, topic: str) -> list[bytes]:
-        with NATSClient(self.port) as client:
-            stream = client.stream(f"{self.name}.{topic}")
-            settings = {"stream_name": stream, "config": {"ack_policy": "none"}}
-            consumer = client.request(f"$JS.API.CONSUMER.CREATE.{stream}", settings)
-            if count := consumer["num_pending"]:
-                client.send(f"$JS.API.CONSUMER.MSG.NEXT.{stream}.{consumer['name']}", str(count).encode())
-            return [client.receive() for _ in range(count)]
-
-    def delete(self, topic: str) -> None:
-        with NATSClient(self.port) as client:
-            client.request(f"$JS.API.STREAM.DELETE.{client.stream(f'{self.name}.{topic}')}", b"")
 
 
 class NATSCluster:
@@ -291,11 +341,13 @@ def task(module: str, *seeds: str, **fields: object) -> bytes:
     return json.dumps({"module": module, **({"seeds": seeds} if seeds else {}), **fields}).encode()
 
 
-def items(broker: Broker) -> list[Config]:
+def items(broker: Kafka | NATSServers) -> list[Config]:
     return [json.loads(message) for message in broker.read("items")]
 
 
-def wait_for_urls(broker: Broker, urls: Iterable[str], timeout: float = 90, interval: float = 0.2) -> None:
+def wait_for_urls(
+    broker: Kafka | NATSServers, urls: Iterable[str], timeout: float = 90, interval: float = 0.2
+) -> None:
     """Waits until the items, deduplicated by id, are exactly one for each of `urls`."""
     wanted = sorted(urls)
 

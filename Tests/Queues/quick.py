@@ -14,6 +14,7 @@ import uuid
 from pathlib import Path
 
 import msgpack
+from adapters import QUICK, wait_for_lag
 from brokers import NATS, Broker, Kafka, items, task, wait_for_urls
 from harness import Config, Lab, Node, main, merged, site_module, toml, wait_until
 
@@ -46,10 +47,6 @@ def reload(node: Node) -> None:
 def wait_ready(*nodes: Node) -> None:
     for node in nodes:
         wait_until(f"{node} to be ready", lambda node=node: node.get("/ready"))
-
-
-def wait_for_lag(node: Node, lag: int) -> None:
-    wait_until(f"a lag of {lag}", lambda: node.get("/status")["queue"].get("lag") == lag)
 
 
 def worker(lab: Lab, broker: Broker, name: str, config: Config | None = None) -> Node:
@@ -226,5 +223,6 @@ if __name__ == "__main__":
             test_seeds_and_input,
             test_backpressure_pause_and_handover,
             test_outage_and_deleted_topic,
+            *QUICK,
         ]
     )

@@ -34,7 +34,7 @@ final class KafkaBroker: Broker {
             return Dictionary(uniqueKeysWithValues: records.indices.map { ($0, error) })
         }
         if codes.count < records.count { errors.clear() }
-        return codes.mapValues { errors.error($0, topic: topic) }
+        return codes.mapValues { errors.error($0, topic: topic, needs: .write) }
     }
 
     func read(
@@ -70,22 +70,24 @@ final class KafkaBroker: Broker {
 
     func join(_ topic: String, options: GroupOptions) async throws(BrokerError) -> any GroupConsumer {
         let wakeup = try Wakeup()
-        let client = try KafkaClient(
-            .member, properties: settings.member(options), errors: settings.makeErrors())
+        let (properties, groupErrors) = (settings.member(options), settings.makeErrors(group: options.group))
         let timeoutMs = Int32(settings.timeoutMs)
-        // Only the driver keeps the client, so that the member's thread is the one to release it.
-        let handover = Handover(client)
+        // Only the driver keeps the clients, so that the member's thread is the one to release them.
+        let member = Handover(try KafkaClient(.member, properties: properties, errors: groupErrors))
+        // The member's own requests would wait behind its JoinGroup request for a whole rebalance.
+        let observer = Handover(try KafkaClient(.reader, properties: properties, errors: groupErrors))
         return GroupMember(
             wakeup: wakeup,
             driver: {
                 KafkaGroupDriver(
-                    KafkaTopics(client: handover.take(), timeoutMs: timeoutMs), topic: topic,
+                    KafkaTopics(client: member.take(), timeoutMs: timeoutMs),
+                    observer: KafkaTopics(client: observer.take(), timeoutMs: timeoutMs), topic: topic,
                     inFlightMax: options.inFlightPerPartitionMax, wakeup: wakeup)
             },
             lag: { () async throws(BrokerError) in
                 try await self.call { topics throws(BrokerError) in
                     let stored = try topics.offsets(of: topic)
-                    guard let client = handover.borrow() else { throw topics.client.errors.closed }
+                    guard let client = observer.borrow() else { throw topics.client.errors.closed }
                     let checkpoints = try KafkaTopics(client: client, timeoutMs: timeoutMs)
                         .checkpoints(of: topic, Array(stored.keys))
                     return Dictionary(

@@ -8,7 +8,7 @@ import Glibc
     enum Role {
         /// Produces and administers. librdkafka's background thread serves its events.
         case producer
-        /// Reads partitions without a group. The background thread serves its errors.
+        /// Reads partitions or a group's offsets, without joining it. The background thread serves its errors.
         case reader
         /// A group member, whose driver polls for events.
         case member
@@ -16,6 +16,8 @@ import Glibc
 
     let handle: OpaquePointer
     let errors: KafkaErrors
+    /// Only a member's watch sees requests.
+    let rejoins: KafkaRejoinWatch
     private let role: Role
 
     /// Later properties override earlier ones. Does not wait for the network.
@@ -38,7 +40,9 @@ import Glibc
             unsafe rd_kafka_conf_set_log_cb(configuration) { _, _, _, _ in }
         }
         unsafe rd_kafka_conf_set_opaque(configuration, Unmanaged.passUnretained(errors).toOpaque())
+        let rejoins = KafkaRejoinWatch()
         if role == .member {
+            unsafe rejoins.install(in: configuration)
             unsafe rd_kafka_conf_set_events(
                 configuration, RD_KAFKA_EVENT_ERROR | RD_KAFKA_EVENT_REBALANCE | RD_KAFKA_EVENT_OFFSET_COMMIT)
         } else {
@@ -55,6 +59,7 @@ import Glibc
         }
         unsafe self.handle = unsafe handle
         self.errors = errors
+        self.rejoins = rejoins
         self.role = role
         if role == .member {
             unsafe rd_kafka_poll_set_consumer(handle)

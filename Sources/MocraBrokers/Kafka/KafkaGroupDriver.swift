@@ -6,6 +6,9 @@ import MocraFastPath
 /// Each partition has a queue of its own, apart from the queue of group events. The driver always polls the
 /// events, which keeps it in the group, and takes messages only on demand. A partition is paused by leaving
 /// its queue alone: librdkafka stops fetching once that queue is full.
+///
+/// A revocation is answered only once the messages in progress are done, so that the next owner does not
+/// repeat them. Meanwhile librdkafka sends heartbeats, and pauses all partitions.
 @safe final class KafkaGroupDriver: GroupDriver {
     @safe private final class Partition {
         let number: Int32
@@ -29,12 +32,16 @@ import MocraFastPath
     }
 
     private static let commitIntervalMs = 250
+    /// How long a commit yields to a rejoin that may be about to start.
+    private static let commitDelayMs: Int = 1_000
     /// Deleting and recreating a topic interrupts its messages for longer than this.
     private static let idleMs = 500
     /// How long a revocation or a close waits for the broker.
     private static let leaveTimeoutMs: Int32 = 3_000
 
     private let topics: KafkaTopics
+    /// Reads the group's offsets, also during a rebalance.
+    private let observer: KafkaTopics
     private let topic: String
     private let inFlightMax: Int
     private let wakeup: Wakeup
@@ -43,14 +50,20 @@ import MocraFastPath
     private var events: [GroupEvent] = []
     private var nextCommitAt = LoopInstant.now()
     private var isCommitting = false
+    /// Lowered if the broker limits a commit's metadata.
+    private var pendingMax: Int = OffsetCheckpoint.pendingMax
+    private var revocation: (numbers: [Int32], deadline: LoopInstant)?
+    private var isLeaving: Bool = false
     private var turn = 0
     private var wasAssigned: Bool = false
 
     private var handle: OpaquePointer { unsafe topics.client.handle }
     private var errors: KafkaErrors { topics.client.errors }
+    private var rejoins: KafkaRejoinWatch { topics.client.rejoins }
 
-    init(_ topics: KafkaTopics, topic: String, inFlightMax: Int, wakeup: Wakeup) {
+    init(_ topics: KafkaTopics, observer: KafkaTopics, topic: String, inFlightMax: Int, wakeup: Wakeup) {
         self.topics = topics
+        self.observer = observer
         self.topic = topic
         self.inFlightMax = inFlightMax
         self.wakeup = wakeup
@@ -68,12 +81,17 @@ import MocraFastPath
         for position in positions { partitions[position.partition]?.window.acknowledge(position.offset) }
     }
 
+    func handOver() {
+        if let (numbers, _) = revocation.take() { revoke(numbers) }
+    }
+
     func poll(limit: Int) -> [GroupEvent] {
         while serveGroupEvent(waitMs: 0) {}
-        if limit > 0 { take(limit) }
-        if !isCommitting, nextCommitAt < .now() {
+        if let (numbers, deadline) = revocation, deadline < .now() || !hasInFlight(numbers) { handOver() }
+        if limit > 0, revocation == nil { take(limit) }
+        if isCommitDue {
             nextCommitAt = LoopInstant.now().advanced(byMs: Self.commitIntervalMs)
-            isCommitting = unsafe commit(Array(partitions.values), replyingTo: groupQueue)
+            isCommitting = unsafe commit(replyingTo: groupQueue)
         }
         defer { events = [] }
         return events
@@ -81,7 +99,14 @@ import MocraFastPath
 
     func leave() {
         let hasJoined = hasMemberID
-        commitAndWait(Array(partitions.values))
+        isLeaving = true
+        // A commit fails during a rejoin, which lasts until the other members have handed over.
+        let joinDeadline = LoopInstant.now().advanced(byMs: GroupOptions.handoverMs + Self.commitDelayMs)
+        while rejoins.isJoining || rejoins.mayJoinSoon, !uncommitted.isEmpty, .now() < joinDeadline {
+            serveGroupEvent(waitMs: 20)
+        }
+        handOver()
+        commitAndWait()
         if let error = unsafe rd_kafka_consumer_close_queue(handle, groupQueue) {
             unsafe rd_kafka_error_destroy(error)
         }
@@ -133,18 +158,23 @@ import MocraFastPath
     ) -> Bool {
         guard let message = unsafe rd_kafka_consume_queue(partition.queue, 0) else { return false }
         defer { unsafe rd_kafka_message_destroy(message) }
-        guard unsafe message.pointee.err == RD_KAFKA_RESP_ERR_NO_ERROR else {
-            unsafe report(message.pointee.err, String(cString: rd_kafka_message_errstr(message)))
+        let (code, offset) = unsafe (message.pointee.err, message.pointee.offset)
+        let isEnd = code == RD_KAFKA_RESP_ERR__PARTITION_EOF
+        guard code == RD_KAFKA_RESP_ERR_NO_ERROR || isEnd else {
+            unsafe report(code, String(cString: rd_kafka_message_errstr(message)))
             return true
         }
-        let offset = unsafe message.pointee.offset
-        if isFirst, rewindIfRecreated(partition) {
+        if isFirst, !isEnd, rewindIfRecreated(partition) {
             messages.removeAll { $0.position.partition == partition.number }
             return true
         }
         if let expected = partition.window.expected, offset != expected {
             if offset < expected { messages.removeAll { $0.position.partition == partition.number } }
             explainJump(of: partition, from: expected, to: offset)
+        }
+        if isEnd {
+            partition.window.reach(end: offset)
+            return takeOne(from: partition, isFirst: isFirst, into: &messages)
         }
         if case .deliver(let isRedelivered) = partition.window.receive(offset) {
             unsafe messages.append(BrokerMessage(message, isRedelivered: isRedelivered))
@@ -157,7 +187,7 @@ import MocraFastPath
     private func rewindIfRecreated(_ partition: Partition) -> Bool {
         defer { partition.activeAt = .now() }
         guard partition.committed != nil, partition.activeAt.milliseconds(to: .now()) > Self.idleMs,
-            let stored = try? topics.checkpoints(of: topic, [partition.number]),
+            let stored = try? observer.checkpoints(of: topic, [partition.number]),
             stored[partition.number] == nil
         else { return false }
         let list = KafkaPartitionList(topic, offsets: [partition.number: Int64(RD_KAFKA_OFFSET_BEGINNING)])
@@ -207,7 +237,9 @@ import MocraFastPath
         case RD_KAFKA_EVENT_REBALANCE:
             let list = unsafe KafkaPartitionList(copying: rd_kafka_event_topic_partition_list(event))
             let numbers = list.entries.map(\.partition).sorted()
-            if code == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS { assign(numbers) } else { revoke(numbers) }
+            rejoins.joined()
+            handOver()
+            if code == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS { assign(numbers) } else { release(numbers) }
         case RD_KAFKA_EVENT_OFFSET_COMMIT:
             isCommitting = false
             unsafe noteCommit(event)
@@ -226,6 +258,8 @@ import MocraFastPath
 
     private func assign(_ numbers: [Int32]) {
         wasAssigned = true
+        // The rejoin has held commits back, and the next one may follow at once.
+        commitAndWait()
         // Without the checkpoints, librdkafka finds the offsets itself, and more messages are redelivered.
         let checkpoints = numbers.isEmpty ? [:] : (try? topics.checkpoints(of: topic, numbers)) ?? [:]
         var offsets: [Int32: Int64] = [:]
@@ -250,9 +284,23 @@ import MocraFastPath
         if !numbers.isEmpty { events.append(.assigned(numbers)) }
     }
 
+    private var isAssignmentLost: Bool { unsafe rd_kafka_assignment_lost(handle) != 0 }
+
+    private func hasInFlight(_ numbers: [Int32]) -> Bool {
+        numbers.contains { partitions[$0]?.window.inFlight ?? 0 > 0 }
+    }
+
+    /// Starts a revocation.
+    private func release(_ numbers: [Int32]) {
+        guard !isLeaving, !isAssignmentLost, hasInFlight(numbers) else { return revoke(numbers) }
+        revocation = (numbers, LoopInstant.now().advanced(byMs: GroupOptions.handoverMs))
+        events.append(.revoking(numbers))
+    }
+
     private func revoke(_ numbers: [Int32]) {
-        let revoked = numbers.compactMap { partitions[$0] }
-        if unsafe rd_kafka_assignment_lost(handle) == 0 { commitAndWait(revoked) }
+        if !isAssignmentLost { commitAndWait() }
+        // A member rejoins right after a revocation.
+        nextCommitAt = LoopInstant.now().advanced(byMs: Self.commitDelayMs)
         for number in numbers { partitions[number] = nil }
         let list = KafkaPartitionList(topic, partitions: numbers)
         defer { withExtendedLifetime(list) {} }
@@ -266,13 +314,23 @@ import MocraFastPath
 
     // MARK: Commits
 
-    /// Whether a commit was sent. Its result arrives on `queue`.
-    private func commit(_ chosen: [Partition], replyingTo queue: OpaquePointer?) -> Bool {
-        var checkpoints: [Int32: OffsetCheckpoint] = [:]
-        for partition in chosen {
-            let checkpoint = partition.window.checkpoint
-            if checkpoint != partition.committed { checkpoints[partition.number] = checkpoint }
+    private var isCommitDue: Bool {
+        let dueAt = nextCommitAt.advanced(byMs: rejoins.mayJoinSoon ? Self.commitDelayMs : 0)
+        return !isCommitting && !rejoins.isJoining && dueAt < .now()
+    }
+
+    private var uncommitted: [Int32: OffsetCheckpoint] {
+        partitions.compactMapValues { partition in
+            let checkpoint = partition.window.checkpoint.map {
+                OffsetCheckpoint(next: $0.next, pending: $0.pending, limit: pendingMax)
+            }
+            return checkpoint == partition.committed ? nil : checkpoint
         }
+    }
+
+    /// Whether a commit was sent. Its result arrives on `queue`.
+    private func commit(replyingTo queue: OpaquePointer?) -> Bool {
+        let checkpoints = uncommitted
         guard !checkpoints.isEmpty else { return false }
         let list = KafkaPartitionList(topic, checkpoints: checkpoints)
         defer { withExtendedLifetime(list) {} }
@@ -280,10 +338,10 @@ import MocraFastPath
             == RD_KAFKA_RESP_ERR_NO_ERROR
     }
 
-    private func commitAndWait(_ chosen: [Partition]) {
+    private func commitAndWait() {
         let queue = unsafe rd_kafka_queue_new(handle)
         defer { unsafe rd_kafka_queue_destroy(queue) }
-        guard unsafe commit(chosen, replyingTo: queue),
+        guard unsafe commit(replyingTo: queue),
             let event = unsafe rd_kafka_queue_poll(queue, Self.leaveTimeoutMs)
         else {
             return
@@ -294,21 +352,26 @@ import MocraFastPath
 
     /// Records what the broker stored. Whatever it did not store goes into the next commit.
     private func noteCommit(_ event: OpaquePointer) {
-        let code = unsafe rd_kafka_event_error(event)
-        guard code == RD_KAFKA_RESP_ERR_NO_ERROR, let list = unsafe rd_kafka_event_topic_partition_list(event)
-        else {
-            let routine = [
-                RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS, RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION,
-                RD_KAFKA_RESP_ERR__ASSIGNMENT_LOST,
-            ]
-            if !routine.contains(code) { report(code) }
+        var codes = unsafe [rd_kafka_event_error(event)]
+        // The event has an error only if no partition succeeded.
+        if codes == [RD_KAFKA_RESP_ERR_NO_ERROR], let list = unsafe rd_kafka_event_topic_partition_list(event)
+        {
+            let entries = unsafe KafkaPartitionList(copying: list).entries
+            codes = entries.map(\.error)
+            for entry in entries where entry.error == RD_KAFKA_RESP_ERR_NO_ERROR {
+                partitions[entry.partition]?.committed = OffsetCheckpoint(
+                    offset: entry.offset, metadata: entry.metadata)
+            }
+        }
+        if codes.contains(RD_KAFKA_RESP_ERR_OFFSET_METADATA_TOO_LARGE), pendingMax > 0 {
+            pendingMax /= 2
             return
         }
-        for entry in unsafe KafkaPartitionList(copying: list).entries
-        where entry.error == RD_KAFKA_RESP_ERR_NO_ERROR {
-            partitions[entry.partition]?.committed = OffsetCheckpoint(
-                offset: entry.offset, metadata: entry.metadata)
-        }
+        let routine = [
+            RD_KAFKA_RESP_ERR_NO_ERROR, RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS,
+            RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION, RD_KAFKA_RESP_ERR__ASSIGNMENT_LOST,
+        ]
+        if let code = codes.first(where: { !routine.contains($0) }) { report(code) }
     }
 
     // MARK: Helpers
@@ -325,7 +388,7 @@ import MocraFastPath
 
     private func report(_ code: rd_kafka_resp_err_t, _ detail: String? = nil) {
         guard code != RD_KAFKA_RESP_ERR_NO_ERROR else { return }
-        events.append(.failure(errors.error(code, topic: topic, detail: detail)))
+        events.append(.failure(errors.error(code, topic: topic, needs: .read, detail: detail)))
     }
 
     private func report(_ error: OpaquePointer?) {

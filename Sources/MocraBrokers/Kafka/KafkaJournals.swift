@@ -26,7 +26,8 @@ final class KafkaJournals: JournalTopics {
         let topics = try topics()
         if !creates { _ = try topics.layout(of: topic) }
         let warnings = try isPrepared.withLock { isPrepared throws(BrokerError) -> [String] in
-            guard !isPrepared else { return [] }
+            // The topic may have been deleted since. If it cannot be looked up, `prepare` says why.
+            if isPrepared, !creates || (try? topics.layout(of: topic, isExpected: false)) != nil { return [] }
             let warnings = try topics.prepare(
                 .init(topic, purpose: .journal), partitions: shards,
                 replication: settings.configuration.replication)
@@ -85,7 +86,7 @@ private struct KafkaJournalLog: JournalLog {
             guard let (code, offset) = report.delivery.withLock({ $0 }) else { continue }
             if code == RD_KAFKA_RESP_ERR_NO_ERROR, offset >= 0 { return offset }
             let unknown = code == RD_KAFKA_RESP_ERR_NO_ERROR ? RD_KAFKA_RESP_ERR__TIMED_OUT : code
-            throw .unavailable("\(journals.errors.error(unknown, topic: journals.topic))")
+            throw .unavailable("\(journals.errors.error(unknown, topic: journals.topic, needs: .write))")
         }
     }
 
@@ -93,7 +94,15 @@ private struct KafkaJournalLog: JournalLog {
         try JournalError.translating { () throws(BrokerError) -> [BrokerMessage] in
             let stored = try storedOffsets()
             try Brokers.check(offset, in: stored, of: journals.topic, place: journals.errors.place)
-            return offset < stored.upperBound ? try journals.read(partition, offset..<stored.upperBound) : []
+            guard offset < stored.upperBound else { return [] }
+            let messages = try journals.read(partition, offset..<stored.upperBound)
+            // No records would mean the end. The partition was truncated, or a lagging replica has responded.
+            guard !messages.isEmpty else {
+                throw .unavailable(
+                    "\(journals.errors.place), topic \(journals.topic): partition \(partition) ended at offset"
+                        + " \(offset) instead of \(stored.upperBound)")
+            }
+            return messages
         }.journalRecords(from: offset)
     }
 

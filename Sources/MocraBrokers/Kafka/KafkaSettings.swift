@@ -78,13 +78,15 @@ struct KafkaSettings: Sendable {
             ],
             required: Self.manualOffsets + [
                 ("group.id", options.group), ("auto.offset.reset", "earliest"),
-                ("enable.partition.eof", "false"),
+                // The end of a partition tells a member that only transaction markers remain.
+                ("enable.partition.eof", "true"),
             ])
     }
 
-    func makeErrors() -> KafkaErrors {
+    func makeErrors(group: String? = nil) -> KafkaErrors {
         let mechanism = properties(defaults: [], required: []).last { $0.0.hasPrefix("sasl.mechanism") }
-        return KafkaErrors(brokers: configuration.addresses.joined(separator: ","), mechanism: mechanism?.1)
+        return KafkaErrors(
+            brokers: configuration.addresses.joined(separator: ","), mechanism: mechanism?.1, group: group)
     }
 
     private func properties(defaults: Properties, required: Properties) -> Properties {

@@ -18,17 +18,30 @@ struct KafkaTopics {
 
     private var errors: KafkaErrors { client.errors }
 
+    /// Kafka defines an unknown topic as retriable, because its brokers hear of a new one at different times.
+    private var retries: BrokerRetries { BrokerRetries(timeoutMs: Int(timeoutMs), awaitsTopic: true) }
+
     /// Counts the brokers, which takes one round trip.
     @discardableResult
     func brokerCount() throws(BrokerError) -> Int {
-        var metadata: UnsafePointer<rd_kafka_metadata_t>?
-        try unsafe errors.check(rd_kafka_metadata(client.handle, 0, nil, &metadata, timeoutMs))
-        defer { unsafe rd_kafka_metadata_destroy(metadata) }
-        errors.clear()
-        return unsafe Int(metadata?.pointee.broker_cnt ?? 0)
+        try retries.run { () throws(BrokerError) in
+            var metadata: UnsafePointer<rd_kafka_metadata_t>?
+            // If one broker hangs, there is time to ask another.
+            try unsafe errors.check(rd_kafka_metadata(client.handle, 0, nil, &metadata, timeoutMs / 2))
+            defer { unsafe rd_kafka_metadata_destroy(metadata) }
+            errors.clear()
+            return unsafe Int(metadata?.pointee.broker_cnt ?? 0)
+        }
     }
 
-    func layout(of topic: String) throws(BrokerError) -> Layout {
+    /// - Parameter isExpected: Whether to wait a moment for a topic that the broker does not know.
+    func layout(of topic: String, isExpected: Bool = true) throws(BrokerError) -> Layout {
+        try BrokerRetries(timeoutMs: Int(timeoutMs), awaitsTopic: isExpected).run { () throws(BrokerError) in
+            try requestLayout(of: topic)
+        }
+    }
+
+    private func requestLayout(of topic: String) throws(BrokerError) -> Layout {
         guard let handle = unsafe rd_kafka_topic_new(client.handle, topic, nil) else {
             throw errors.error(RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION, topic: topic)
         }
@@ -57,24 +70,37 @@ struct KafkaTopics {
     }
 
     func offsets(of topic: String, _ partitions: [Int32]) throws(BrokerError) -> [Int32: Range<Int64>] {
-        // The protocol uses these two logical offsets as timestamps too.
-        let starts = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_BEGINNING)
-        let ends = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_END)
-        return Dictionary(uniqueKeysWithValues: ends.map { ($0, min(starts[$0] ?? 0, $1)..<$1) })
+        let retries = retries
+        while true {
+            do throws(BrokerError) {
+                // The protocol uses these two logical offsets as timestamps too.
+                let starts = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_BEGINNING)
+                let ends = try offsets(of: topic, partitions, at: RD_KAFKA_OFFSET_END)
+                return Dictionary(uniqueKeysWithValues: ends.map { ($0, min(starts[$0] ?? 0, $1)..<$1) })
+            } catch {
+                try retries.pause(after: error)
+                // librdkafka would answer from its cache again. The next attempt reports any failure.
+                _ = try? requestLayout(of: topic)
+            }
+        }
     }
 
-    /// The group's checkpoints, for the partitions that have one. The client must be a member of the group.
+    /// The group's checkpoints, for the partitions that have one. The client must have the group's id.
     func checkpoints(of topic: String, _ partitions: [Int32]) throws(BrokerError) -> [Int32: OffsetCheckpoint]
     {
-        let list = KafkaPartitionList(topic, partitions: partitions)
-        try unsafe errors.check(rd_kafka_committed(client.handle, list.pointer, timeoutMs), topic: topic)
-        var checkpoints: [Int32: OffsetCheckpoint] = [:]
-        for entry in list.entries {
-            try errors.check(entry.error, topic: topic)
-            guard entry.offset >= 0 else { continue }
-            checkpoints[entry.partition] = OffsetCheckpoint(offset: entry.offset, metadata: entry.metadata)
+        try retries.run { () throws(BrokerError) in
+            let list = KafkaPartitionList(topic, partitions: partitions)
+            try unsafe errors.check(rd_kafka_committed(client.handle, list.pointer, timeoutMs), topic: topic)
+            errors.clear()
+            var checkpoints: [Int32: OffsetCheckpoint] = [:]
+            for entry in list.entries {
+                try errors.check(entry.error, topic: topic)
+                guard entry.offset >= 0 else { continue }
+                checkpoints[entry.partition] = OffsetCheckpoint(
+                    offset: entry.offset, metadata: entry.metadata)
+            }
+            return checkpoints
         }
-        return checkpoints
     }
 
     /// Reads the start of `offsets`, which must exist. The client must be a reader.
@@ -100,7 +126,7 @@ struct KafkaTopics {
             }
             defer { unsafe rd_kafka_message_destroy(message) }
             if unsafe message.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF { break }
-            try unsafe errors.check(message.pointee.err, topic: topic)
+            try unsafe errors.check(message.pointee.err, topic: topic, needs: .read)
             unsafe messages.append(BrokerMessage(message))
             unsafe bytes += message.pointee.len
         }
@@ -113,12 +139,12 @@ struct KafkaTopics {
         let list = KafkaPartitionList(topic, offsets: [partition: offset])
         var request = unsafe rd_kafka_DeleteRecords_new(list.pointer)
         defer { withExtendedLifetime(list) { unsafe rd_kafka_DeleteRecords_destroy(request) } }
-        let event = try unsafe administer(topic) {
+        let event = try unsafe administer(topic, needs: .delete) {
             unsafe rd_kafka_DeleteRecords(client.handle, &request, 1, $0, $1)
         }
         defer { unsafe rd_kafka_event_destroy(event) }
         let results = unsafe KafkaPartitionList(copying: rd_kafka_DeleteRecords_result_offsets(event))
-        for entry in results.entries { try errors.check(entry.error, topic: topic) }
+        for entry in results.entries { try errors.check(entry.error, topic: topic, needs: .delete) }
     }
 
     // MARK: Creation and validation
@@ -129,7 +155,7 @@ struct KafkaTopics {
         var plan = KafkaTopicPlan(topic, partitions: partitions, replication: replication)
         var found: Layout
         do throws(BrokerError) {
-            found = try layout(of: topic.name)
+            found = try layout(of: topic.name, isExpected: false)
         } catch .missingTopic {
             plan.brokers = try brokerCount()
             do throws(BrokerError) {
@@ -146,7 +172,17 @@ struct KafkaTopics {
         var warnings = plan.warnings(partitions: found.partitions.count, replicas: found.replicas)
         var current: [String: String] = [:]
         do throws(BrokerError) {
-            current = try settings(of: topic.name, from: found.anyBroker)
+            current = try retries.run { () throws(BrokerError) in
+                try settings(RD_KAFKA_RESOURCE_TOPIC, topic.name, from: try layout(of: topic.name).anyBroker)
+            }
+            // Few users may read a broker's settings, and the plan then assumes the default.
+            if plan.outlastsOffsets(current),
+                let cluster = try? settings(
+                    RD_KAFKA_RESOURCE_BROKER, "\(found.anyBroker)", from: found.anyBroker),
+                let minutes = cluster["offsets.retention.minutes"].flatMap({ Int64($0) })
+            {
+                plan.offsetsRetentionMs = minutes * 60_000
+            }
             warnings += plan.warnings(settings: current, replicas: found.replicas)
         } catch {
             // A timeout must not skip a journal's check. A broker that refuses the request never allows it.
@@ -162,14 +198,23 @@ struct KafkaTopics {
     }
 
     private func create(_ plan: KafkaTopicPlan) throws(BrokerError) {
+        do throws(BrokerError) {
+            try retries.run { () throws(BrokerError) in try create(plan, settings: plan.settings) }
+        } catch .refused {
+            // Managed services reject settings that they fix themselves. The validation warns of unsafe ones.
+            try create(plan, settings: plan.portableSettings)
+        }
+    }
+
+    private func create(_ plan: KafkaTopicPlan, settings: [(String, String)]) throws(BrokerError) {
         let name = plan.topic.name
         var request = unsafe rd_kafka_NewTopic_new(name, Int32(plan.partitions), Int32(plan.replicas), nil, 0)
         guard unsafe request != nil else {
             throw errors.error(RD_KAFKA_RESP_ERR_INVALID_PARTITIONS, topic: name)
         }
         defer { unsafe rd_kafka_NewTopic_destroy(request) }
-        for (key, value) in plan.settings { unsafe rd_kafka_NewTopic_set_config(request, key, value) }
-        let event = try unsafe administer(name) {
+        for (key, value) in settings { unsafe rd_kafka_NewTopic_set_config(request, key, value) }
+        let event = try unsafe administer(name, needs: .create) {
             unsafe rd_kafka_CreateTopics(client.handle, &request, 1, $0, $1)
         }
         defer { unsafe rd_kafka_event_destroy(event) }
@@ -183,7 +228,7 @@ struct KafkaTopics {
             return
         }
         let detail = unsafe rd_kafka_topic_result_error_string(results[0]).map { unsafe String(cString: $0) }
-        throw errors.error(code, topic: name, detail: detail)
+        throw errors.error(code, topic: name, needs: .create, detail: detail)
     }
 
     /// Waits until the brokers have heard of a new topic, and its partitions have leaders.
@@ -193,10 +238,12 @@ struct KafkaTopics {
         return try layout(of: topic)
     }
 
-    private func settings(of topic: String, from broker: Int32) throws(BrokerError) -> [String: String] {
-        var request = unsafe rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic)
+    private func settings(
+        _ type: rd_kafka_ResourceType_t, _ name: String, from broker: Int32
+    ) throws(BrokerError) -> [String: String] {
+        var request = unsafe rd_kafka_ConfigResource_new(type, name)
         defer { unsafe rd_kafka_ConfigResource_destroy(request) }
-        let event = try unsafe administer(topic, broker: broker) {
+        let event = try unsafe administer(name, needs: .describeConfigs, broker: broker) {
             unsafe rd_kafka_DescribeConfigs(client.handle, &request, 1, $0, $1)
         }
         defer { unsafe rd_kafka_event_destroy(event) }
@@ -205,7 +252,8 @@ struct KafkaTopics {
         else {
             return [:]
         }
-        try unsafe errors.check(rd_kafka_ConfigResource_error(resources[0]), topic: topic)
+        try unsafe errors.check(
+            rd_kafka_ConfigResource_error(resources[0]), topic: name, needs: .describeConfigs)
         let entries = unsafe rd_kafka_ConfigResource_configs(resources[0], &count)
         var settings: [String: String] = [:]
         for index in 0..<count {
@@ -238,7 +286,7 @@ struct KafkaTopics {
     /// Sends an admin request, and returns its result event for the caller to destroy.
     /// - Parameter broker: Without one, the request waits for the controller or the partition's leader.
     private func administer(
-        _ topic: String, broker: Int32? = nil,
+        _ topic: String, needs operation: KafkaErrors.Operation, broker: Int32? = nil,
         _ send: (_ options: OpaquePointer?, _ queue: OpaquePointer?) -> Void
     ) throws(BrokerError) -> OpaquePointer {
         let options = unsafe rd_kafka_AdminOptions_new(client.handle, RD_KAFKA_ADMIN_OP_ANY)
@@ -255,7 +303,8 @@ struct KafkaTopics {
         guard code == RD_KAFKA_RESP_ERR_NO_ERROR else {
             defer { unsafe rd_kafka_event_destroy(event) }
             throw unsafe errors.error(
-                code, topic: topic, detail: String(cString: rd_kafka_event_error_string(event)))
+                code, topic: topic, needs: operation,
+                detail: String(cString: rd_kafka_event_error_string(event)))
         }
         return unsafe event
     }

@@ -12,9 +12,10 @@ struct OffsetCheckpoint: Equatable {
     /// In ascending order.
     let pending: [Int64]
 
-    init(next: Int64, pending: [Int64]) {
-        self.next = pending.count > Self.pendingMax ? pending[Self.pendingMax] : next
-        self.pending = Array(pending.prefix(Self.pendingMax))
+    /// Beyond `limit` pending offsets, the checkpoint forgets which later messages are acknowledged.
+    init(next: Int64, pending: [Int64], limit: Int = pendingMax) {
+        self.next = pending.count > limit ? pending[limit] : next
+        self.pending = Array(pending.prefix(limit))
     }
 
     /// Ignores metadata that another program wrote, or that does not match the offset.
@@ -84,6 +85,12 @@ struct OffsetWindowMachine {
         }
         held.insert(offset)
         return .deliver(isRedelivered: offset < inheritedNext)
+    }
+
+    /// The partition has no further message below `end`, though it may have transaction markers.
+    mutating func reach(end: Int64) {
+        expected = end
+        inherited = inherited.drop { $0 < end }
     }
 
     mutating func acknowledge(_ offset: Int64) { held.remove(offset) }

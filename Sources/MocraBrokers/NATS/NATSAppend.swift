@@ -28,8 +28,7 @@ struct NATSAppend {
             var reply: OpaquePointer?
             let status = unsafe inbox.next(&reply, waitMs: connection.timeoutMs)
             guard status == NATS_OK, let reply = unsafe reply else {
-                let code = status == NATS_NO_RESPONDERS ? JSStreamNotFoundErr : jsErrCode(0)
-                let error = connection.error(status, code: code, topic: topic)
+                let error = status == NATS_NO_RESPONDERS ? silence() : connection.error(status, topic: topic)
                 for index in records.indices where isWaiting[index] { failures[index] = error }
                 break
             }
@@ -47,6 +46,19 @@ struct NATSAppend {
             waiting -= 1
         }
         return failures
+    }
+
+    /// Nobody listens on the subject of a missing stream, or of one that is electing a leader.
+    private func silence() -> BrokerError {
+        do throws(BrokerError) {
+            let name = try NATSStreams(connection: connection).stream(of: topic).name
+            return .unavailable("\(connection.place), subject \(topic): the stream \(name) had no leader")
+        } catch .refused {
+            // The user may be allowed to publish and nothing else.
+            return connection.error(NATS_NO_RESPONDERS, code: JSStreamNotFoundErr, topic: topic)
+        } catch {
+            return error
+        }
     }
 
     private func publish(_ record: BrokerRecord, reply: String) -> natsStatus {

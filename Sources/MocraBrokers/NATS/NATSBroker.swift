@@ -92,7 +92,7 @@ final class NATSBroker: Broker {
         if let topic { try check(topic) }
         guard partition == 0 else { throw .missingTopic("\(connector.place): NATS has only partition 0") }
         return try await BlockingCall.run(
-            { [connector] () throws(BrokerError) in try body(connector.connection()) },
+            { [connector] () throws(BrokerError) in try connector.retrying(body) },
             abandoned: { .unavailable("\(connector.place): no response; check that the server is running") })
     }
 }
@@ -111,8 +111,8 @@ final class NATSConnector: Sendable {
     private static let failureMs = 100
 
     let place: String
+    let timeoutMs: Int
     private let configuration: NATSConfiguration
-    private let timeoutMs: Int
     private let state = Mutex(State())
 
     init(_ configuration: NATSConfiguration, timeoutMs: Int) {
@@ -134,6 +134,20 @@ final class NATSConnector: Sendable {
             } catch {
                 state.failure = (error, LoopInstant.now().advanced(byMs: Self.failureMs))
                 throw error
+            }
+        }
+    }
+
+    /// Runs idempotent requests, and repeats them after a transient error. If no server accepts a
+    /// connection, it fails at once.
+    func retrying<Value>(_ body: (NATSConnection) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        let retries = BrokerRetries(timeoutMs: timeoutMs)
+        while true {
+            let connection = try connection()
+            do throws(BrokerError) {
+                return try body(connection)
+            } catch {
+                try retries.pause(after: error)
             }
         }
     }

@@ -1,4 +1,5 @@
 import CNats
+import FoundationEssentials
 import Glibc
 import MocraConfiguration
 
@@ -21,14 +22,16 @@ import MocraConfiguration
         unsafe natsOptions_SetWriteDeadline(options, Int64(timeoutMs))
         var handle: OpaquePointer?
         var status = unsafe natsConnection_Connect(&handle, options)
-        guard status == NATS_OK, let handle = unsafe handle else { throw Self.error(status, subject: place) }
+        guard status == NATS_OK, let handle = unsafe handle else {
+            throw NATSErrors.error(status, subject: place)
+        }
         var jetStreamOptions = unsafe jsOptions()
         unsafe jetStreamOptions.Wait = Int64(timeoutMs)
         var jetStream: OpaquePointer?
         status = unsafe natsConnection_JetStream(&jetStream, handle, &jetStreamOptions)
         guard status == NATS_OK, let jetStream = unsafe jetStream else {
             unsafe natsConnection_Destroy(handle)
-            throw Self.error(status, subject: place)
+            throw NATSErrors.error(status, subject: place)
         }
         unsafe self.handle = unsafe handle
         unsafe self.jetStream = unsafe jetStream
@@ -55,60 +58,57 @@ import MocraConfiguration
         if status != NATS_OK { throw error(status, code: code, topic: topic) }
     }
 
+    /// Sends a request to `$JS.API.METHOD`, for what libnats does not ask or does not report.
+    ///
+    /// - Returns: Nil if the server has no such message.
+    func call<Response: Decodable>(
+        _ method: String, _ body: String, topic: String
+    ) throws(BrokerError) -> Response? {
+        var reply: OpaquePointer?
+        defer { unsafe natsMsg_Destroy(reply) }
+        try unsafe request(topic: topic) { _ in
+            unsafe natsConnection_RequestString(&reply, handle, "$JS.API.\(method)", body, Int64(timeoutMs))
+        }
+        return try unsafe response(in: reply, topic: topic)
+    }
+
+    /// Decodes a reply of the JetStream API, and throws its error.
+    ///
+    /// - Returns: Nil if the server has no such message.
+    func response<Response: Decodable>(
+        in reply: OpaquePointer?, topic: String
+    ) throws(BrokerError) -> Response? {
+        let body = unsafe UnsafeRawBufferPointer(
+            start: natsMsg_GetData(reply), count: Int(natsMsg_GetDataLength(reply)))
+        let decoder = JSONDecoder()
+        decoder.keyDecodingStrategy = .convertFromSnakeCase
+        switch try? decoder.decode(JetStreamReply<Response>.self, from: unsafe Data(body)) {
+        case .success(let response)?: return response
+        case .failure(let code, _)? where code == JSNoMessageFoundErr.rawValue: return nil
+        case .failure(let code, let description)?:
+            throw error(NATS_ERR, code: jsErrCode(code), topic: topic, detail: description)
+        case nil: throw error(NATS_ERR, topic: topic, detail: "an invalid response")
+        }
+    }
+
+    /// The server's last complaint about a missing permission. It arrives apart from the request.
+    var denial: String? {
+        var last: UnsafePointer<CChar>?
+        guard unsafe natsConnection_GetLastError(handle, &last) == NATS_NOT_PERMITTED else { return nil }
+        return unsafe last.map { unsafe String(cString: $0) }
+    }
+
     /// Explains the failure of the last call on this thread.
     func error(_ status: natsStatus, code: jsErrCode = jsErrCode(0), topic: String?, detail: String? = nil)
         -> BrokerError
     {
         let subject = topic.map { "\(place), subject \($0)" } ?? place
-        // The server reports a missing permission apart from the request, which then times out.
-        var last: UnsafePointer<CChar>?
-        if status == NATS_TIMEOUT, unsafe natsConnection_GetLastError(handle, &last) == NATS_NOT_PERMITTED,
-            let last = unsafe last
-        {
+        if status == NATS_TIMEOUT, let denial {
             // The connection would keep that error, and explain every later timeout with it.
             defer { close() }
-            return unsafe Self.error(NATS_NOT_PERMITTED, subject: subject, detail: String(cString: last))
+            return NATSErrors.error(NATS_NOT_PERMITTED, subject: subject, detail: denial)
         }
-        return Self.error(status, code: code, subject: subject, detail: detail)
-    }
-
-    private static func error(
-        _ status: natsStatus, code: jsErrCode = jsErrCode(0), subject: String, detail: String? = nil
-    ) -> BrokerError {
-        let text = "\(subject): \(detail ?? lastError(status))"
-        switch code {
-        case JSStreamNotFoundErr: return .missingTopic("\(subject): no stream stores the subject; create one")
-        case JSStreamMessageExceedsMaximumErr:
-            return .recordRejected("\(text); raise the stream's max_msg_size")
-        case JSNotEnabledErr, JSNotEnabledForAccountErr: return .refused("\(text); enable JetStream")
-        case jsErrCode(0), JSClusterNotAvailErr, JSClusterNotLeaderErr, JSClusterIncompleteErr,
-            JSStreamOfflineErr, JSConsumerOfflineErr, JSConsumerNotFoundErr:
-            break
-        case JSStreamStoreFailedErr, JSInsufficientResourcesErr, JSAccountResourcesExceededErr:
-            return .unavailable("\(text); free space in the stream, or raise its limits")
-        default: return .refused(text)
-        }
-        switch status {
-        case NATS_CONNECTION_AUTH_FAILED:
-            return .refused("\(text); check username, password_file and token_file")
-        case NATS_NOT_PERMITTED: return .refused("\(text); check the user's permissions")
-        case NATS_SSL_ERROR where text.contains("cert"), NATS_SECURE_CONNECTION_WANTED:
-            return .refused("\(text); check tls, ca_file and the server's host name")
-        case NATS_MAX_PAYLOAD: return .recordRejected("\(text); raise the server's max_payload")
-        case NATS_NO_RESPONDERS:
-            return .unavailable("\(text); check that JetStream is enabled (nats-server -js)")
-        default: return .unavailable("\(text); check that the server is running, and its address")
-        }
-    }
-
-    /// The library's text without its `(file.c:123): ` prefix, or else the name of the status.
-    private static func lastError(_ status: natsStatus) -> String {
-        let statusText = unsafe String(cString: natsStatus_GetText(status))
-        var last = NATS_OK
-        guard let pointer = unsafe nats_GetLastError(&last), last == status else { return statusText }
-        let text = unsafe String(cString: pointer)
-        let cause = text.firstRange(of: "): ").map { text[$0.upperBound...] } ?? text[...]
-        return cause.isEmpty ? statusText : Redaction.text(String(cause))
+        return NATSErrors.error(status, code: code, subject: subject, detail: detail)
     }
 
     private static func configure(
@@ -138,7 +138,9 @@ import MocraConfiguration
         unsafe natsOptions_SetSecure(options, true)
         guard let authorities = configuration.caFile ?? systemAuthorities else { return }
         let status = unsafe natsOptions_LoadCATrustedCertificates(options, authorities)
-        if status != NATS_OK { throw .configuration("\(place): \(lastError(status)); check ca_file") }
+        if status != NATS_OK {
+            throw .configuration("\(place): \(NATSErrors.lastError(status)); check ca_file")
+        }
     }
 
     /// libnats does not load the system's certificate authorities by itself.
@@ -146,6 +148,28 @@ import MocraConfiguration
         let paths = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"]
         return unsafe getenv("SSL_CERT_FILE").map { unsafe String(cString: $0) }
             ?? paths.first { unsafe access($0, R_OK) == 0 }
+    }
+}
+
+private enum JetStreamReply<Response: Decodable>: Decodable {
+    private struct Header: Decodable {
+        struct Failure: Decodable {
+            var errCode: UInt32?
+            var description: String?
+        }
+
+        var error: Failure?
+    }
+
+    case success(Response)
+    case failure(code: UInt32, description: String)
+
+    init(from decoder: any Decoder) throws {
+        if let error = try Header(from: decoder).error {
+            self = .failure(code: error.errCode ?? 0, description: error.description ?? "an unknown error")
+        } else {
+            self = .success(try Response(from: decoder))
+        }
     }
 }
 

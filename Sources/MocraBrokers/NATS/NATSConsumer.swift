@@ -5,6 +5,11 @@ import Glibc
 struct NATSConsumer {
     let pullSubject: String
     let ackWaitMs: Int
+    /// The most that one pull may ask for, and the longest that it may wait.
+    let batchMax: Int
+    let expiresMsMax: Int
+    /// The server that leads a replicated consumer.
+    let leader: String?
     /// The messages that are waiting or unacknowledged.
     let lag: Int64
     private let createdMs: Int64
@@ -36,6 +41,15 @@ struct NATSConsumer {
             // and libnats does not send -1.
             unsafe settings.MaxAckPending = 1_000_000
             status = unsafe js_AddConsumer(&info, connection.jetStream, stream, &settings, nil, &code)
+            // The server and the account can each have a lower limit, which only the error reveals.
+            while code == JSConsumerMaxPendingAckExcessErr,
+                let limit = NATSErrors.lastError(status).split(separator: " ").last.flatMap({ Int64($0) }),
+                unsafe 1..<settings.MaxAckPending ~= limit
+            {
+                unsafe settings.MaxAckPending = limit
+                code = jsErrCode(0)
+                status = unsafe js_AddConsumer(&info, connection.jetStream, stream, &settings, nil, &code)
+            }
         }
         guard status == NATS_OK, let found = unsafe info?.pointee else {
             throw connection.error(status, code: code, topic: topic)
@@ -50,6 +64,10 @@ struct NATSConsumer {
                     + " delete it"
             )
         }
+        batchMax = unsafe settings.MaxRequestBatch > 0 ? Int(settings.MaxRequestBatch) : .max
+        expiresMsMax =
+            unsafe settings.MaxRequestExpires > 0 ? Int(settings.MaxRequestExpires / 1_000_000) : .max
+        leader = unsafe found.Cluster?.pointee.Leader.map { unsafe String(cString: $0) }
         pullSubject = "$JS.API.CONSUMER.MSG.NEXT.\(stream).\(name)"
         ackWaitMs = unsafe max(300, Int(settings.AckWait / 1_000_000))
         lag = unsafe Int64(clamping: found.NumPending) + found.NumAckPending

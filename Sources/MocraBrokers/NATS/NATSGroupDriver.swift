@@ -21,6 +21,7 @@ final class NATSGroupDriver: GroupDriver {
     private static let pullExpiresMs = 1_000
     private static let waitMs = 50
     private static let retryMs = 500
+    private static let sentMax: Int = 2_048
 
     private let connector: NATSConnector
     private let topic: String
@@ -30,6 +31,8 @@ final class NATSGroupDriver: GroupDriver {
     private var held: [Int64: Held] = [:]
     /// The reply subjects of acknowledgements that wait for a connection.
     private var unsent: [String] = []
+    /// The latest acknowledgements. The server does not confirm them, and loses some in an election.
+    private var sent: [(replySubject: String, at: LoopInstant)] = []
     private var pull: Pull?
     private var pulls = 0
     /// Whether the last pull found the stream empty.
@@ -51,14 +54,22 @@ final class NATSGroupDriver: GroupDriver {
         for position in positions where position.partition == 0 {
             if let message = held.removeValue(forKey: position.offset) { unsent.append(message.replySubject) }
         }
-        if inbox != nil { unsent.removeAll { send("+ACK", to: $0) } }
+        guard inbox != nil, !unsent.isEmpty else { return }
+        let now = LoopInstant.now()
+        for subject in exchange(&unsent, with: []) {
+            if send("+ACK", to: subject) { sent.append((subject, now)) } else { unsent.append(subject) }
+        }
+        if sent.count > 2 * Self.sentMax { sent.removeFirst(sent.count - Self.sentMax) }
     }
+
+    /// NATS moves no messages between members.
+    func handOver() {}
 
     func poll(limit: Int) -> [GroupEvent] {
         if inbox?.connection.isClosed == true { detach(retryInMs: 0) }
         if nextCheckAt <= .now() { check() }
         if let inbox, let consumer {
-            let wanted = min(limit, options.inFlightPerPartitionMax - held.count)
+            let wanted = min(limit, consumer.batchMax, options.inFlightPerPartitionMax - held.count)
             if pull == nil, wanted > 0 { request(wanted, from: consumer, inbox) }
             collect(wanted, from: inbox)
             // A pull that ended empty is followed by one that waits, without a pause in between.
@@ -71,6 +82,7 @@ final class NATSGroupDriver: GroupDriver {
     }
 
     func leave() {
+        if consumer != nil, inbox?.connection.isClosed ?? true { check() }
         guard let connection = inbox?.connection else { return }
         // The subscription goes first, or a pull in progress would get the returned messages.
         inbox = nil
@@ -86,9 +98,18 @@ final class NATSGroupDriver: GroupDriver {
     private func check() {
         do throws(BrokerError) {
             let connection = try connector.connection()
+            // Pulls and acknowledgements have no response that could fail.
+            if let denial = connection.denial, denial.contains("$JS.ACK.") || denial.contains(".MSG.NEXT.") {
+                throw connection.error(NATS_TIMEOUT, topic: topic)
+            }
             let found = try NATSConsumer(connection, topic: topic, options: options)
             if let consumer, !found.continues(consumer) { forgetMessages() }
             if consumer == nil { events.append(.assigned([0])) }
+            if inbox?.connection !== connection || consumer?.leader != found.leader {
+                // The server has already redelivered the message of an older one.
+                let recent = sent.filter { $0.at.milliseconds(to: .now()) < found.ackWaitMs }
+                (unsent, sent) = (recent.map { $0.replySubject } + unsent, [])
+            }
             consumer = found
             if inbox?.connection !== connection {
                 pull = nil
@@ -112,7 +133,7 @@ final class NATSGroupDriver: GroupDriver {
     /// After the stream or the consumer was recreated, an old acknowledgement could hit another message.
     private func forgetMessages() {
         held = [:]
-        unsent = []
+        (unsent, sent) = ([], [])
         events += [.revoked([0]), .assigned([0])]
     }
 
@@ -124,7 +145,7 @@ final class NATSGroupDriver: GroupDriver {
         pulls += 1
         let body =
             isIdle
-            ? "{\"batch\":1,\"expires\":\(Self.pullExpiresMs * 1_000_000)}"
+            ? "{\"batch\":1,\"expires\":\(min(Self.pullExpiresMs, consumer.expiresMsMax) * 1_000_000)}"
             : "{\"batch\":\(wanted),\"no_wait\":true}"
         unsafe natsConnection_PublishRequestString(
             inbox.connection.handle, consumer.pullSubject, inbox.subject(pulls), body)
@@ -167,8 +188,12 @@ final class NATSGroupDriver: GroupDriver {
         isIdle = true
         guard status["Status"] != "404", status["Status"] != "408" else { return }
         let reason = status["Description"] ?? "status \(status["Status"] ?? "unknown")"
-        events.append(
-            .failure(.unavailable("\(connector.place), subject \(topic): the pull failed: \(reason)")))
+        let text = "\(connector.place), subject \(topic): the pull failed: \(reason)"
+        if reason != "Leadership Change" {
+            // 409 is a conflict with the consumer's present state or limits, which the next check reads anew.
+            let isTransient = ["409", "429", "503"].contains(status["Status"])
+            events.append(.failure(isTransient ? .unavailable(text) : .refused(text)))
+        }
         detach(retryInMs: Self.retryMs)
     }
 

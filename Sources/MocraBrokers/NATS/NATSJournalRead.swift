@@ -7,17 +7,12 @@ struct NATSJournalRead {
     /// To `$JS.API.STREAM.MSG.GET`.
     private struct Response: Decodable {
         struct Message: Decodable {
+            var seq: Int64
             /// Absent if the message is empty.
             var data: Data?
         }
 
-        struct Failure: Decodable {
-            var errCode: UInt32?
-            var description: String?
-        }
-
-        var message: Message?
-        var error: Failure?
+        var message: Message
     }
 
     /// A replay can be cancelled only between reads.
@@ -30,14 +25,12 @@ struct NATSJournalRead {
     private let inbox: NATSInbox
     private let stream: String
     private let topic: String
-    private let decoder: JSONDecoder = JSONDecoder()
 
     private var connection: NATSConnection { inbox.connection }
 
     init(_ connection: NATSConnection, stream: String, topic: String) throws(BrokerError) {
         inbox = try NATSInbox(connection)
         (self.stream, self.topic) = (stream, topic)
-        decoder.keyDecodingStrategy = .convertFromSnakeCase
     }
 
     /// Returns the first records of a range. It stops before a missing one.
@@ -78,20 +71,14 @@ struct NATSJournalRead {
             defer { unsafe natsMsg_Destroy(reply) }
             // The servers of a cluster can respond out of order, and more than once.
             guard let sequence = unsafe waiting.remove(Int64(inbox.number(of: reply))) else { continue }
-            records[Int(sequence - sequences.lowerBound)] = try unsafe record(in: reply)
+            let response: Response? = try unsafe connection.response(in: reply, topic: topic)
+            guard let message = response?.message else { continue }
+            guard message.seq == sequence else {
+                throw connection.error(
+                    NATS_ERR, topic: topic, detail: "got record \(message.seq) instead of \(sequence)")
+            }
+            records[Int(sequence - sequences.lowerBound)] = Array(message.data ?? Data())
         }
         return records
-    }
-
-    private func record(in reply: OpaquePointer) throws(BrokerError) -> [UInt8]? {
-        let body = unsafe UnsafeRawBufferPointer(
-            start: natsMsg_GetData(reply), count: Int(natsMsg_GetDataLength(reply)))
-        // A response that cannot be decoded is reported below.
-        let response = try? decoder.decode(Response.self, from: unsafe Data(body))
-        if let message = response?.message { return Array(message.data ?? Data()) }
-        let code = jsErrCode(response?.error?.errCode ?? 0)
-        if code == JSNoMessageFoundErr { return nil }
-        throw connection.error(
-            NATS_ERR, code: code, topic: topic, detail: response?.error?.description ?? "an invalid response")
     }
 }

@@ -14,9 +14,11 @@ struct NATSJournals: JournalTopics {
 
     func open(shard: Int, creates: Bool) throws(BrokerError) -> (log: any JournalLog, warnings: [String]) {
         let subject = "\(topic).\(shard)"
-        let streams = NATSStreams(connection: try connector.connection())
-        if !creates { _ = try streams.stream(of: subject) }
-        let warnings = try streams.prepare(.init(subject, purpose: .journal), replication: replication)
+        let warnings = try connector.retrying { connection throws(BrokerError) -> [String] in
+            let streams = NATSStreams(connection: connection)
+            if !creates { _ = try streams.stream(of: subject) }
+            return try streams.prepare(.init(subject, purpose: .journal), replication: replication)
+        }
         return (NATSJournalLog(connector: connector, subject: subject), warnings)
     }
 
@@ -29,34 +31,47 @@ private struct NATSJournalLog: JournalLog {
     let subject: String
 
     func offsets() throws(JournalError) -> Range<Int64> {
-        let stored = try withStreams { streams throws(BrokerError) in try streams.stream(of: subject).offsets
-        }
-        return (stored.lowerBound - 1)..<(stored.upperBound - 1)
+        try withStreams { streams throws(BrokerError) in Self.offsets(of: try streams.stream(of: subject)) }
     }
 
     func append(_ record: [UInt8]) throws(JournalError) -> Int64 {
         do throws(BrokerError) {
-            let connection = try connector.connection()
-            var acknowledgement: UnsafeMutablePointer<jsPubAck>?
-            defer { unsafe jsPubAck_Destroy(acknowledgement) }
-            try unsafe connection.request(topic: subject) { code in
-                unsafe js_Publish(
-                    &acknowledgement, connection.jetStream, subject, record, Int32(record.count), nil, code)
+            let retries = BrokerRetries(timeoutMs: connector.timeoutMs)
+            while true {
+                if let offset = try publish(record) { return offset }
+                try retries.pause(
+                    after: .unavailable(
+                        "\(connector.place), subject \(subject): the stream has no leader, or was deleted"))
             }
-            return unsafe Int64(clamping: acknowledgement?.pointee.Sequence ?? 0) - 1
         } catch {
             throw .unavailable("\(error)")
         }
     }
 
+    /// Nil if no server took the record, as during an election. Only then is it safe to send it again.
+    private func publish(_ record: [UInt8]) throws(BrokerError) -> Int64? {
+        let connection = try connector.connection()
+        var acknowledgement: UnsafeMutablePointer<jsPubAck>?
+        defer { unsafe jsPubAck_Destroy(acknowledgement) }
+        var code = jsErrCode(0)
+        let status = unsafe js_Publish(
+            &acknowledgement, connection.jetStream, subject, record, Int32(record.count), nil, &code)
+        if status == NATS_NO_RESPONDERS { return nil }
+        guard status == NATS_OK else { throw connection.error(status, code: code, topic: subject) }
+        // Any subscriber of the subject can reply.
+        guard let sequence = unsafe acknowledgement?.pointee.Sequence, sequence > 0 else {
+            throw connection.error(NATS_ERR, topic: subject, detail: "an acknowledgement without a sequence")
+        }
+        return Int64(clamping: sequence) - 1
+    }
+
     func read(from offset: Int64) throws(JournalError) -> [[UInt8]] {
-        let first = offset + 1
-        func stream(_ streams: NATSStreams) throws(BrokerError) -> NATSStreams.Stream {
+        func stream(_ streams: NATSStreams) throws(BrokerError) -> NATSStream {
             let stream = try streams.stream(of: subject)
-            try Brokers.check(first, in: stream.offsets, of: subject, place: streams.connection.place)
+            try Brokers.check(offset, in: Self.offsets(of: stream), of: subject, place: connector.place)
             return stream
         }
-        let stored = try withStreams(stream)
+        let (first, stored) = (offset + 1, try withStreams(stream))
         guard first < stored.offsets.upperBound else { return [] }
         let records = try withStreams { streams throws(BrokerError) in
             try NATSJournalRead(streams.connection, stream: stored.name, topic: subject)
@@ -65,7 +80,7 @@ private struct NATSJournalLog: JournalLog {
         guard records.isEmpty else { return records }
         // A record that the owner has just trimmed is no sign of damage.
         _ = try withStreams(stream)
-        throw .damaged("the journal lacks the record at offset \(first)")
+        throw .damaged("the journal lacks the record at offset \(offset)")
     }
 
     func trim(before offset: Int64) throws(JournalError) {
@@ -76,7 +91,13 @@ private struct NATSJournalLog: JournalLog {
         -> Value
     {
         try JournalError.translating { () throws(BrokerError) in
-            try body(NATSStreams(connection: try connector.connection()))
+            try connector.retrying { connection throws(BrokerError) in
+                try body(NATSStreams(connection: connection))
+            }
         }
+    }
+
+    private static func offsets(of stream: NATSStream) -> Range<Int64> {
+        (stream.offsets.lowerBound - 1)..<(stream.offsets.upperBound - 1)
     }
 }

@@ -1,20 +1,20 @@
 import CNats
-import FoundationEssentials
 import Glibc
 
 /// Blocking requests about the stream that stores a subject.
 struct NATSStreams {
-    /// What the server says about a stream.
-    struct Stream {
-        var name: String
-        var offsets: Range<Int64>
-        /// Whether it also stores other subjects.
-        var isShared: Bool
-        var retention: jsRetentionPolicy
-        var dropsOldMessages: Bool
-        var isInMemory: Bool
-        var replicas: Int
-        var isClustered: Bool
+    /// To `STREAM.LIST`.
+    private struct Listing: Decodable {
+        var streams: [NATSStream]?
+        /// Streams that exist, but have no leader that responds.
+        var missing: [String]?
+    }
+
+    /// To `STREAM.MSG.GET`.
+    private struct Lookup: Decodable {
+        struct Message: Decodable { var seq: Int64 }
+
+        var message: Message
     }
 
     let connection: NATSConnection
@@ -35,62 +35,56 @@ struct NATSStreams {
     }
 
     /// Finds the stream by its subject, because an operator may have chosen any name.
-    func stream(of topic: String) throws(BrokerError) -> Stream {
-        var list: UnsafeMutablePointer<jsStreamInfoList>?
-        var code = jsErrCode(0)
-        let status = unsafe topic.withCString { subject in
-            var options = unsafe jsOptions()
-            unsafe options.Stream.Info.SubjectsFilter = unsafe subject
-            return unsafe js_Streams(&list, connection.jetStream, &options, &code)
+    func stream(of topic: String) throws(BrokerError) -> NATSStream {
+        let listing: Listing? = try connection.call("STREAM.LIST", "{\"subject\":\"\(topic)\"}", topic: topic)
+        // Such a stream is left out of the list, or listed as if it were empty.
+        if let name = listing?.missing?.first {
+            throw .unavailable("\(connection.place), subject \(topic): the stream \(name) has no leader")
         }
-        defer { unsafe jsStreamInfoList_Destroy(list) }
-        guard status == NATS_OK || (status == NATS_NOT_FOUND && code == jsErrCode(0)) else {
-            throw connection.error(status, code: code, topic: topic)
-        }
-        guard let list = unsafe list, unsafe list.pointee.Count > 0,
-            let info = unsafe list.pointee.List[0]?.pointee
-        else {
+        guard let stream = listing?.streams?.first else {
             throw connection.error(NATS_NOT_FOUND, code: JSStreamNotFoundErr, topic: topic)
         }
-        let settings = unsafe info.Config.pointee
-        let end = unsafe Int64(clamping: info.State.LastSeq) + 1
-        let hasLimit = unsafe settings.MaxMsgs > 0 || settings.MaxBytes > 0
-        return unsafe Stream(
-            name: String(cString: settings.Name),
-            offsets: (info.State.Msgs == 0 ? end : min(end, Int64(clamping: info.State.FirstSeq)))..<end,
-            isShared: settings.SubjectsLen != 1
-                || settings.Subjects[0].map { unsafe String(cString: $0) } != topic,
-            retention: unsafe settings.Retention,
-            dropsOldMessages: unsafe settings.MaxAge > 0 || settings.MaxMsgsPerSubject > 0
-                || (hasLimit && settings.Discard == js_DiscardOld),
-            isInMemory: unsafe settings.Storage == js_MemoryStorage,
-            replicas: unsafe Int(settings.Replicas), isClustered: unsafe info.Cluster?.pointee.Name != nil)
+        return stream
     }
 
     func read(_ topic: String, from offset: Int64, limit: Int) throws(BrokerError) -> [BrokerMessage] {
         let stream = try stream(of: topic)
+        let end = stream.offsets.upperBound
         try Brokers.check(offset, in: stream.offsets, of: topic, place: connection.place)
         var messages: [BrokerMessage] = []
-        var bytes = 0
-        for sequence in offset..<stream.offsets.upperBound {
-            guard messages.count < limit, bytes < BrokerLimits.readBytes else { break }
-            var message: OpaquePointer?
-            var code = jsErrCode(0)
-            let status = unsafe js_GetMsg(
-                &message, connection.jetStream, stream.name, UInt64(sequence), nil, &code)
-            if code == JSNoMessageFoundErr { continue }
-            guard status == NATS_OK, let message = unsafe message else {
-                throw connection.error(status, code: code, topic: topic)
+        var (sequence, bytes) = (offset, 0)
+        while sequence < end, messages.count < limit, bytes < BrokerLimits.readBytes {
+            if let message = try message(at: sequence, of: topic, in: stream) {
+                messages.append(message)
+                (sequence, bytes) = (sequence + 1, bytes + message.record.value.count)
+            } else {
+                // The server skips deleted messages and other subjects in one request.
+                let next: Lookup? = try connection.call(
+                    "STREAM.MSG.GET.\(stream.name)", "{\"seq\":\(sequence),\"next_by_subj\":\"\(topic)\"}",
+                    topic: topic)
+                sequence = max(sequence + 1, next?.message.seq ?? end)
             }
-            defer { unsafe natsMsg_Destroy(message) }
-            guard unsafe String(cString: natsMsg_GetSubject(message)) == topic else { continue }
-            unsafe messages.append(
-                BrokerMessage(
-                    BrokerRecord(nats: message), position: BrokerPosition(partition: 0, offset: sequence),
-                    timestampMs: natsMsg_GetTime(message) / 1_000_000))
-            unsafe bytes += Int(natsMsg_GetDataLength(message))
         }
         return messages
+    }
+
+    /// Nil if the message was deleted, or has another subject.
+    private func message(
+        at sequence: Int64, of topic: String, in stream: NATSStream
+    ) throws(BrokerError) -> BrokerMessage? {
+        var message: OpaquePointer?
+        var code = jsErrCode(0)
+        let status = unsafe js_GetMsg(
+            &message, connection.jetStream, stream.name, UInt64(sequence), nil, &code)
+        if code == JSNoMessageFoundErr { return nil }
+        guard status == NATS_OK, let message = unsafe message else {
+            throw connection.error(status, code: code, topic: topic)
+        }
+        defer { unsafe natsMsg_Destroy(message) }
+        guard unsafe String(cString: natsMsg_GetSubject(message)) == topic else { return nil }
+        return unsafe BrokerMessage(
+            BrokerRecord(nats: message), position: BrokerPosition(partition: 0, offset: sequence),
+            timestampMs: natsMsg_GetTime(message) / 1_000_000)
     }
 
     func trim(_ topic: String, before offset: Int64) throws(BrokerError) {
@@ -98,7 +92,7 @@ struct NATSStreams {
         // This also keeps out the sequences 0 and 1, which purge the whole stream.
         guard offset > stream.offsets.lowerBound else { return }
         try Brokers.check(offset, in: stream.offsets, of: topic, place: connection.place)
-        if stream.replicas > 1, try !replaysPurgesCorrectly(stream, topic) {
+        guard stream.replaysPurgesCorrectly else {
             throw .refused(
                 "NATS before 2.10 can lose the messages of a replicated stream that has been trimmed, so"
                     + " \(stream.name) is not trimmed: upgrade the NATS servers")
@@ -107,33 +101,16 @@ struct NATSStreams {
             unsafe topic.withCString { subject in
                 var options = unsafe jsOptions()
                 unsafe options.Stream.Purge.Sequence = UInt64(offset)
-                if stream.isShared { unsafe options.Stream.Purge.Subject = unsafe subject }
+                if stream.isShared(by: topic) { unsafe options.Stream.Purge.Subject = unsafe subject }
                 return unsafe js_PurgeStream(connection.jetStream, stream.name, &options, code)
             }
         }
     }
 
-    /// A replica of an older server repeats a partial purge as a full one when it restarts (nats-server issue
-    /// 4196). libnats does not give the server's version, but only 2.10 and later date their responses.
-    private func replaysPurgesCorrectly(_ stream: Stream, _ topic: String) throws(BrokerError) -> Bool {
-        struct Information: Decodable { var ts: String }
-        var reply: OpaquePointer?
-        defer { unsafe natsMsg_Destroy(reply) }
-        try unsafe connection.request(topic: topic) { _ in
-            unsafe natsConnection_RequestString(
-                &reply, connection.handle, "$JS.API.STREAM.INFO.\(stream.name)", "",
-                Int64(connection.timeoutMs))
-        }
-        guard let body = unsafe natsMsg_GetData(reply) else { return false }
-        let data = unsafe Data(bytes: body, count: Int(natsMsg_GetDataLength(reply)))
-        // An error response has no timestamp either, and leaves the stream untrimmed.
-        return (try? JSONDecoder().decode(Information.self, from: data)) != nil
-    }
-
     // MARK: Creation and validation
 
     func prepare(_ topic: TopicSpecification, replication: Int?) throws(BrokerError) -> [String] {
-        let found: Stream
+        let found: NATSStream
         do throws(BrokerError) {
             found = try stream(of: topic.name)
         } catch .missingTopic {
@@ -142,13 +119,14 @@ struct NATSStreams {
             } catch .refused(let reason) {
                 // Nodes that start together race to create it.
                 if let stream = try? stream(of: topic.name) {
-                    return try validate(stream, topic, replication)
+                    return try stream.validate(for: topic, replication: replication)
                 }
                 let retention = topic.purpose == .tasks ? "work" : "limits"
                 let advice =
                     "\(reason). The stream is missing and mocra cannot create it. Run: nats stream add"
                     + " \(Self.name(for: topic.name)) --subjects \(topic.name)"
-                    + " --storage file --retention \(retention)"
+                    + " --storage file --retention \(retention) --discard new"
+                    + (reason.contains("max bytes") ? " --max-bytes SIZE" : "")
                 guard topic.purpose != .journal else { throw .refused(advice) }
                 return [advice]
             }
@@ -157,24 +135,7 @@ struct NATSStreams {
             // The user may be allowed to publish and nothing else.
             return ["cannot check that a stream stores the subject \(topic.name): \(reason)"]
         }
-        return try validate(found, topic, replication)
-    }
-
-    private func validate(_ stream: Stream, _ topic: TopicSpecification, _ replication: Int?)
-        throws(BrokerError) -> [String]
-    {
-        let found = warnings(stream, topic, replication)
-        guard topic.purpose == .journal else { return found }
-        if stream.isShared || stream.isInMemory || stream.dropsOldMessages
-            || stream.retention != js_LimitsPolicy
-        {
-            throw .refused(
-                "NATS stream \(stream.name) could lose parts of a journal: it needs the one subject"
-                    + " \(topic.name), file storage, limits retention and no limit that drops messages")
-        }
-        let risk =
-            "NATS stream \(stream.name): it has fewer than 3 replicas, so losing a server can lose crawls"
-        return found.isEmpty && stream.replicas < 3 ? [risk] : found
+        return try found.validate(for: topic, replication: replication)
     }
 
     private func create(_ topic: TopicSpecification, replication: Int?) throws(BrokerError) {
@@ -207,28 +168,5 @@ struct NATSStreams {
                 throw connection.error(status, code: code, topic: topic.name)
             }
         }
-    }
-
-    private func warnings(_ stream: Stream, _ topic: TopicSpecification, _ replication: Int?) -> [String] {
-        var warnings: [String] = []
-        if stream.isInMemory {
-            warnings.append("memory storage loses messages on a restart; use file storage")
-        }
-        let replicas = replication ?? (stream.isClustered ? 3 : 1)
-        if stream.replicas < replicas {
-            warnings.append(
-                "its replication factor is \(stream.replicas) instead of \(replicas); add replicas")
-        }
-        if topic.purpose != .items {
-            if stream.dropsOldMessages {
-                warnings.append(
-                    "its limits drop old messages; remove them, or use the discard policy \"new\"")
-            }
-            if stream.retention == js_InterestPolicy {
-                warnings.append(
-                    "interest retention drops messages that no consumer awaits; use limits retention")
-            }
-        }
-        return warnings.map { "NATS stream \(stream.name): \($0)" }
     }
 }

@@ -65,6 +65,7 @@ actor TaskConsumer {
             case .assigned(let partitions)?:
                 counts.partitions.formUnion(partitions)
                 if !partitions.isEmpty { log.info("reading \(name).task, partitions \(partitions.sorted())") }
+            case .revoking(let partitions)?: handle(.revoking(partitions))
             case .revoked(let partitions)?:
                 counts.partitions.subtract(partitions)
                 handle(.revoked(partitions))
@@ -73,6 +74,16 @@ actor TaskConsumer {
             }
         }
         await ticking
+    }
+
+    /// Starts no more tasks, and gives those in progress a moment to end, so that no other node repeats them.
+    func drain() async {
+        handle(.accepting(false))
+        let deadline = LoopInstant.now().advanced(byMs: GroupOptions.handoverMs)
+        while machine.hasTasksInProgress, .now() < deadline {
+            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { return }
+            preconditionIsolated()
+        }
     }
 
     /// Acknowledges the runs that ended while the node drained, and returns the other tasks to the group.
@@ -131,6 +142,7 @@ actor TaskConsumer {
                 counts.operations["ack", default: 0] += 1
             case .release(let ticket): (deliveries[ticket], jobs[ticket]) = (nil, nil)
             case .setPaused(let isPaused): group.setPaused(isPaused)
+            case .handOver: group.handOver()
             }
         }
         if machine.isPressured, !wasPressured { counts.pauses += 1 }
@@ -186,7 +198,9 @@ actor TaskConsumer {
                 break
             } catch {
                 if attempt == 0 {
-                    log.error("cannot dead-letter the task at \(delivery.place) yet: \(error)")
+                    log.log(
+                        level: error.isTransient ? .warning : .error,
+                        "cannot dead-letter the task at \(delivery.place) yet: \(error)")
                 }
                 let pause = Duration.milliseconds(250 << min(attempt, 5))
                 guard (try? await Task.sleep(for: pause)) != nil else { return }

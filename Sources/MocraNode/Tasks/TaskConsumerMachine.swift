@@ -41,6 +41,8 @@ struct TaskConsumerMachine: ~Copyable {
         case blocked(Ticket, Bool)
         /// The task's dead letter is stored, or its run ended while the node was stopping.
         case finished(Ticket)
+        /// These partitions move to another node once their running tasks have ended.
+        case revoking([Int32])
         case revoked([Int32])
         /// Whether the node takes work: it has warmed up, and is neither paused nor stopping. It is sent
         /// periodically, which also starts the retries that are due.
@@ -54,6 +56,8 @@ struct TaskConsumerMachine: ~Copyable {
         /// The last action for a ticket.
         case release(Ticket)
         case setPaused(Bool)
+        /// No task of the partitions that are being revoked is still in progress.
+        case handOver
     }
 
     private enum Phase: Equatable {
@@ -80,6 +84,9 @@ struct TaskConsumerMachine: ~Copyable {
             case .prefetched, .delayed, .deadLettering: false
             }
         }
+
+        /// Whether it is on its way to an acknowledgement, and would be repeated by another node.
+        var isInProgress: Bool { isOwned && (phase == .running(isBlocked: false) || phase == .deadLettering) }
     }
 
     private static let backoffMsMax = 60_000
@@ -91,6 +98,8 @@ struct TaskConsumerMachine: ~Copyable {
     private var prefetchMark: WatermarkMachine
     private var capacityMark: WatermarkMachine
     private var isAccepting = false
+    /// The partitions that are being revoked.
+    private var leaving: [Int32] = []
     /// The consumer has to start paused.
     private(set) var isPaused = true
     private(set) var bytes = 0
@@ -108,6 +117,9 @@ struct TaskConsumerMachine: ~Copyable {
 
     /// Unacknowledged tasks.
     var count: Int { deliveries.count }
+
+    /// Whether a task would be repeated if the node stopped now.
+    var hasTasksInProgress: Bool { deliveries.values.contains(where: \.isInProgress) }
 
     /// Whether backpressure has paused the consumer.
     var isPressured: Bool { prefetchMark.isPressured || capacityMark.isPressured }
@@ -134,7 +146,7 @@ struct TaskConsumerMachine: ~Copyable {
         switch event {
         case .received(let ticket, let position, let size):
             // The position of a recreated topic must not be acknowledged for its old message.
-            actions = disown { $0 == position }
+            actions = disown { $0.position == position }
             deliveries[ticket] = Delivery(position: position, bytes: size)
             bytes += size
             enqueue(ticket)
@@ -144,9 +156,13 @@ struct TaskConsumerMachine: ~Copyable {
                 deliveries[ticket]?.phase = .running(isBlocked: isBlocked)
             }
         case .finished(let ticket): actions = finish(ticket)
-        case .revoked(let partitions): actions = disown { partitions.contains($0.partition) }
+        case .revoking(let partitions): leaving = partitions
+        case .revoked(let partitions):
+            leaving.removeAll(where: partitions.contains)
+            actions = disown { partitions.contains($0.position.partition) }
         case .accepting(let value): isAccepting = value
         }
+        if !leaving.isEmpty { actions += handOver() }
         if isAccepting { actions += startAttempts(at: now) }
         _ = prefetchMark.level(messages: prefetched.count, bytes: 0)
         _ = capacityMark.level(messages: count, bytes: bytes)
@@ -188,9 +204,22 @@ struct TaskConsumerMachine: ~Copyable {
         return (delivery.isOwned ? [.acknowledge(delivery.position)] : []) + [.release(ticket)]
     }
 
+    /// Leaves every task that is not in progress to the partitions' next owner.
+    private mutating func handOver() -> [Action] {
+        let partitions = leaving
+        let actions = disown { partitions.contains($0.position.partition) && !$0.isInProgress }
+        guard
+            !deliveries.values.contains(where: {
+                $0.isInProgress && partitions.contains($0.position.partition)
+            })
+        else { return actions }
+        leaving = []
+        return actions + [.handOver]
+    }
+
     /// Drops the matching tasks that wait, and lets the others end without an acknowledgement.
-    private mutating func disown(where matches: (BrokerPosition) -> Bool) -> [Action] {
-        let tickets = deliveries.filter { matches($0.value.position) }.keys.sorted()
+    private mutating func disown(where matches: (Delivery) -> Bool) -> [Action] {
+        let tickets = deliveries.filter { matches($0.value) }.keys.sorted()
         guard !tickets.isEmpty else { return [] }
         var actions: [Action] = []
         for ticket in tickets {

@@ -59,6 +59,9 @@ struct TaskLetterMachine: Sendable {
         }
     }
 
+    /// The offsets below `end` hold nothing more: only transaction markers, or other subjects of a stream.
+    mutating func skip(to end: Int64) { next = max(next, end) }
+
     /// Moves `next` back to the unlisted dead letters, if half of the index is free. Call it at the end of
     /// the topic.
     mutating func rewind() -> Bool {

@@ -133,7 +133,10 @@ actor TaskLetters {
                     index.observe(stored: now)
                     continue
                 }
-                guard let last = page.last else { break }
+                guard let last = page.last else {
+                    index.skip(to: stored.upperBound)
+                    break
+                }
                 for message in page { index.apply(Self.record(message), at: message.position.offset) }
                 newest = (last.position.offset, last.timestampMs)
             }

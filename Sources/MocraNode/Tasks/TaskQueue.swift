@@ -16,13 +16,18 @@ final class TaskQueue: Sendable {
         var error: String? = "not connected yet"
         var failedAttempts = 0
         var lag: [Int32: Int64] = [:]
+        /// When the checks began to fail.
+        var failingSince: LoopInstant?
         var loggedFailure: (text: String, at: LoopInstant)?
+        var warnedAt: LoopInstant?
     }
 
     private static let monitorMs = 2_000
     private static let backoffMsMax = 10_000
     /// A failure that persists is logged this often.
     private static let repeatLogMs = 60_000
+    /// A transient failure becomes an error after this time. Replacing a dead leader takes less.
+    private static let electionMs: Int = 30_000
 
     let letters: TaskLetters
     private let name: String
@@ -73,6 +78,12 @@ final class TaskQueue: Sendable {
     /// Whether the node takes new tasks.
     func setOpen(_ isOpen: Bool) { state.withLock { $0.isOpen = isOpen } }
 
+    /// Takes no more tasks, and waits briefly for those in progress. Call it before the runs are stopped.
+    func drain() async {
+        setOpen(false)
+        await state.withLock { $0.consumer }?.drain()
+    }
+
     /// Commits the acknowledgements and disconnects. Call it after the runs have stopped.
     func close() async {
         let (job, consumer) = state.withLock { state in
@@ -97,7 +108,11 @@ final class TaskQueue: Sendable {
             return true
         }
         guard isWanted else { return await group.close() }
-        async let consuming: Void = consumer.run { self.report($0) }
+        async let consuming: Void = consumer.run { error in
+            // The next check finds out whether the topic is really missing.
+            if case .missingTopic = error { return }
+            self.report(error)
+        }
         repeat {
             await check(group)
         } while (try? await Task.sleep(for: .milliseconds(Self.monitorMs))) != nil
@@ -120,7 +135,7 @@ final class TaskQueue: Sendable {
                 if failed <= warmup.attempts {
                     log.warning("the broker, attempt \(failed) of \(warmup.attempts): \(error)")
                 } else {
-                    report(error)
+                    logError(error)
                 }
                 let pauseMs = min(max(warmup.backoffMs, 10) << min(failed - 1, 16), Self.backoffMsMax)
                 guard (try? await Task.sleep(for: .milliseconds(pauseMs))) != nil else { return nil }
@@ -139,27 +154,36 @@ final class TaskQueue: Sendable {
     // MARK: Monitoring
 
     private func check(_ group: any GroupConsumer) async {
+        var isReachable = false
         do throws(BrokerError) {
+            try await broker.checkHealth()
+            isReachable = true
             do throws(BrokerError) {
                 try await measure(group)
             } catch {
                 guard case .missingTopic = error else { throw error }
-                report(error)
+                logError(error)
                 try await prepareTopics()
                 try await measure(group)
             }
         } catch {
             if Task.isCancelled { return }
-            state.withLock { ($0.error, $0.lag) = ("\(error)", [:]) }
-            report(error)
+            let isLasting = state.withLock { [isReachable] state in
+                let since = state.failingSince ?? .now()
+                state.failingSince = since
+                let isLasting = !error.isTransient || since.milliseconds(to: .now()) >= Self.electionMs
+                // While one partition has no leader, the others still deliver tasks.
+                if isLasting || !isReachable { (state.error, state.lag) = ("\(error)", [:]) }
+                return isLasting
+            }
+            if isLasting { logError(error) } else { report(error) }
         }
     }
 
     private func measure(_ group: any GroupConsumer) async throws(BrokerError) {
-        try await broker.checkHealth()
         let lag = try await group.lag()
         let hadFailed = state.withLock { state in
-            defer { (state.error, state.lag) = (nil, lag) }
+            defer { (state.error, state.lag, state.failingSince) = (nil, lag, nil) }
             return state.error != nil
         }
         if hadFailed { log.info("the broker is available again") }
@@ -172,7 +196,18 @@ final class TaskQueue: Sendable {
         }
     }
 
+    /// A transient failure is only a warning, since the client retries.
     private func report(_ error: BrokerError) {
+        guard error.isTransient else { return logError(error) }
+        let isDue = state.withLock { state in
+            if let last = state.warnedAt, last.milliseconds(to: .now()) < Self.repeatLogMs { return false }
+            state.warnedAt = .now()
+            return true
+        }
+        if isDue { log.warning("retrying: \(error)") }
+    }
+
+    private func logError(_ error: BrokerError) {
         let (text, now) = ("\(error)", LoopInstant.now())
         let isNew = state.withLock { state in
             if let last = state.loggedFailure, last.text == text,
@@ -202,6 +237,7 @@ final class TaskQueue: Sendable {
     /// Whether an idle node may stop. While the broker is down, nobody knows whether there is work.
     func isIdle() async -> Bool {
         let figures = await figures()
+        guard state.withLock({ $0.failingSince == nil }) else { return false }
         guard figures.error == nil, figures.inFlight == 0, !figures.lag.isEmpty else { return false }
         // Without partitions, the node may still be joining the group.
         return figures.lag.allSatisfy { partition, lag in

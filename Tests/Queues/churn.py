@@ -1,0 +1,84 @@
+"""Workers join and leave while they share a backlog, and under 1 % of the tasks may run twice.
+
+churn.py PATH_OF_MOCRA [--tasks N] [--kafka ADDRESSES] [--nats URLS] [--user NAME --password-file FILE]
+
+Without addresses, it starts librdkafka's mock cluster and three nats-servers. On existing brokers it creates
+topics whose names start with `test-`, and leaves them there.
+"""
+
+import argparse
+import os
+import time
+from collections import Counter
+from pathlib import Path
+
+from brokers import Kafka, Login, NATSCluster, NATSServers, task, wait_for_urls
+from harness import Lab, Node, main, merged, site_module, wait_until
+
+PAGES = 2
+HOSTS = 200
+# Applied at even intervals to two workers. The oldest worker is the one to leave.
+CHANGES = ("join", "join", "leave", "join", "leave", "leave")
+
+
+def login(lab: Lab) -> Login | None:
+    options = lab.options
+    return Login(options.user, options.password_file, options.mechanism) if options.user else None
+
+
+def churn(lab: Lab, broker: Kafka | NATSServers) -> None:
+    count, origin = lab.options.tasks, lab.origin()
+    timeout = 120 + count
+    origin.delay = 0.5
+    config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
+    workers: list[Node] = []
+
+    def join(number: int) -> None:
+        started = [lab.node(f"n{len(lab.nodes) + 1}", config).start(wait=False) for _ in range(number)]
+        workers.extend(started)
+        for node in started:
+            wait_until(f"partitions for {node}", lambda node=node: node.get("/status")["queue"]["partitions"])
+
+    join(2)
+    sites = [(1 + number % HOSTS, f"site{number}") for number in range(count)]
+    broker.publish([task("pages", origin.url(host, site, PAGES)) for host, site in sites])
+    began = time.monotonic()
+    for step, change in enumerate(CHANGES, 1):
+        due = count * PAGES * step // (len(CHANGES) + 2)
+        wait_until(f"{due} requests", lambda due=due: len(origin.log) >= due, timeout)
+        assert len(origin.log) < count * PAGES, f"the backlog ended before change {step}: raise --tasks"
+        if change == "join":
+            join(1)
+        else:
+            workers.pop(0).stop()
+    wait_until("a lag of 0", lambda: workers[0].get("/status")["queue"].get("lag") == 0, timeout, interval=1)
+    wait_for_urls(broker, [url for host, site in sites for url in origin.urls(host, site, PAGES)])
+
+    requests = Counter((request.site, request.url) for request in origin.log)
+    repeated = len({site for (site, _), times in requests.items() if times > 1})
+    print(f"{count} tasks in {time.monotonic() - began:.0f} s, {repeated} ran twice")
+    assert repeated < count / 100
+    errors = [line for node in lab.nodes for line in node.log.splitlines() if " error " in line.lower()]
+    assert not errors, errors
+
+
+def test_kafka(lab: Lab) -> None:
+    churn(lab, Kafka(lab, lab.options.kafka, login(lab) if lab.options.kafka else None))
+
+
+def test_nats(lab: Lab) -> None:
+    name = "test-" + os.urandom(4).hex()
+    if lab.options.nats:
+        return churn(lab, NATSServers(lab.options.nats, name, login(lab)))
+    churn(lab, NATSServers(NATSCluster(lab, "127.0.0.1").config["channel_config"]["nats"]["url"], name))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--tasks", type=int, default=2000, help="number of tasks (default 2000)")
+    parser.add_argument("--kafka", default="", metavar="HOST:PORT,...", help="existing Kafka brokers")
+    parser.add_argument("--nats", default="", metavar="nats://HOST:PORT,...", help="existing NATS servers")
+    parser.add_argument("--user", help="the user on the existing brokers")
+    parser.add_argument("--password-file", type=Path, help="the file with that user's password")
+    parser.add_argument("--mechanism", default="PLAIN", help="Kafka's SASL mechanism (default PLAIN)")
+    main([test_kafka, test_nats], parser)
