@@ -168,7 +168,7 @@ public final class NodeService: Service {
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
-        tasks?.setOpen(false)
+        await tasks?.drain()
         async let handingOver: Void? = cluster?.shards?.handOver()
         await office.stop()
         await handingOver

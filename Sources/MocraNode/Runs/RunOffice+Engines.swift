@@ -76,7 +76,7 @@ extension RunOffice {
         try engine.allowIdleSinks(zip(setup.sinks.names, setup.sinks).filter { !$1.isEnabled }.map(\.0))
         if let sinks {
             // A share has its sink's configured name. An archive is not shared, and has only its path.
-            try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.type == "warc" }.map(\.name))
+            try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.format == "warc" }.map(\.name))
             for sink in sinks { try engine.add(sink, named: sink.name) }
         } else {
             let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
