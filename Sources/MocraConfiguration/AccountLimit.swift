@@ -1,23 +1,23 @@
 // An entry of `limits.accounts[]`: what runs of some accounts may take of a node.
 // Must not know runs.
 
-/// What the runs of some accounts may take.
+/// Limits on the runs of some accounts.
 public struct AccountLimit: Sendable, Equatable {
-    /// An account, or what several begin with: `free-*`. Of several entries that match the first one counts.
+    /// An account name, or a prefix such as `free-*`. The first matching entry applies.
     public var match: String
-    /// Runs at a time.
+    /// Maximum concurrent runs.
     public var runsMax: Int?
-    /// Runs that are asked for a second.
+    /// Maximum dispatches per second.
     public var rate: Double?
-    /// URLs fetched in a run, if `frontier.max_pages` is not less.
+    /// Maximum URLs per run. A lower `frontier.max_pages` still applies.
     public var pagesMax: Int?
-    /// One item as JSON; a page that yields a larger one fails, as if its module had. Units: bytes.
+    /// Maximum size of an item as JSON, in bytes. A larger item fails its page like an error in the module.
     public var itemBytesMax: Int?
 
-    /// No limit yet.
+    /// Creates an entry without limits.
     public init(match: String) { self.match = match }
 
-    /// Whether it is for this account.
+    /// Whether the entry applies to this account.
     public func matches(_ account: String) -> Bool {
         match.hasSuffix("*") ? account.hasPrefix(match.dropLast()) : account == match
     }

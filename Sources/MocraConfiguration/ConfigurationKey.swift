@@ -51,7 +51,7 @@ public struct ConfigurationKey: Sendable {
         self.mayHoldCredentials = mayHoldCredentials
     }
 
-    /// The value for a person's eyes: `-` for unset, stars for a secret.
+    /// The value for display: `-` if unset, and asterisks for a secret.
     public func shown(in configuration: EngineConfiguration) -> String {
         let text = text(in: configuration)
         return text == "-" ? text : found(text)
@@ -62,7 +62,7 @@ public struct ConfigurationKey: Sendable {
         isSecret ? Redaction.mask : mayHoldCredentials ? Redaction.text(value) : value
     }
 
-    /// The default as a person writes it; `-` for unset.
+    /// The default as it is written in a file; `-` if unset.
     public var defaultText: String { text(in: EngineConfiguration()) }
 
     /// `integer`, `boolean`, `string` or `choice`.
@@ -85,7 +85,7 @@ public struct ConfigurationKey: Sendable {
         }
     }
 
-    /// What the key takes, as an error says it.
+    /// The accepted values, as error messages show them.
     public var accepted: String {
         switch kind {
         case .number(_, let range, let unit):

@@ -8,9 +8,9 @@ import MocraFastPath
 public enum ConfigurationSource: Sendable, Equatable, CustomStringConvertible {
     case builtIn
     case file(String, line: Int)
-    /// By the variable's name.
+    /// An environment variable, with its name.
     case environment(String)
-    /// As it was given.
+    /// A command-line flag, as it was given.
     case flag(String)
 
     public var description: String {
@@ -23,7 +23,7 @@ public enum ConfigurationSource: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// A configuration that is put together from several sources, with everything that is wrong with them.
+/// Merges a configuration from several sources, and collects their errors.
 ///
 /// ```swift
 /// var layers = ConfigurationLayers()
@@ -32,9 +32,9 @@ public enum ConfigurationSource: Sendable, Equatable, CustomStringConvertible {
 /// let engine = try Engine(configuration: layers.finish())
 /// ```
 public struct ConfigurationLayers: Sendable {
-    /// As far as it was read.
+    /// The configuration that has been read so far.
     public private(set) var configuration = EngineConfiguration()
-    /// The node's name; nil where nobody has given it one.
+    /// The node's name; nil if none is set.
     public private(set) var name: String?
     /// Whether the file declares modules, which `DeclaredModule.read(path:)` reads.
     public private(set) var hasModules = false
@@ -51,7 +51,7 @@ public struct ConfigurationLayers: Sendable {
     package var downloaders: [String: any NamedDownloader] { readDownloaders(FaultList(file: "")) }
     /// The content of `[downloaders]`, without positions.
     package var downloaderKeys: String? { parts[.downloaders]?.value.content }
-    /// What a node's fetches go through; nil: as the environment says.
+    /// The proxies for a node's fetches; nil uses the environment variables.
     public var proxy: ProxyDeclaration? { readProxy(FaultList(file: "")) }
     private var sources: [String: ConfigurationSource] = [:]
     /// Where a file opens each section, which may be empty.
@@ -60,13 +60,13 @@ public struct ConfigurationLayers: Sendable {
     /// As they were given, with the file, variable or flag that named each first.
     private var parts: [ConfigurationPart: (value: FileValue, origin: String)] = [:]
 
-    /// What is built in.
+    /// Starts with the built-in defaults.
     public init() {}
 
     /// Where the value of a key comes from.
     public func source(of key: String) -> ConfigurationSource { sources[key] ?? .builtIn }
 
-    /// Everything that was wrong so far.
+    /// Returns the configuration, or throws all errors found so far.
     ///
     /// Errors: `FileFaults`, with file and line, or the name of the variable.
     public func finish() throws(FileFaults) -> EngineConfiguration {
@@ -348,10 +348,10 @@ public struct ConfigurationLayers: Sendable {
 
     // MARK: Flags
 
-    /// Sets a key as a flag says; `flag` is what to call it. Elements of a list are named by their place,
-    /// from 0: `sinks.0.path`.
+    /// Sets a key from a command-line flag, which errors call `flag`. List elements are addressed by their
+    /// index, from 0: `sinks.0.path`.
     ///
-    /// Errors: as `EngineConfiguration.set`. What is wrong within an element is named by `finish`.
+    /// Errors: as `EngineConfiguration.set`. `finish` reports errors within a list element.
     public mutating func set(_ key: String, _ value: String, flag: String) throws(ConfigurationError) {
         try set(key, value, from: .flag(flag))
     }

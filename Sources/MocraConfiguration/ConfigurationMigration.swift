@@ -1,10 +1,10 @@
 // A configuration file of the Rust mocra becomes one of this program. Must not know how either is used.
 
-/// What a file of the Rust mocra (0.3, 0.4) comes to here.
+/// Converts a configuration file of the Rust mocra (0.3, 0.4).
 public struct ConfigurationMigration: Sendable {
     /// The new file, in TOML.
     public private(set) var text = ""
-    /// What has no place in it, a line each: where it stood, its key, and why or what does it here.
+    /// The keys that were dropped, one per line, each with its position and the reason or replacement.
     public private(set) var dropped: [String] = []
 
     /// Keys that both have, with another meaning.
@@ -19,7 +19,7 @@ public struct ConfigurationMigration: Sendable {
 
     /// Reads a file.
     ///
-    /// Errors: `FileFaults` for one that cannot be read, or is no TOML.
+    /// Errors: `FileFaults` for one that cannot be read, or is not TOML.
     public init(path: String) throws(FileFaults) {
         self.init(try ConfigurationFile(path: path))
     }

@@ -5,8 +5,8 @@ public import MocraFastPath
 
 /// The configuration of an engine: one value a section, one property a key.
 ///
-/// `EngineConfiguration.keys` declares each key with its unit, default and range; `validate` and `set` go by
-/// that.
+/// `EngineConfiguration.keys` declares each key with its unit, default and range; `validate` and `set` use
+/// those declarations.
 public struct EngineConfiguration: Sendable, Equatable {
     public var node = NodeConfiguration()
     public var download = DownloadConfiguration()
@@ -35,9 +35,9 @@ public struct EngineConfiguration: Sendable, Equatable {
 public struct NodeConfiguration: Sendable, Equatable {
     /// The number of I/O loops. 0 means one per usable CPU, and at most one per 512 MiB of memory.
     public var ioThreads = 0
-    /// Threads for large pages; 0 for one a core.
+    /// Threads that parse large pages; 0 means one per core.
     public var parserThreads = 0
-    /// Where a node that keeps its state keeps it.
+    /// The directory for persistent state.
     public var dataDirectory = "./data"
 
     public init() {}
@@ -45,20 +45,19 @@ public struct NodeConfiguration: Sendable, Equatable {
 
 /// Section `download_config`.
 public struct DownloadConfiguration: Sendable, Equatable {
-    /// What the fetch core is given. Its `userAgent` is empty until a person sets one: `effectiveUserAgent`
-    /// counts.
+    /// The fetch client's settings. Its `userAgent` is empty by default; see `effectiveUserAgent`.
     public var fetch: FetchConfiguration
     /// Redirects in a row before a URL ends with `redirect_loop`.
     public var maxRedirects = 10
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
     public var contact: String?
-    /// Whether modules that do not say have sessions: cookies are sent back to the servers that set them.
+    /// Whether modules send cookies back to the servers that set them, unless a module overrides it.
     public var enableSession = false
     /// Which pages a browser renders, unless their step or request says.
     public var render = RenderMode.never
-    /// Fetches a second of a module that does not say; nil: hosts alone decide.
+    /// The default rate limit of a module, in requests per second. Nil applies only the hosts' delays.
     public var rateLimit: Int?
-    /// Whether the rates of modules count, their own and the one above.
+    /// Whether `rateLimit` and the modules' own rate limits apply.
     public var enableRateLimit = true
     /// Distinguishes a configured pool size from the default of `fetch.poolSize` when the two are equal.
     private var pinsDefaultPoolSize = false
@@ -92,7 +91,7 @@ public struct DownloadConfiguration: Sendable, Equatable {
     }
 }
 
-/// Whether robots.txt counts.
+/// Whether robots.txt is obeyed.
 public enum RobotsMode: String, Sendable, CaseIterable {
     case obey
     case ignore
@@ -101,26 +100,25 @@ public enum RobotsMode: String, Sendable, CaseIterable {
 /// Section `politeness`. Delay and concurrency are a host name's; robots.txt is an origin's.
 public struct PolitenessConfiguration: Sendable, Equatable {
     public var robots = RobotsMode.obey
-    /// How long a robots.txt is believed. Units: milliseconds.
+    /// How long a robots.txt is cached. Units: milliseconds.
     public var robotsTtlMs = 86_400_000
     /// Between two requests to a host. Units: milliseconds.
     public var delayMs = 1_000
-    /// Fetches of a host at a time.
+    /// Maximum concurrent requests per host.
     public var perHostConcurrency = 1
-    /// Fetches at an address at a time, whatever the names of the hosts that share it. Less than
-    /// `perHostConcurrency` counts as that.
+    /// Maximum concurrent requests per IP address, across its hosts. It is at least `perHostConcurrency`.
     public var perAddressConcurrency = 8
-    /// Between the begins of two fetches at an address, over all hosts there. Units: milliseconds.
+    /// The delay between two requests to an IP address, across its hosts. Units: milliseconds.
     public var perAddressDelayMs = 0
-    /// A longer Crawl-delay counts as this one. Units: milliseconds.
+    /// The upper limit for a Crawl-delay. Units: milliseconds.
     public var crawlDelayMaxMs = 60_000
-    /// Whether a host that slows down, or answers 429 or 503, gets a longer delay until it recovers.
+    /// Whether a host that slows down, or responds with 429 or 503, gets a longer delay until it recovers.
     public var adaptive = true
 
     public init() {}
 }
 
-/// In which order a host's URLs go. The higher priority goes first in either.
+/// The order in which a host's URLs are fetched. A higher priority always comes first.
 public enum FrontierStrategy: String, Sendable, CaseIterable {
     /// Then the smaller depth, then as discovered.
     case breadth
@@ -130,7 +128,7 @@ public enum FrontierStrategy: String, Sendable, CaseIterable {
 
 /// Section `frontier`.
 public struct FrontierConfiguration: Sendable, Equatable {
-    /// Steps from a start; nil for no limit.
+    /// Maximum depth from a seed URL; nil for no limit.
     public var maxDepth: Int?
     /// URLs fetched in a run; nil for no limit.
     public var maxPages: Int?
@@ -144,19 +142,18 @@ public struct FrontierConfiguration: Sendable, Equatable {
     public var maxBytesPerHost: Int?
     /// How long after its first fetch a host is crawled; nil for no limit. Units: milliseconds.
     public var maxTimeMsPerHost: Int?
-    /// Bytes of a URL.
+    /// Maximum length of a URL, in bytes.
     public var maxURLLength = 2_048
     /// Whether session ids are removed from the links of HTML pages.
     public var stripSessionIDs = true
-    /// What queued URLs may take in memory, about, where the others wait on the disk. Units: MiB.
+    /// Approximate memory for queued URLs. A persistent run keeps the rest on disk. Units: MiB.
     public var memoryBudgetMb = 256
     public var strategy = FrontierStrategy.breadth
-    /// Regular expressions. Of `include`, where there are some, one has to match a URL that is found; of
-    /// `exclude` none may.
+    /// Regular expressions. A discovered URL must match one of `include`, unless that is empty, and none of
+    /// `exclude`.
     public var include: [String] = []
     public var exclude: [String] = []
-    /// Whether URLs are refused that a site makes without end. To be off where pages that differ in nothing
-    /// but their numbers matter.
+    /// Whether endlessly generated URLs are refused. Turn it off if pages that differ only in numbers matter.
     public var trapGuard = true
     /// What makes two links one URL: rules of `URLCanonicalization`, by their names in snake case.
     public var canonicalize = Self.rules.filter { URLCanonicalization.default.contains($1) }.map(\.key)
@@ -180,19 +177,19 @@ public struct FrontierConfiguration: Sendable, Equatable {
 
 /// Section `crawler`.
 public struct CrawlerConfiguration: Sendable, Equatable {
-    /// Bounds the retries that the table of error kinds allows.
+    /// The upper limit for the retries of any kind of error.
     public var requestMaxRetries = 3
-    /// So many failures in a row that no site is to blame for end the run; 0: none do.
+    /// The run ends after this many consecutive failures that no site caused; 0 disables the limit.
     public var taskMaxErrors = 100
-    /// So many failures in a row of one module's own code end the run, or put the module aside where others
-    /// go on; 0: none do.
+    /// A module is disabled after this many consecutive errors in its code, and the run ends if it has no
+    /// other module; 0 disables the limit.
     public var moduleMaxErrors = 20
-    /// How long a module may have a page or an input before its worker is written off and the work goes to
-    /// another one. Bounds what a module waits for, not what it computes: that is on the lane's own thread.
+    /// How long a module may wait while it handles a page or an input, before another worker takes over. It
+    /// does not bound computation, which runs on the lane's thread.
     public var moduleTurnMs = 60_000
-    /// Runs of a node at a time.
+    /// Maximum concurrent runs on a node.
     public var taskConcurrency = 8
-    /// A node that has had nothing to do for so long ends; 0: it does not. Units: milliseconds.
+    /// A node exits after it has been idle for this long; 0 disables that. Units: milliseconds.
     public var idleStopMs = 0
     /// Nil: the name of the machine.
     public var nodeID: String?
@@ -210,14 +207,14 @@ public struct CSVConfiguration: Sendable, Equatable {
 
 /// Section `policy`.
 public struct PolicyConfiguration: Sendable, Equatable {
-    /// What is done otherwise than the table of error kinds says. Each entry changes only what it sets; of
-    /// several that match a failure a later one wins.
+    /// Exceptions to the default handling of errors. Each entry changes only what it sets, and a later
+    /// matching entry wins.
     public var overrides: [PolicyOverride] = []
 
     public init() {}
 }
 
-/// Where what waits is kept.
+/// Where queued work is stored.
 public enum ChannelBackend: String, Sendable, CaseIterable {
     /// In memory: a crash loses it.
     case memory
@@ -225,28 +222,28 @@ public enum ChannelBackend: String, Sendable, CaseIterable {
     case rocksdb
 }
 
-/// When a commit counts.
+/// When a commit is acknowledged.
 public enum SyncMode: String, Sendable, CaseIterable {
-    /// Once the disk has it: it survives the machine's end.
+    /// After fsync: it survives a crash of the machine.
     case fsync
-    /// Once the system has it: it survives the process's end.
+    /// After the write to the kernel: it survives a crash of the process.
     case async
 }
 
 /// Section `store`.
 public struct StoreConfiguration: Sendable, Equatable {
     public var syncMode = SyncMode.fsync
-    /// For blocks read from the disk. Units: MiB.
+    /// The size of RocksDB's block cache. Units: MiB.
     public var blockCacheMb = 128
-    /// From which the log is cut. Units: bytes.
+    /// The size at which the write-ahead log is truncated. Units: bytes.
     public var walBytesMax = 512 << 20
-    /// Intake pauses while less is free. Units: bytes.
+    /// Fetching pauses while less disk space is free. Units: bytes.
     public var diskReserveBytes = 1 << 30
-    /// How long the crawl log has a fetch; nil: for ever. Units: milliseconds.
+    /// How long the crawl log retains a fetch; nil means forever. Units: milliseconds.
     public var crawlLogKeptMs: Int? = 30 * 86_400_000
-    /// How long a dead letter is kept; nil: until somebody deals with it. Units: milliseconds.
+    /// How long a dead letter is retained; nil means until it is requeued or deleted. Units: milliseconds.
     public var deadLettersKeptMs: Int?
-    /// How long a node keeps a run that has ended. Units: milliseconds.
+    /// How long a node retains a finished run. Units: milliseconds.
     public var runsKeptMs = 30 * 86_400_000
 
     public init() {}
@@ -256,7 +253,7 @@ public struct StoreConfiguration: Sendable, Equatable {
 public struct ChannelConfiguration: Sendable, Equatable {
     /// Whether a run survives its process.
     public var backend = ChannelBackend.memory
-    /// Messages a queue holds before whoever fills it has to wait.
+    /// The number of messages that a queue holds before its producer must wait.
     public var capacity = 1_024
     /// Set if the key `backend` is "kafka", "nats" or "raft". The property `backend` is then `.rocksdb`.
     public var sharedBackend: SharedChannelBackend?

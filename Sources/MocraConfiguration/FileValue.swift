@@ -1,7 +1,7 @@
 // The values of a configuration file with their places, whichever language it is written in.
 // Must not know what keys mean.
 
-/// Where something stands in a file. Both count from 1.
+/// A line and a column in a file, both counted from 1.
 public struct FilePlace: Sendable, Hashable, Comparable {
     public var line: Int
     public var column: Int
@@ -16,11 +16,11 @@ public struct FilePlace: Sendable, Hashable, Comparable {
     }
 }
 
-/// One thing that is wrong with a file.
+/// One error in a file.
 public struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
-    /// As it was named; or the name of a variable of the environment.
+    /// The file's path, or the name of an environment variable.
     public var file: String
-    /// Line 0: it has none.
+    /// Its line is 0 if the error has no position.
     public var place: FilePlace
     /// As `modules[0].nodes[1].fields.price`; empty for the file as a whole.
     public var key: String
@@ -33,11 +33,11 @@ public struct FileFault: Error, Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Everything that is wrong with a file, in its order.
+/// All errors in a file, in order.
 public struct FileFaults: Error, Sendable, Equatable, CustomStringConvertible {
     public var faults: [FileFault]
 
-    /// One line a fault.
+    /// One line per error.
     public var description: String { faults.map(\.description).joined(separator: "\n") }
 }
 

@@ -2,14 +2,14 @@
 
 /// Where the lines of a node's log go.
 public enum LogOutput: Sendable, Equatable {
-    /// When a file is put aside and a new one begun, by UTC.
+    /// When a log file is rotated, in UTC.
     public enum Rotation: String, Sendable, CaseIterable {
         case never, hourly, daily
     }
 
     /// Standard error.
     case console
-    /// A file; of those that were put aside the newest `keep` stay.
+    /// A file. The newest `keep` rotated files are retained.
     case file(path: String, rotation: Rotation, keep: Int)
 }
 

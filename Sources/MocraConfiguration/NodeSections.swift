@@ -6,53 +6,53 @@ public struct APIConfiguration: Sendable, Equatable {
     public var bind = "127.0.0.1"
     /// Nil: there is no API. 0: one that the system chooses.
     public var port: Int?
-    /// A key that may do everything; a file is safer.
+    /// A key with full access. `apiKeyFile` is safer.
     public var apiKey: String?
-    /// One key a line, with a role behind it: `read` or `write`.
+    /// A file with one key per line, each followed by its role: `read` or `write`.
     public var apiKeyFile: String?
-    /// Requests a second of one caller.
+    /// Maximum requests per second for each caller.
     public var rateLimit = 100
-    /// Requests at a time.
+    /// Maximum concurrent requests.
     public var maxConcurrency = 256
-    /// PEM files; with both the API speaks TLS alone.
+    /// PEM files. If both are set, the API accepts only TLS.
     public var tlsCert: String?
     public var tlsKey: String?
-    /// The authorities of callers' certificates.
+    /// The certificate authorities for client certificates.
     public var tlsClientCA: String?
-    /// Whether a caller needs one.
+    /// Whether a client certificate is required.
     public var requireClientCert = false
-    /// Sites whose pages may ask the API; `*`: all.
+    /// The origins whose pages may call the API; `*` allows all.
     public var corsOrigins: [String] = []
 
     public init() {}
 }
 
-/// What happens to a run that is asked for while as many wait as may.
+/// What happens to a dispatch while the run queue is full.
 public enum OverflowPolicy: String, Sendable, CaseIterable {
-    /// Whoever asks waits for room.
+    /// The caller waits for a free slot.
     case queue
-    /// It is refused, with the time after which to ask again.
+    /// It is refused, with the time after which to retry.
     case reject
-    /// The one that matters least is dropped, and counted.
+    /// The run with the lowest priority is dropped, and counted.
     case shed
 }
 
 /// Section `limits`.
 public struct LimitsConfiguration: Sendable, Equatable {
     public var overflowPolicy = OverflowPolicy.queue
-    /// Runs that may wait for their turn.
+    /// Maximum queued runs.
     public var maxQueueDepth = 1_024
-    /// How long an answer about readiness is believed. Units: milliseconds.
+    /// How long a readiness result is cached. Units: milliseconds.
     public var readinessCacheMs = 250
-    /// Whoever asks for a run and has to wait for room: so many at a time.
+    /// Maximum callers that wait for a free slot in the run queue.
     public var maxInflight = 256
-    /// So many failed runs of a module within `breakerWindowMs` let it rest.
+    /// A module's circuit breaker opens after this many failed runs within `breakerWindowMs`.
     public var breakerFailures = 5
     /// Units: milliseconds.
     public var breakerWindowMs = 10_000
-    /// How long it rests. Units: milliseconds.
+    /// How long the circuit breaker stays open. Units: milliseconds.
     public var breakerOpenMs = 30_000
-    /// Runs that try it then, at a time.
+    /// Maximum concurrent trial runs while the circuit breaker is half open.
     public var halfOpenProbes = 1
     public var accounts: [AccountLimit] = []
     /// The node is not ready while less memory is available. 0 turns the check off.
@@ -61,11 +61,11 @@ public struct LimitsConfiguration: Sendable, Equatable {
     public init() {}
 }
 
-/// Section `warmup`: how a node that starts tries each of its components.
+/// Section `warmup`: how a starting node checks its components.
 public struct WarmupConfiguration: Sendable, Equatable {
     /// For one attempt. Units: milliseconds.
     public var timeoutMs = 30_000
-    /// After so many the node begins without the component, and is degraded.
+    /// After this many attempts the node starts without the component, and is degraded.
     public var attempts = 5
     /// After the first attempt; it doubles with each further one. Units: milliseconds.
     public var backoffMs = 500
@@ -75,15 +75,15 @@ public struct WarmupConfiguration: Sendable, Equatable {
 
 /// Section `telemetry`.
 public struct TelemetryConfiguration: Sendable, Equatable {
-    /// Whether there are metrics for others.
+    /// Whether metrics are exported.
     public var metricsEnabled = true
-    /// `ADDRESS:PORT` of a port for them alone, also without an API.
+    /// `ADDRESS:PORT` of a separate metrics listener, which also works without an API.
     public var metricsBind: String?
     /// Where traces go, by OTLP over HTTP.
     public var otlpEndpoint: String?
-    /// As traces call the node.
+    /// The node's service name in traces.
     public var serviceName = "mocra"
-    /// The part of pages that are traced.
+    /// The fraction of pages that are traced.
     public var sampleRatio = 0.01
 
     public init() {}
@@ -93,7 +93,7 @@ public struct TelemetryConfiguration: Sendable, Equatable {
 public struct SchedulerConfiguration: Sendable, Equatable {
     /// How late a run may start. Units: milliseconds.
     public var misfireToleranceMs = 300_000
-    /// Runs of schedules that are not over, at most.
+    /// Maximum unfinished scheduled runs.
     public var concurrency = 100
 
     public init() {}
@@ -103,13 +103,13 @@ public struct SchedulerConfiguration: Sendable, Equatable {
 public struct EventBusConfiguration: Sendable, Equatable {
     /// Events that may wait for one listener.
     public var capacity = 1_024
-    /// Readers of a node's events at a time.
+    /// Maximum concurrent readers of a node's events.
     public var concurrency = 64
 
     public init() {}
 }
 
-/// What a node's log has.
+/// The minimum severity of a node's log lines.
 public enum LogLevel: String, Sendable, CaseIterable {
     case debug, info, warning, error
 }

@@ -4,7 +4,7 @@ import Foundation
 package import MocraFastPath
 import Synchronization
 
-/// Proxies that a file names, and services that name others.
+/// The proxies in a configuration file, and the services that provide more.
 ///
 /// ```toml
 /// [proxy]

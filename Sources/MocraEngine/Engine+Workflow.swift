@@ -59,10 +59,10 @@ extension Engine {
 
     // MARK: What waits for a person
 
-    /// What waits for a person in the run that goes on, the oldest first.
+    /// The inputs that wait for approval in the current run, oldest first.
     public func suspensions() async -> [Suspension] { await withDesk { await $0.suspensions() } ?? [] }
 
-    /// Decides on an input that waits. False: it does not any more, or no run goes on.
+    /// Decides on a waiting input. Returns false if it no longer waits, or no run is active.
     @discardableResult
     public func decide(_ id: Suspension.ID, _ decision: Decision) async -> Bool {
         await withDesk { await $0.decide(id, decision) } ?? false

@@ -56,7 +56,7 @@ public final class Engine: Sendable {
 
     /// An engine with that configuration.
     ///
-    /// Errors: `EngineError.configuration` with every fault. Raft and broker settings are faults here: they
+    /// Errors: `EngineError.configuration` with every error. Raft and broker settings are errors here: they
     /// need a `NodeService`.
     public init(configuration: EngineConfiguration = EngineConfiguration()) throws(EngineError) {
         let errors = configuration.validate() + Self.clusterSettings(in: configuration)
@@ -112,7 +112,7 @@ public final class Engine: Sendable {
 
     var routing: SinkRouting { state.withLock { $0.routing } }
 
-    /// Lets a middleware see what modules ask for, get and make.
+    /// Adds a middleware, which sees the modules' requests, responses and items.
     ///
     /// - Parameter modules: By their names; nil: all.
     ///
@@ -121,7 +121,8 @@ public final class Engine: Sendable {
         try change { state in state.middleware.append((middleware, modules)) }
     }
 
-    /// Keeps answers in a cache, and looks there first; `run(_:)` closes it unless other engines share it.
+    /// Serves requests from a response cache, and stores responses in it. `run(_:)` closes the cache unless
+    /// other engines share it.
     ///
     /// Errors: as above.
     public func use(_ cache: ResponseCache, isShared: Bool = false) throws(EngineError) {
@@ -225,8 +226,8 @@ public final class Engine: Sendable {
         return try await run(options, downloader: downloader)
     }
 
-    /// As `run(_:)`, with a downloader of the author's own, which the run shuts down: before it returns, or
-    /// once a module that hangs has given back its response.
+    /// As `run(_:)`, with a custom downloader. The run shuts it down before it returns, or once a hanging
+    /// module has released its response.
     ///
     /// Errors: as for `run(_:)`.
     public func run<D: Downloader>(
@@ -345,7 +346,7 @@ public final class Engine: Sendable {
         return (context, state, sinks)
     }
 
-    /// What happens in the run, until it has ended. Call it before the run to miss nothing.
+    /// The events of the run, until it ends. Call it before the run to receive all of them.
     ///
     /// - Parameter limit: Events that may wait for the listener. The crawl waits for none: those beyond are
     ///   lost, and `CrawlEvent.lost` says how many. Nil: `event_bus.capacity`.
@@ -353,13 +354,12 @@ public final class Engine: Sendable {
         bus.listen(buffering: limit ?? configuration.eventBus.capacity)
     }
 
-    /// Lets what runs finish and begins nothing more; `run` then returns. What is left stays queued in the
-    /// ledger.
+    /// Finishes the fetches in flight and starts no more; `run` then returns. The remaining URLs stay queued.
     public func stop() {
         stop(.asked)
     }
 
-    /// Breaks off what runs; `run` then returns.
+    /// Aborts the fetches in flight; `run` then returns.
     public func cancel() {
         let running = state.withLock { state in
             if state.running == nil { state.earlyCancel = true }
@@ -370,7 +370,7 @@ public final class Engine: Sendable {
         state.withLock { $0.draining }?.cancel()
     }
 
-    /// How far the run is; all nought before it began. Complexity: one visit of each lane, O(hosts).
+    /// The run's progress, which is all zero before it starts. Complexity: one visit of each lane, O(hosts).
     public func progress() async -> RunProgress {
         let (running, last) = state.withLock { ($0.running, $0.last) }
         guard let running else { return last }
@@ -386,7 +386,7 @@ public final class Engine: Sendable {
     /// For calls that may outlast the run.
     var currentDesk: RunDesk? { state.withLock { $0.running }?.desk }
 
-    /// Why the run begins nothing right now; nil while it goes on. Costs next to nothing.
+    /// Why the run is paused; nil while it is not. Complexity: O(1).
     public var pause: IntakePause? { state.withLock { $0.running }?.intake?.pause }
 
     // MARK: Wiring

@@ -6,8 +6,8 @@ import Glibc
 import MocraFastPath
 import Synchronization
 
-/// Starts the program again when it dies of a fault, such as a `fatalError` in a module's `parse`, or when a
-/// module takes one of its loops for good.
+/// Restarts the program when it crashes, for example on a `fatalError` in a module's `parse`, or when a
+/// module blocks an I/O loop for good.
 ///
 /// ```swift
 /// @main struct Main {
@@ -17,11 +17,11 @@ import Synchronization
 ///     }
 /// }
 /// ```
-/// A page that was in a module's hands at three such ends is given up as `poison`, and the crawl goes on
-/// without it. systemd does the same with `Restart=on-abnormal`.
+/// A page that was in module code during three such crashes is dead-lettered as `poison`, and the crawl
+/// continues. systemd does the same with `Restart=on-abnormal`.
 ///
-/// Who signals both processes at once ends the program as if asked twice: say `KillMode=mixed` to systemd and
-/// `--foreground` to `timeout`.
+/// A signal to both processes counts as two, and aborts the program. Use `KillMode=mixed` with systemd, and
+/// `--foreground` with `timeout`.
 public enum Supervisor {
     /// Tells the program that it is the watched one.
     private static let mark = "MOCRA_SUPERVISED"
@@ -35,9 +35,10 @@ public enum Supervisor {
     /// Whether this process is the watched one.
     private static let isWatched = Atomic<Bool>(false)
 
-    /// First of all in a program: returns in a child process, while this one watches it and ends as it ends.
+    /// Call it first in a program. It returns in a child process, while the parent watches the child and
+    /// exits with it.
     ///
-    /// SIGTERM and the like go to whoever they are sent to, and from here on to the child.
+    /// The parent forwards SIGTERM and similar signals to the child.
     ///
     /// - Parameter crashesMax: After more the program is left to rest. Each ten minutes that it lives make up
     ///   for one.

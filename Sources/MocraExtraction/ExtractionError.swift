@@ -1,16 +1,16 @@
 // What can go wrong when a module asks a page for something. Must not know what is done about it.
 
-/// Why a page did not give what was asked for.
+/// Why a query on a page failed.
 public enum ExtractionError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Nothing on the page matches the selector.
     case missing(selector: String)
-    /// The selector itself is wrong, at so many characters from its start.
+    /// The selector is invalid, at this character offset.
     case selector(String, offset: Int, reason: String)
     /// The page takes too long to search, or too much memory.
     case tooCostly(selector: String)
-    /// The text is no JSON.
+    /// The text is not JSON.
     case malformed(line: Int, column: Int, reason: String)
-    /// A value is not what it was to be decoded as; the first is a JSONPath to it.
+    /// A value cannot be decoded as the requested type. The first field is its JSONPath.
     case value(String, reason: String)
 
     public var description: String {

@@ -28,7 +28,7 @@ internal import Synchronization
         var hasJSONScript: Bool?
     }
 
-    /// The URL of the page, which relative links go by unless the page has a `base`.
+    /// The page's URL. Relative links resolve against it, unless the page has a `base`.
     public let url: WebURL
     private let text: UnsafeMutableBufferPointer<UInt8>
     let tree: UnsafeMutablePointer<mocra_html_tree>
@@ -132,17 +132,17 @@ internal import Synchronization
         unsafe text.deallocate()
     }
 
-    /// What the selector matches, in the order of the page. A selector that is wrong matches nothing, and is
-    /// an error of the page once the module is done with it.
+    /// The selector's matches, in document order. An invalid selector matches nothing, and fails the page
+    /// once the module returns.
     public func css(_ selector: String) -> HTMLSelection { css(selector, within: 0) }
 
-    /// As above, with a selector that is known to be right.
+    /// As above, with a compiled selector.
     public func css(_ selector: HTMLSelector) -> HTMLSelection { css(selector, within: 0) }
 
-    /// The first thing that went wrong in a search of this page; nil while all is well.
+    /// The first error of a query on this page, or nil.
     public var fault: ExtractionError? { faults.fault }
 
-    /// What relative links go by: the page's `base`, or its URL.
+    /// The URL against which relative links resolve: the page's `base`, or its own URL.
     ///
     /// Complexity: a search for `base`, the first time; then O(1).
     public var baseURL: WebURL {
@@ -156,7 +156,7 @@ internal import Synchronization
         return base ?? url
     }
 
-    /// The URL that a link of the page leads to; nil for what is no http or https URL.
+    /// Resolves a link of the page. Nil unless the result is an http or https URL.
     public func resolve(_ link: String, against base: WebURL? = nil) -> WebURL? {
         try? WebURL(utf8: Array(link.utf8).span, base: base ?? baseURL, queryEncoding: queryEncoding)
     }

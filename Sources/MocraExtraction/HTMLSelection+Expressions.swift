@@ -98,15 +98,15 @@ extension HTMLNode {
 }
 
 extension HTMLDocument {
-    /// What an XPath 1.0 expression finds: elements, texts, values of attributes, or one value that it
-    /// computes. One that is wrong finds nothing, and is an error of the page once the module is done.
+    /// Evaluates an XPath 1.0 expression to elements, texts, attribute values or one computed value. An
+    /// invalid expression matches nothing, and fails the page once the module returns.
     ///
     /// Complexity: a copy of the tree, the first time.
     public func xpath(_ expression: String) -> HTMLSelection {
         xpath(expression, from: HTMLNode(document: self, number: 0))
     }
 
-    /// As above, with an expression that is known to be right.
+    /// As above, with a compiled expression.
     public func xpath(_ expression: XPathExpression) -> HTMLSelection {
         xpath(expression, from: HTMLNode(document: self, number: 0))
     }

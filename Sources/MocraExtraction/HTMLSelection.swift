@@ -41,15 +41,15 @@ public struct HTMLSelection: Sequence, Sendable {
 
     /// The text of the first match.
     ///
-    /// Errors: `ExtractionError.missing` when there is none: a site that changed is to be noticed.
+    /// Errors: `ExtractionError.missing` if nothing matched, so that a changed site does not go unnoticed.
     public func first() throws(ExtractionError) -> String {
         if let fault { throw fault }
         guard let first = nodes.first else { throw .missing(selector: selector) }
         return first.text
     }
 
-    /// The text of each match. None when they are some hundred times as long as the page, which is then an
-    /// error of the page.
+    /// The text of each match. If the texts total hundreds of times the page's size, the result is empty and
+    /// the page fails.
     public var texts: [String] {
         var texts: [String] = []
         texts.reserveCapacity(nodes.count)
@@ -134,8 +134,8 @@ public struct HTMLNode: Sendable, Hashable {
         return document.written(node.content.start..<node.content.end).lowercased()
     }
 
-    /// Of a text or an attribute what it says, as it stands there. Of an element all text in it, without
-    /// scripts and styles, white space collapsed: what a person reads.
+    /// The value of a text or attribute, unchanged. For an element, all its text without scripts and styles,
+    /// with white space collapsed.
     public var text: String { readText().text }
 
     /// As `text`, within the page's limit for all that its fields read. Past it, the page has a fault.
@@ -190,7 +190,7 @@ public struct HTMLNode: Sendable, Hashable {
         return document.css(selector, within: number)
     }
 
-    /// As above, with a selector that is known to be right.
+    /// As above, with a compiled selector.
     public func css(_ selector: HTMLSelector) -> HTMLSelection {
         guard computed == nil else {
             return HTMLSelection(selector: selector.description, nodes: [], faults: document.faults)

@@ -12,7 +12,7 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
     /// Whether it selects table cells beside texts, of which only the empty ones count.
     private(set) var selectsCells = false
 
-    /// Errors: `ExtractionError.selector`, with the place.
+    /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) {
         description = text
         compiled = try CompiledSelector(text)

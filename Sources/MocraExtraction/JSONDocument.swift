@@ -28,7 +28,7 @@ internal import Synchronization
     private static let selectionsMax = 64
     private static let cachedStepsMin = 256
 
-    /// Errors: `ExtractionError.malformed`, with the place.
+    /// Errors: `ExtractionError.malformed`, with the position.
     public convenience init(_ text: String) throws(ExtractionError) {
         try self.init(Array(text.utf8).span, faults: ExtractionFaults())
     }
@@ -68,14 +68,14 @@ internal import Synchronization
     /// The value that the text is.
     public var root: JSONNode { JSONNode(document: self, number: 0) }
 
-    /// What a JSONPath query finds, in its order. One that is wrong finds nothing, and is an error of the
-    /// page that the document is from.
+    /// The results of a JSONPath query, in order. An invalid query matches nothing, and fails the document's
+    /// page.
     public func json(_ path: String) -> JSONSelection { root.json(path) }
 
-    /// As above, with a query that is known to be right.
+    /// As above, with a compiled query.
     public func json(_ path: JSONPath) -> JSONSelection { root.json(path) }
 
-    /// The first thing that went wrong in a search of this document; nil while all is well.
+    /// The first error of a query on this document, or nil.
     public var fault: ExtractionError? { faults.fault }
 
     func json(_ path: JSONPath, from root: UInt32) -> JSONSelection {
@@ -131,7 +131,7 @@ public struct JSONSelection: Sequence, Sendable {
 
     /// The text of the first value.
     ///
-    /// Errors: `ExtractionError.missing` when there is none: an interface that changed is to be noticed.
+    /// Errors: `ExtractionError.missing` if nothing matched, so that a changed API does not go unnoticed.
     public func first() throws(ExtractionError) -> String {
         if let fault { throw fault }
         guard let first = nodes.first else { throw .missing(selector: path) }
@@ -143,7 +143,7 @@ public struct JSONSelection: Sequence, Sendable {
 
     /// Each value as a type of yours.
     ///
-    /// Errors: `ExtractionError.value` for the first that is none.
+    /// Errors: `ExtractionError.value` for the first value of another type.
     public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> [Value] {
         if let fault { throw fault }
         var values: [Value] = []

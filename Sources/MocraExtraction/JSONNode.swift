@@ -25,7 +25,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
         }
     }
 
-    /// What a string says; any other value as JSON, without white space.
+    /// A string's value, or any other value as compact JSON.
     public var text: String {
         if kind == .string { return document.tree.withMeaning(number) { String(copying: $0) } }
         return String(decoding: json, as: UTF8.self)
@@ -75,12 +75,12 @@ public struct JSONNode: Sendable, JSONRepresentable {
         }
     }
 
-    /// As above, with a query that is known to be right.
+    /// As above, with a compiled query.
     public func json(_ path: JSONPath) -> JSONSelection { document.json(path, from: number) }
 
     /// The value as a type of yours. Dates are ISO 8601, data is base64.
     ///
-    /// Errors: `ExtractionError.value`, with the place.
+    /// Errors: `ExtractionError.value`, with the position.
     public func decode<Value: Decodable>(_ type: Value.Type) throws(ExtractionError) -> Value {
         let decoder = JSONDecoder()
         decoder.dateDecodingStrategy = .iso8601

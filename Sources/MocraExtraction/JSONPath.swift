@@ -9,7 +9,7 @@ public struct JSONPath: Sendable, CustomStringConvertible {
     public let description: String
     let query: JSONPathQuery
 
-    /// Errors: `ExtractionError.selector`, with the place.
+    /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) {
         description = text
         do throws(JSONPathFault) {

@@ -17,12 +17,12 @@ public struct PageFacts: Sendable {
     public var baseURL: WebURL
     /// References that are not among `links`: not http or https, not a URL, or too long.
     public var skippedLinks: Int
-    /// The `meta` elements that may ask something of a crawler, in document order.
+    /// The `meta` elements with robots directives, in document order.
     public var robots: [PageRobotsMeta]
     /// True when a limit ended the extraction, so that links may be missing.
     public var isTruncated: Bool
 
-    /// The facts of a page; without arguments, of one that says nothing.
+    /// Creates the facts of a page, which are empty by default.
     public init(
         title: String? = nil, links: [PageLink] = [], canonical: String? = nil, baseURL: WebURL,
         skippedLinks: Int = 0, robots: [PageRobotsMeta] = [], isTruncated: Bool = false
@@ -91,7 +91,7 @@ public struct ExtractionLimits: Sendable {
     /// Bytes of the title, cut at a character's border.
     public var titleBytesMax: Int
 
-    /// Bounds that pages for people stay far below.
+    /// Creates the default limits, which ordinary pages stay far below.
     public init(
         linksMax: Int = 100_000, linkBytesMax: Int = 32 << 20, titleBytesMax: Int = 1_024
     ) {

@@ -8,17 +8,17 @@
 ///
 /// Source: the Robots Exclusion Protocol's page level as the large search engines document it; no RFC has it.
 public struct RobotsDirectives: Sendable, Equatable {
-    /// The page is not to be shown to anyone: nothing is to be made of it.
+    /// The page must not be indexed, so it yields no item.
     public var noindex = false
     /// The page's links are not to be followed.
     public var nofollow = false
     /// From this moment on the page is as if `noindex`.
     public var unavailableAfter: WallClockInstant?
 
-    /// Nothing is asked.
+    /// Creates directives that forbid nothing.
     public init() {}
 
-    /// Whether nothing is to be made of the page at `moment`.
+    /// Whether the page must not be indexed at `moment`.
     public func forbidsIndexing(at moment: WallClockInstant) -> Bool {
         if noindex { return true }
         return unavailableAfter.map { moment >= $0 } ?? false

@@ -52,7 +52,7 @@ public struct TextMatches: Sequence, Sendable {
 
     /// The value of the first match.
     ///
-    /// Errors: `ExtractionError.missing` when there is none: a site that changed is to be noticed.
+    /// Errors: `ExtractionError.missing` if nothing matched, so that a changed site does not go unnoticed.
     public func first() throws(ExtractionError) -> String {
         if let fault { throw fault }
         var fault: ExtractionError?
@@ -155,7 +155,7 @@ public struct TextMatch: Sendable {
         return String(decoding: table.text[Int(start)..<Int(end)], as: UTF8.self)
     }
 
-    /// A group by its name; nil for one that took no part, or that there is not.
+    /// A group by its name; nil if it did not participate, or does not exist.
     public subscript(group: String) -> String? { table.pattern.names[group].flatMap { self[$0] } }
 
     /// The text on either side of `value`, and whether the whole match starts and ends where `value` does.

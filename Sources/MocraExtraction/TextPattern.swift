@@ -6,14 +6,14 @@ internal import CPCRE2
 /// Letters and digits are those of all scripts; `(?i)` ignores case, `(?s)` lets a dot mean line ends too,
 /// `(?m)` lets `^` and `$` mean the ends of lines, `(?x)` allows spaces and comments.
 ///
-/// Complexity: whatever the text is, a search ends: one place that takes more than some million steps, or a
-/// text that takes more than two seconds, is given up as `ExtractionError.tooCostly`.
+/// Complexity: bounded. A search that takes millions of steps at one position, or more than two seconds,
+/// fails with `ExtractionError.tooCostly`.
 public struct TextPattern: Sendable, CustomStringConvertible {
     /// As it was written.
     public let description: String
     let compiled: CompiledPattern
 
-    /// Errors: `ExtractionError.selector`, with the place.
+    /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) {
         description = text
         compiled = try CompiledPattern(text)

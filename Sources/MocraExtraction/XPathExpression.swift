@@ -21,12 +21,12 @@ public struct XPathExpression: Sendable, CustomStringConvertible {
 
     private static let bytesMax = 1 << 14
 
-    /// Errors: `ExtractionError.selector`, with the place.
+    /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String) throws(ExtractionError) { try self.init(text, namespaces: [:]) }
 
     /// - Parameter namespaces: Namespace URIs by prefix. They override the document's prefixes.
     ///
-    /// Errors: `ExtractionError.selector`, with the place.
+    /// Errors: `ExtractionError.selector`, with the position.
     public init(_ text: String, namespaces: [String: String]) throws(ExtractionError) {
         description = text
         source = Source(text: text, namespaces: namespaces)

@@ -3,16 +3,16 @@
 
 public import MocraFastPath
 
-/// Where an answer comes from.
+/// Where a response comes from.
 public enum AnswerOrigin: Sendable, Hashable {
     case network
-    /// A cache; nobody was asked.
+    /// A cache, without a request.
     case cache
-    /// A cache, once the server had said that it still holds.
+    /// A cache, after the server confirmed that it is unchanged.
     case confirmedCache
 }
 
-/// An answer whose bytes are owned here: what a downloader beside the built-in one, a cache or a test makes.
+/// A response that owns its bytes, as custom downloaders, caches and tests create them.
 public struct OwnedAnswer: Sendable {
     public var status: Int
     public var headers: [HeaderField]
@@ -46,7 +46,7 @@ public struct DownloadTiming: Sendable, Equatable {
     public var dnsUs = 0
     public var connectUs = 0
     public var tlsUs = 0
-    /// From the sent request to the first byte of the answer.
+    /// From the sent request to the first byte of the response.
     public var firstByteUs = 0
     /// From the start until the last byte; 0 when it was not measured.
     public var totalUs = 0
@@ -75,7 +75,7 @@ public struct DownloadTiming: Sendable, Equatable {
     }
 }
 
-/// One answer, of whichever origin.
+/// One response, from any origin.
 ///
 /// Ownership: owns the received buffers, if it is a lease, until it is destroyed.
 public struct Download: ~Copyable, Sendable {
@@ -90,7 +90,7 @@ public struct Download: ~Copyable, Sendable {
     public let wireBytes: Int
     public let bodyBytes: Int
     public let isTruncated: Bool
-    /// Whom it came from; nil where that is not known.
+    /// The server's address; nil if it is unknown.
     public let remoteAddress: InternetAddress?
     public let origin: AnswerOrigin
 
@@ -106,7 +106,7 @@ public struct Download: ~Copyable, Sendable {
         content = .lease(response)
     }
 
-    /// An answer made of bytes.
+    /// A response made of bytes.
     public init(_ answer: OwnedAnswer) {
         status = answer.status
         timing = answer.timing

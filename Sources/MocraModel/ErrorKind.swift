@@ -72,7 +72,7 @@ public enum ErrorKind: String, Sendable, Hashable, CaseIterable {
             }
     }
 
-    /// The kind of an answer's status; nil for every other one, which is no error.
+    /// The kind for a response's status; nil if the status is not an error.
     public init?(status: Int) {
         switch status {
         case 429: self = .http429

@@ -3,10 +3,10 @@
 
 public import MocraFastPath
 
-/// Why a URL ended without an answer that could be parsed, after its retries.
+/// Why a URL got no usable response, after its retries.
 public struct FetchFailure: Error, Sendable, Equatable {
     public var kind: ErrorKind
-    /// One line for a person: what went wrong, and what to do where that is known.
+    /// One line for the user: what went wrong, and what to do where that is known.
     public var message: String
     /// Whether the same request may succeed later.
     public var isRetryable: Bool

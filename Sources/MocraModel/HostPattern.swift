@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// Why a text is no host pattern.
+/// An invalid host pattern.
 public struct HostPatternError: Error, Sendable, Equatable, CustomStringConvertible {
     public var found: String
     public var description: String {

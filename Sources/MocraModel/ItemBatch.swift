@@ -28,8 +28,8 @@ public struct ItemBatch: Sendable {
     private var writer = JSONWriter()
     /// How many items there are.
     public private(set) var count = 0
-    /// What names the items when their place is put behind it; nil where nothing but their order does. The
-    /// same for the same items after a crash.
+    /// The prefix of the items' ids, which stays the same after a crash. Nil if only their order identifies
+    /// them.
     public private(set) var origin: String?
     /// The `_mocra_id` of each item. Empty while `origin` is nil.
     package private(set) var ids: [String] = []

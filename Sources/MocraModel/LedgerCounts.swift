@@ -1,13 +1,13 @@
 // The account of every URL that a run discovered.
 // Must not know how a URL moves from one column to the next: that is FrontierMachine's.
 
-/// Where every discovered URL of a run is: in exactly one of five places.
+/// The state of every discovered URL of a run. Each is counted in exactly one of five states.
 ///
 /// A URL is discovered once, by its canonical form; finding it again is a duplicate and is counted apart.
 public struct LedgerCounts: Sendable, Equatable {
     /// URLs that were found for the first time.
     public var discovered = 0
-    /// Fetched, answered or failed for good: nothing more is to be done.
+    /// Finished: it got a response, or failed for good.
     public var done = 0
     /// Waiting in the frontier.
     public var queued = 0
@@ -15,9 +15,9 @@ public struct LedgerCounts: Sendable, Equatable {
     public var leased = 0
     /// Refused with a `SkipReason`.
     public var filtered = 0
-    /// Given up because a module could not deal with the page.
+    /// Dead-lettered.
     public var dead = 0
-    /// Times that a URL was found again. No part of the balance.
+    /// How often a known URL was found again. It is not part of the balance.
     public var duplicates = 0
 
     /// An empty ledger.

@@ -3,11 +3,12 @@
 
 public import MocraFastPath
 
-/// A page to fetch, as a module asks for it.
+/// A page that a module wants to fetch.
 ///
 /// A string literal makes a GET request: `let start: [Request] = ["https://example.org/"]`.
 ///
-/// Shape: small, since a page has hundreds of them; what few requests have is apart and shared by copies.
+/// Shape: small, since a page has hundreds of them. Rarely used fields are stored separately, and shared by
+/// copies.
 public struct Request: Sendable {
     /// What few requests have.
     private struct Details: Sendable {
@@ -35,12 +36,12 @@ public struct Request: Sendable {
 
     /// What to fetch. Its fragment is dropped, since no server sees one.
     public var url: WebURL
-    /// Higher goes first within its host; beside that, order is by depth and then by discovery.
+    /// Within a host, a higher priority is fetched first. Ties go by depth, and then by discovery.
     public var priority = 0
     /// Fetch even if the URL was seen before in this run.
     public var dontFilter = false
-    /// Whether it lies a step deeper than the page that asks; false for what a list names that is no page of
-    /// its own, such as a sitemap.
+    /// Whether it is one level deeper than its parent. False for the entries of a list that is not a page,
+    /// such as a sitemap.
     public var isStep = true
     /// Nil while all are as they are for most.
     private var shared: SharedDetails?
@@ -54,7 +55,7 @@ public struct Request: Sendable {
         get { shared?.value.method ?? "GET" }
         set { details.method = newValue }
     }
-    /// Header fields beside those that the engine writes; one given here wins.
+    /// Header fields, which override the engine's own.
     public var headers: [HeaderField] {
         get { shared?.value.headers ?? [] }
         set { details.headers = newValue }
@@ -63,7 +64,7 @@ public struct Request: Sendable {
         get { shared?.value.body ?? [] }
         set { details.body = newValue }
     }
-    /// The author's own notes, handed back with the response.
+    /// Custom values, which are returned with the response.
     public var meta: [String: String] {
         get { shared?.value.meta ?? [:] }
         set { details.meta = newValue }
@@ -74,19 +75,19 @@ public struct Request: Sendable {
         get { shared?.value.timeoutMs }
         set { details.timeoutMs = newValue }
     }
-    /// At most so many retries, where the table of error kinds allows more; nil for the configuration's.
+    /// The upper limit for its retries; nil uses the configuration.
     public var maxRetries: Int? {
         get { shared?.value.maxRetries }
         set { details.maxRetries = newValue }
     }
-    /// The node whose `parse` gets the response; nil for the node that asks.
+    /// The step that parses the response; nil for the step that made the request.
     public var node: NodeKey? {
         get { shared?.value.node }
         set { details.node = newValue }
     }
 
-    /// Whose cookies go with it, by a name of the author's choice: each has a jar of its own. Nil for those
-    /// of the module, or of any session of its pool; give that of a page to go on as whoever saw it.
+    /// The name of the session whose cookie jar it uses. Nil uses the module's jar, or any session of its
+    /// pool. Pass a page's session to continue in it.
     public var session: String? {
         get { shared?.value.session }
         set { details.session = newValue }
@@ -97,24 +98,22 @@ public struct Request: Sendable {
         set { details.downloader = newValue }
     }
 
-    /// It waits in its host's queue until then, and the run with it; nil: it does not wait. A kept run that
-    /// is resumed has not forgotten.
+    /// The earliest time at which it is fetched, or nil. The run waits for it, also after a resume.
     public var notBefore: WallClockInstant? {
         get { shared?.value.notBefore }
         set { details.notBefore = newValue }
     }
 
-    /// How far a run's `ResponseCache` serves it; nil for as its module says.
+    /// Its policy for the run's `ResponseCache`; nil uses the module's.
     public var responseCache: CacheUse? {
         get { shared?.value.responseCache }
         set { details.responseCache = newValue }
     }
 
-    /// What it is known by in this run, in the place of URL, method and body: a second request with that key
-    /// is a duplicate, whatever else it says. For URLs that carry a token or a time.
+    /// Its identity in this run, instead of its URL, method and body. Any other request with this key is a
+    /// duplicate. Use it for URLs that contain a token or a time.
     ///
-    /// With a method that changes something it is sent as well, as `Idempotency-Key`, so that a server that
-    /// knows the field does nothing twice when a try is repeated.
+    /// With an unsafe method it is also sent as `Idempotency-Key`, so that a server can recognize a retry.
     ///
     /// Source: draft-ietf-httpapi-idempotency-key-header-06 §2.
     public var idempotencyKey: String? {
@@ -150,8 +149,7 @@ public struct Request: Sendable {
 }
 
 extension Request: ExpressibleByStringLiteral {
-    /// A GET request for a URL written in the source. A literal that is no URL is the programmer's error and
-    /// traps.
+    /// A GET request for a URL literal. An invalid literal traps.
     public init(stringLiteral value: String) {
         do {
             self.init(try WebURL(value))

@@ -4,8 +4,7 @@
 public import MocraFastPath
 
 extension Request {
-    /// A GET request with these parameters behind those that the URL has: `Request(search, query: ["q":
-    /// "tea"])`.
+    /// A GET request with these parameters appended to the URL's own: `Request(search, query: ["q": "tea"])`.
     ///
     /// Errors: `URLError.tooLong`.
     public init(_ url: WebURL, query: KeyValuePairs<String, String>) throws(URLError) {

@@ -12,7 +12,7 @@ extension Response {
 
     /// What a JSONPath query (RFC 9535) finds in the body: `$.items[*].id`.
     ///
-    /// Errors: as for `css`; a body that is no JSON is one too.
+    /// Errors: as for `css`; a body that is not JSON also fails the page.
     public func json(_ path: String) -> JSONSelection {
         do throws(ExtractionError) {
             let selection = try jsonDocument().json(path)
@@ -25,7 +25,7 @@ extension Response {
 
     /// The body as a type of yours. Dates are ISO 8601, data is base64.
     ///
-    /// Errors: `ExtractionError`, with the place.
+    /// Errors: `ExtractionError`, with the position.
     public func json<Value: Decodable>(as type: Value.Type) throws(ExtractionError) -> Value {
         try jsonDocument().root.decode(type)
     }
@@ -33,7 +33,7 @@ extension Response {
     /// The body as JSON, whatever its media type is. JSONP and a guard such as `)]}'` are removed, and NDJSON
     /// is an array of its lines.
     ///
-    /// Errors: `ExtractionError.malformed`, with the place.
+    /// Errors: `ExtractionError.malformed`, with the position.
     ///
     /// Complexity: one pass over the body and a copy of it, the first time; then O(1).
     public func jsonDocument() throws(ExtractionError) -> JSONDocument {

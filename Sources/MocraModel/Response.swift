@@ -4,26 +4,26 @@
 public import MocraFastPath
 import Synchronization
 
-/// An answer, lent to a node's `parse`.
+/// A response, which a step's `parse` borrows.
 ///
-/// Ownership: holds the received buffers until it is destroyed, which is when `parse` returns; take out what
-/// is to be kept.
+/// Ownership: holds the received buffers until it is destroyed, which is when `parse` returns; copy what you
+/// need later.
 public struct Response: ~Copyable, Sendable {
-    /// The request that this answers, with `meta`.
+    /// The request that led to it, with its `meta`.
     public let request: Request
-    /// The steps from a start: 0 for a start, its page's depth + 1 for a link, the same for a redirect's
-    /// target.
+    /// The depth from a seed URL: 0 for a seed, one more than its page for a link, and unchanged by a
+    /// redirect.
     public let depth: Int
-    /// The page that had the link; nil for a start.
+    /// The page that had the link; nil for a seed URL.
     public let parent: WebURL?
     /// The URLs that redirected to this one, the first one first.
     public let redirectChain: [WebURL]
     /// How long the fetch took from its start to the end of the body.
     /// Units: milliseconds.
     public let fetchMs: Int
-    /// When the answer was whole.
+    /// When the response was complete.
     public let fetchedAt: WallClockInstant
-    /// Why its URL ends with an error although it was answered (`redirect_loop`); nil otherwise.
+    /// Why its URL fails despite the response, as in a redirect loop; nil otherwise.
     public package(set) var failure: FetchFailure?
 
     package let download: Download
@@ -67,7 +67,7 @@ extension Response {
     /// Whether the body was cut at `download_config.max_response_size`.
     public var isTruncated: Bool { download.isTruncated }
     public var timing: DownloadTiming { download.timing }
-    /// Whether it was fetched, or kept from an earlier time.
+    /// Whether it was fetched or cached.
     public var origin: AnswerOrigin { download.origin }
     /// Nil unless a browser rendered the page. The body is then its DOM, and `json` queries this result.
     public var rendering: RenderResult? { download.rendering }
@@ -101,8 +101,8 @@ extension Response {
         return withBody { ContentType.sniffsAsHTML($0) }
     }
 
-    /// Where a redirect points: an answer with status 301, 302, 303, 307 or 308 and a Location field that is
-    /// an http or https URL. Nil for everything else.
+    /// Where a redirect points: a response with status 301, 302, 303, 307 or 308 and a Location field that is
+    /// an http or https URL. Nil foreverything else.
     ///
     /// Source: RFC 9110 §15.4. A fragment of the request is not handed on, since none is ever sent.
     public var redirectTarget: WebURL? {
@@ -144,7 +144,7 @@ extension Response {
         return Redirects.target(of: String(decoding: bytes[range], as: UTF8.self), from: url)
     }
 
-    /// What the page asks of this crawler by X-Robots-Tag and meta elements; nothing when
+    /// The page's directives for this crawler, from X-Robots-Tag and meta elements. Empty if
     /// `politeness.robots` is "ignore".
     ///
     /// Complexity: as for `page`, where robots count.
@@ -173,7 +173,7 @@ extension Response {
     /// The page's title; nil when it has none or is not HTML.
     public var title: String? { scan.summary.title }
 
-    /// The page as a tree that can be asked for its elements.
+    /// The page as a tree, for selectors.
     ///
     /// Complexity: one pass over the body and a copy of it, the first time; then O(1).
     public var document: HTMLDocument {

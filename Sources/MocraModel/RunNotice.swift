@@ -1,6 +1,6 @@
 // Something about a run that a person should hear of by name, not only in a count.
 
-/// What happened to a URL that a person named, to a module, or how the run fetches.
+/// A message about a seed URL, a module, or how the run fetches.
 public struct RunNotice: Sendable, Equatable {
     /// The most that a run keeps.
     package static let countMax = 20

@@ -7,9 +7,9 @@ public enum RunOutcome: Sendable, Hashable {
         case maxPages = "max_pages"
         case maxBytes = "max_bytes"
         case maxTime = "max_time"
-        /// Too many failures in a row that no site is to blame for.
+        /// Too many consecutive failures that no site caused.
         case taskMaxErrors = "task_max_errors"
-        /// The same of one module's own code.
+        /// Too many consecutive errors in one module's code.
         case moduleMaxErrors = "module_max_errors"
     }
 
@@ -20,7 +20,7 @@ public enum RunOutcome: Sendable, Hashable {
     case suspended
     /// A limit was reached, so URLs were left or refused.
     case limited(Limit)
-    /// `Engine.stop`, or a module that asked for it: what ran was finished, the rest is left.
+    /// `Engine.stop` or a module stopped the run. Fetches in flight were finished, and the rest stays queued.
     case stopped
     /// `Engine.cancel`, or the cancellation of the task that ran the engine: what ran was broken off.
     case cancelled

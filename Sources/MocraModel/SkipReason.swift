@@ -11,30 +11,30 @@ public enum SkipReason: String, Sendable, Hashable, CaseIterable {
     case depth
     /// A budget of section `frontier` is used up: pages, bytes or time, of the run, the host or its domain.
     case budget
-    /// The URL is one of those that a site makes without end: longer than `frontier.max_url_length`, a path
-    /// that repeats itself, or one of many whose pages say the same (`frontier.trap_guard`).
+    /// The URL looks endlessly generated: it is longer than `frontier.max_url_length`, has a repeating path,
+    /// or is one of many with the same content (`frontier.trap_guard`).
     case trap
     /// The address is not public, and `download_config.address_policy` refuses such.
     case blocked
-    /// `frontier.include` or `frontier.exclude` stands against it.
+    /// `frontier.include` or `frontier.exclude` rules it out.
     case filter
-    /// An operator has dropped the host while the run went on.
+    /// An operator dropped the host during the run.
     case withdrawn
     /// A link of a page that asks crawlers not to follow its links. Counted by link, so beside the ledger.
     case nofollow
-    /// A part that came for a join which had started. Counted beside the ledger.
+    /// A part that came for a join which had started. It is not part of the ledger.
     case late
-    /// Work that came back to a node more often than its `lapsMax` allows. Counted beside the ledger.
+    /// Work that came back to a node more often than its `lapsMax` allows. It is not part of the ledger.
     case laps
-    /// A page that asks not to be indexed: it was fetched, and the site module made no item of it. Counted
-    /// beside the ledger.
+    /// A page that asks not to be indexed: it was fetched, and the site module made no item of it. It is not
+    /// part of the ledger.
     case noindex
-    /// An element of a page that lacks a required field of a declared module, beside others that have it.
-    /// Counted beside the ledger.
+    /// An element of a page that lacks a required field of a declared module, beside others that have it. It
+    /// is not part of the ledger.
     case incomplete
-    /// An input of a node that a person, or the time-out of the question, refused. Counted beside the ledger.
+    /// A step input that an operator or its timeout rejected. It is not part of the ledger.
     case rejected
-    /// A request, an answer or an item that a middleware dropped. Counted beside the ledger.
+    /// A request, a response or an item that a middleware dropped. It is not part of the ledger.
     case dropped
 }
 

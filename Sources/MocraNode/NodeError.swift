@@ -2,33 +2,33 @@
 
 public import MocraEngine
 
-/// Why a node does not do what it was asked.
+/// Why a node refused or failed an operation.
 public enum NodeError: Error, Sendable, Equatable {
-    /// The configuration has several modules of one name, or one with a `cron` that is none.
+    /// The configuration is invalid, for example with two modules of one name or an invalid `cron`.
     case configuration(String)
-    /// What it keeps could not be read or written.
+    /// Its state could not be read or written.
     case store(StoreError)
-    /// A file that it keeps does not say what it should.
+    /// One of its state files is damaged.
     case damaged(path: String, reason: String)
     /// The API cannot listen there.
     case address(String, reason: String)
     /// A key file that cannot be used.
     case keys(path: String, reason: String)
-    /// Module code has taken a thread for good, so that the process has to end.
+    /// Module code has blocked a thread for good, so the process must exit.
     case stuck(String)
     case noModule(String, nearest: String?)
     case noRun(String)
-    /// The run is not in a state for that.
+    /// The run's state does not allow the operation.
     case state(String)
-    /// Too many runs wait.
+    /// The run queue is full.
     case full
-    /// The account has asked for runs too often. Units: seconds.
+    /// The account has exceeded its dispatch rate. Units: seconds.
     case tooOften(String, retryAfterS: Int)
     case stopping
 }
 
 extension NodeError: CustomStringConvertible {
-    /// One line: what, where, what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         switch self {
         case .configuration(let reason), .stuck(let reason), .state(let reason): reason

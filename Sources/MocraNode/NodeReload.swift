@@ -2,11 +2,11 @@
 
 import MocraEngine
 
-/// What became of changed settings.
+/// The result of a configuration reload.
 public struct NodeReload: Sendable, Equatable {
-    /// Keys whose values count from now on: those of crawls for runs that begin, or go on, from now on.
+    /// The keys that took effect. Crawl settings apply to runs that start or resume from now on.
     public internal(set) var applied: [String] = []
-    /// What only the next start heeds.
+    /// The keys that take effect only after a restart.
     public internal(set) var needsRestart: [String] = []
 
     /// Read once, when a node starts.

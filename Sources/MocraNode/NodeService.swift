@@ -12,7 +12,7 @@ import NIOPosix
 public import ServiceLifecycle
 import Synchronization
 
-/// A node: it runs modules when it is asked to, or at their times, and keeps what they do until it is done.
+/// A node. It runs modules on request or on their schedules, and stores each run until it has finished.
 ///
 /// ```swift
 /// var layers = ConfigurationLayers()
@@ -52,7 +52,7 @@ public final class NodeService: Service {
     private let ends: AsyncStream<End>
     private let end: AsyncStream<End>.Continuation
 
-    /// A node of these settings; `modules` beside those of the file.
+    /// Creates a node with these settings. `modules` are added to those of the file.
     ///
     /// - Parameter middleware: For the runs of all modules, by names under which operators find them at
     ///   `/config/middlewares`.
@@ -73,7 +73,7 @@ public final class NodeService: Service {
     /// Where the API listens; nil before it does, and where there is none.
     public var port: Int? { state.withLock { $0.port } }
 
-    /// Returns once the node takes work; false: it ended before.
+    /// Returns once the node accepts work, or false if it has stopped before that.
     public func isReady() async -> Bool {
         await withCheckedContinuation { continuation in
             let isOpen = state.withLock { state in
@@ -228,14 +228,14 @@ public final class NodeService: Service {
         }
     }
 
-    /// Begins nothing more, lets runs finish what they fetch, for 25 s at most, and then lets `run` return.
-    /// What is left goes on with the next process.
+    /// Starts no more work, gives runs up to 25 s to finish their fetches, and then lets `run` return.
+    /// Unfinished runs resume in the next process.
     public func stop() { end.yield(.asked) }
 
-    /// Takes over what can change while the node runs: keys and limits of its API, the log, and for runs that
-    /// begin or go on from now on everything else, modules included.
+    /// Applies new settings. The API's keys and limits and the log change at once. Everything else, including
+    /// modules, applies to runs that start or resume from now on.
     ///
-    /// Errors: as `init`, and `NodeError.keys`. The node then goes on as before.
+    /// Errors: as `init`, and `NodeError.keys`. The node then keeps its old settings.
     public func reload(_ layers: ConfigurationLayers, modules: [NodeModule]) async throws -> NodeReload {
         var (name, setup) = try NodeValidation.read(layers, modules, sinkClients)
         let keys = try APIKeys(setup.configuration.api)
@@ -267,10 +267,10 @@ public final class NodeService: Service {
         return try await reload(layers, modules: modules)
     }
 
-    /// Says where `reload()` gets settings and modules from.
+    /// Sets where `reload()` reads the settings and modules.
     public func reloads(from source: @escaping Source) { state.withLock { $0.source = source } }
 
-    /// After `stop`: breaks off what runs.
+    /// After `stop`, aborts the remaining fetches.
     public func cancel() async { await state.withLock { $0.office }?.breakOff() }
 
     /// Where nobody can ask for a run, modules without times run once.

@@ -22,14 +22,14 @@ public final class CSVSink: Sink {
         set { writer.file.escapesFormulas = newValue }
     }
 
-    /// Opens the output, as `JSONLinesSink`. A file that goes on keeps its columns.
+    /// Opens the output, as `JSONLinesSink`. A file that is appended to keeps its columns.
     ///
     /// - Parameters:
     ///   - columns: The fields that have one.
     ///   - compression: Nil for what the path's end says: `.gz` or `.zst`.
     ///   - rotateBytes: From which size on a file ends and the next one begins, with a first row of its own.
     ///
-    /// Errors: `SinkError.cannotOpen`. An item that is no JSON object ends the run with `unfit`.
+    /// Errors: `SinkError.cannotOpen`. An item that is not a JSON object ends the run with `unfit`.
     public init(
         path: String, columns: CSVColumns = .ofFirstItems, appending: Bool = false, capacity: Int = 1_024,
         compression: OutputCompression? = nil, rotateBytes: Int? = nil

@@ -6,18 +6,18 @@ public import MocraFastPath
 /// Posts items to a URL, a batch at a time.
 ///
 /// The body is JSON Lines (`application/x-ndjson`) or one JSON array. Each object has `_mocra_id` as its last
-/// member. `Idempotency-Key` names the batch: one that comes again, because no answer came or the crawl was
-/// killed, has the same key and the same items. So every item arrives at least once, and a receiver that
-/// drops batches or items that it knows has each once.
+/// member. `Idempotency-Key` names the batch: a batch that is repeated after a lost response or a crash has
+/// the same key and the same items. So every item arrives at least once, and a receiver that drops batches or
+/// items that it knows has each once.
 ///
-/// Any 2xx means taken. After 408, 409, 425, 429, 5xx and failures of the network the batch is sent again,
-/// with growing pauses and no sooner than Retry-After says; the crawl waits meanwhile. 400, 413 and 422 are
-/// for the items: fewer are sent, then each alone. Any other answer ends the run. A run that keeps its state
-/// gives its items to the sink again at the next start.
+/// Any 2xx status means success. After 408, 409, 425, 429, 5xx and failures of the network the batch is sent
+/// again, with growing pauses and no sooner than Retry-After says; the crawl waits meanwhile. After 400, 413
+/// or 422 the batch is split, down to single items. Any other response ends the run. A persistent run sends
+/// the unacknowledged items again when it resumes.
 public final class HTTPSink: Sink, ServerSink {
     /// How items are written into a request.
     public enum Format: Sendable {
-        /// An item a line.
+        /// One item per line.
         case lines
         /// One array.
         case array
@@ -33,8 +33,8 @@ public final class HTTPSink: Sink, ServerSink {
         /// A file with header fields, one a line, such as `Authorization: Bearer …`. Read for each request,
         /// so that a secret can be changed while a crawl runs.
         public var headerFile: String?
-        /// Also connects to loopback, private and other special addresses. A URL that names one as digits, or
-        /// localhost, may always.
+        /// Allows loopback, private and other special addresses. A URL with a literal address or `localhost`
+        /// is always allowed.
         public var allowsPrivate = false
         /// PEM file with the certificate authorities to trust instead of the system's.
         public var caFile: String?
@@ -46,12 +46,12 @@ public final class HTTPSink: Sink, ServerSink {
         public var retryBaseMs: Int?
         /// The longest delay between retries. Nil for 5 minutes.
         public var retryMaxMs: Int?
-        /// Where it is noted how batches were cut, so that one that comes again after a crash is the same;
-        /// without it, such a batch may have other items, which `_mocra_id` tells apart.
+        /// A file that records the batch boundaries, so that a batch is identical after a crash. Without it,
+        /// a repeated batch may hold other items; deduplicate on `_mocra_id`.
         public var cutsFile: String?
-        /// Where items go, one a line, that the server does not take even alone; nil: the first ends the run.
+        /// A JSON Lines file for the items that the server rejects. If nil, the first such item ends the run.
         public var refusedFile: String?
-        /// Pages whose items may wait before whoever brings more has to.
+        /// The number of pages whose items may be queued before writers must wait.
         public var capacity = 64
 
         public init() {}
@@ -89,7 +89,7 @@ public final class HTTPSink: Sink, ServerSink {
 
     public func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
 
-    /// Returns when the server has taken every item; there is no way back.
+    /// Returns when the server has accepted every item. The sink cannot rewind.
     public func commit() async throws(SinkError) -> UInt64? {
         try await sender.flush()
         return nil

@@ -20,7 +20,7 @@ public final class JSONLinesFile: Sendable {
     public let path: String
     /// Bytes that collect before they are written.
     public let bufferBytes: Int
-    /// How long the reader of a pipe may take nothing; nil waits for ever.
+    /// How long the reader of a pipe may take nothing; nil waits forever.
     public let stallTimeoutMs: Int?
 
     private struct State {
@@ -142,7 +142,8 @@ public final class JSONLinesFile: Sendable {
         }
     }
 
-    /// Cuts the file back to a length that `commit` named, and goes on behind it. Before the first write.
+    /// Truncates the file to a length that `commit` returned, and appends from there. Call it before the
+    /// first write.
     ///
     /// Errors: `changed` when the file is shorter than that, or no regular file.
     public func rewind(to length: UInt64) throws(SinkError) {

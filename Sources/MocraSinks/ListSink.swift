@@ -1,7 +1,7 @@
 // Items that stay in memory. Must not know who reads them.
 internal import Synchronization
 
-/// Keeps all items, for tests and small programs.
+/// Collects all items in memory, for tests and small programs.
 public final class ListSink: Sink {
     private let lines = Mutex<[UInt8]>([])
 

@@ -1,15 +1,15 @@
 // How an output is packed, and what its name says of that. Must not know how packing is done.
 
-/// How a file is packed.
+/// The compression of a file.
 ///
-/// Each commit ends a member of gzip or a frame of zstd, so a file can be cut there and goes on; `zcat`,
-/// `zstdcat` and all libraries read the whole as one.
+/// Each commit ends a member of gzip or a frame of zstd, so a file can be truncated there and continued;
+/// `zcat`, `zstdcat` and all libraries read the whole as one.
 public enum OutputCompression: String, Sendable, CaseIterable {
     case none
     case gzip
     case zstd
 
-    /// What the end of a name asks for: `.gz`, `.zst`, or anything else for none.
+    /// The compression that a path's extension selects: `.gz`, `.zst`, or none.
     public init(path: String) {
         let name = path.lowercased()
         self = Self.allCases.first { !$0.suffix.isEmpty && name.hasSuffix($0.suffix) } ?? .none

@@ -1,13 +1,13 @@
 // Everything that can go wrong when items leave the process, as a person reads it.
 // Must not know of the sinks that throw it.
 
-/// Why a sink does not take any more.
+/// Why a sink accepts no more items.
 public enum SinkError: Error, Sendable, Equatable {
     /// The output could not be opened; the reason is the system's.
     case cannotOpen(path: String, reason: String)
     /// The reader of a pipe or of standard output has gone.
     case closedPipe(path: String)
-    /// No room, or no quota, or the file has reached the size that its system or a limit allows.
+    /// The disk or quota is full, or the file has reached its size limit.
     case diskFull(path: String)
     /// The reader of a pipe read nothing for this long.
     case stalled(path: String, timeoutMs: Int)
@@ -15,16 +15,16 @@ public enum SinkError: Error, Sendable, Equatable {
     case cannotWrite(path: String, reason: String)
     /// It was closed before this write.
     case closed(path: String)
-    /// What an earlier start had committed, so many bytes, is not there any more. Parquet counts rows.
+    /// The output is shorter than what an earlier process committed: bytes, or rows for Parquet.
     case changed(path: String, committed: UInt64)
-    /// The output has a form that the items do not have.
+    /// The items do not fit the output's format.
     case unfit(path: String, reason: String)
-    /// A server does not take the items, or did not for as long as it was waited for.
+    /// A server rejected the items, or was unavailable for too long.
     case refused(place: String, reason: String)
 }
 
 extension SinkError: CustomStringConvertible {
-    /// One line: what, where, what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         switch self {
         case .cannotOpen(let path, let reason):

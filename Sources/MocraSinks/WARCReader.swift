@@ -4,16 +4,16 @@
 import Glibc
 import MocraFastPath
 
-/// Why an archive cannot be read on.
+/// Why an archive cannot be read further.
 public enum WARCError: Error, Sendable, Equatable, CustomStringConvertible {
     /// The file cannot be opened or read; the reason is the system's.
     case cannotRead(path: String, reason: String)
-    /// From this byte on the file is no archive, or damaged.
+    /// The file is damaged, or not an archive, from this byte on.
     case damaged(path: String, offset: Int, reason: String)
     /// The file ends within the record that begins at this byte.
     case truncated(path: String, offset: Int)
 
-    /// One line: what, where, what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         switch self {
         case .cannotRead(let path, let reason): "\(path.debugDescription) cannot be read: \(reason)"

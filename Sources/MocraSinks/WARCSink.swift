@@ -13,15 +13,15 @@ package protocol ArchiveSink: Sink {
     func add(_ page: ArchivedPage) -> ArchiveReceipt
 }
 
-/// Writes each answer with its request to an archive (WARC 1.1), with an index beside it.
+/// Writes each response with its request to an archive (WARC 1.1), with an index beside it.
 ///
-/// Shape: `pages.warc.gz` has each record in a member of gzip of its own; `pages.warc` has them plain. An
-/// answer whose body was there before refers to that (`revisit`). `pages.cdxj` is the index, in order once
+/// Shape: `pages.warc.gz` has each record in a member of gzip of its own; `pages.warc` has them plain. A
+/// response whose body was there before refers to that (`revisit`). `pages.cdxj` is the index, in order once
 /// the crawl has ended. Bodies are stored decoded; fields that told of their coding keep their value as
 /// `X-Crawler-Content-Encoding` and so on. Request fields stand as they were sent, secrets too.
 ///
-/// A page is done only once its answer is in the archive: after a crash a page may be there twice, and never
-/// is one missing. Items pass it by.
+/// A page is done only once its response is in the archive: after a crash a page may be there twice, and
+/// never is one missing. Items pass it by.
 public final class WARCSink: Sink, ArchiveSink {
     /// The path as given.
     public let path: String
@@ -40,8 +40,8 @@ public final class WARCSink: Sink, ArchiveSink {
 
     public var name: String { "warc:\(path)" }
 
-    /// Opens the archive. One that another process left is cut behind its last whole record if it is to go on
-    /// (`appending`); otherwise the first page replaces it.
+    /// Opens the archive. With `appending`, an existing file is truncated after its last whole record.
+    /// Otherwise the first page replaces it.
     ///
     /// - Parameters:
     ///   - rotateBytes: From which size on a file ends and the next one begins; they are called
@@ -59,7 +59,7 @@ public final class WARCSink: Sink, ArchiveSink {
                 WARCFiles.Options(rotateBytes: rotateBytes, facts: facts.map { ($0.0, $0.1) })))
     }
 
-    /// An archive is of pages.
+    /// Does nothing, since an archive stores pages and not items.
     public func write(_ items: ItemBatch) async throws(SinkError) {}
 
     public func close() async throws(SinkError) {

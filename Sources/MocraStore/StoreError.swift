@@ -1,24 +1,24 @@
 // What a store can meet, as a person should read it.
 
-/// A failure of the store. `description` says what, where, and the way out.
+/// A failure of the store. `description` gives the cause, the path and the remedy.
 public enum StoreError: Error, Sendable, Equatable, CustomStringConvertible {
     /// Another process has the directory open for writing.
     case locked(path: String)
     /// The directory was written by a version with another format.
     case format(path: String, found: Int, known: Int)
-    /// The directory is something else than a store of mocra.
+    /// The directory is not a mocra store.
     case foreign(path: String, reason: String)
     /// Bytes on the disk are not what was written.
     case corrupt(path: String, reason: String)
     /// The disk is full.
     case full(path: String, reason: String)
-    /// The disk has less room than is kept in reserve, so no run begins on it. Units: bytes.
+    /// Less disk space is free than the reserve, so no run can start. Units: bytes.
     case nearlyFull(path: String, freeBytes: Int, reserveBytes: Int)
-    /// The file system refuses to be written.
+    /// The file system is read-only.
     case readOnly(path: String, reason: String)
     /// Any other refusal of the file system.
     case io(path: String, reason: String)
-    /// The store was closed, or failed before; it takes nothing more.
+    /// The store is closed or has failed, and accepts no more writes.
     case closed(path: String)
 
     public var description: String {

@@ -1,7 +1,7 @@
 // What is wrong with a configuration, as a person reads it.
 // Must not know of files and flags: whoever read those adds the place.
 
-/// One fault of a configuration.
+/// One error in a configuration.
 public struct ConfigurationError: Error, Sendable, Equatable, CustomStringConvertible {
     public enum Fault: Sendable, Equatable {
         /// No such key; the nearest one, if any is near.

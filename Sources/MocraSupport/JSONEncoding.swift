@@ -48,7 +48,7 @@ public struct JSONEncodingError: Error, Equatable, CustomStringConvertible {
         }
     }
 
-    /// One line for a person.
+    /// One line for the user.
     public var description: String {
         let place = path.isEmpty ? "" : " at \(path.joined(separator: "."))"
         return "an item of type \(type) cannot be encoded as JSON\(place): \(reason); "

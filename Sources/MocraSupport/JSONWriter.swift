@@ -21,7 +21,7 @@ public struct JSONWriter: Sendable {
     /// Levels of objects and arrays inside one another.
     public static let depthMax = 64
 
-    /// An empty writer with room for `capacity` bytes.
+    /// An empty writer with space for `capacity` bytes.
     public init(capacity: Int = 0) {
         bytes.reserveCapacity(capacity)
     }
@@ -153,7 +153,7 @@ public struct JSONWriter: Sendable {
         double(value)
     }
 
-    /// Writes a member with a truth value.
+    /// Writes a member with a Boolean.
     public mutating func field(_ name: String, _ value: Bool) {
         key(name)
         bool(value)

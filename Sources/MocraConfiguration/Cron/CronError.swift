@@ -1,11 +1,11 @@
 // What is wrong with a cron expression, and what to write instead.
 // Must not know how expressions are read.
 
-/// Why a text is no time to run at.
+/// An invalid cron expression.
 public struct CronError: Error, Sendable, Equatable {
     /// The whole text, as it was given.
     public let text: String
-    /// Where the fault begins, from 1; nil when it is the whole.
+    /// The column of the error, from 1; nil if it concerns the whole expression.
     public let column: Int?
     /// What is wrong.
     public let reason: String
@@ -14,7 +14,7 @@ public struct CronError: Error, Sendable, Equatable {
 }
 
 extension CronError: CustomStringConvertible {
-    /// One line: where, what, what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         let place = column.map { ", column \($0)" } ?? ""
         return "\(text.debugDescription)\(place): \(reason); \(wayOut)"

@@ -1,18 +1,18 @@
 // When something is to run, again and again: a cron expression in a time zone, or an interval.
 // Must not know a clock or what runs.
 
-/// Times at which to run, as people write them for cron.
+/// A cron schedule.
 ///
 /// Shape: `MINUTE HOUR DAY MONTH WEEKDAY`, with a `SECOND` in front if wanted. A field is `*` or a list of
 /// values, ranges (`1-5`, `mon-fri`, `22-2`) and steps (`*/15`, `8-18/2`). Weekdays go from 0, Sunday, to 6;
 /// 7 is Sunday too. A day has to match either field of days where both leave some out, as in crontab(5). For
 /// days there are also `L` (the last one), `L-3`, `15W` (the nearest working day), `LW`, `FRI#2` (the second
 /// Friday) and `FRIL` (the last one); `?` is `*`. `@yearly`, `@monthly`, `@weekly`, `@daily` and `@hourly`
-/// stand for the obvious, `@every 90s` for an interval. `CRON_TZ=Europe/Berlin` in front names a zone.
+/// are the usual shorthands, `@every 90s` for an interval. `CRON_TZ=Europe/Berlin` in front names a zone.
 ///
-/// When clocks are put forward, a time that is left out comes at once, and once. When they are put back, a
-/// time that is there twice comes the first time. Where every hour matches, as in `*/15 * * * *`, the
-/// expression follows the clock instead: as often as ever, whatever the clock does.
+/// When clocks go forward, a skipped time fires once, immediately. When they go back, a repeated time fires
+/// only the first time. An expression that matches every hour, such as `*/15 * * * *`, keeps its interval
+/// through both changes.
 public struct CronExpression: Sendable, Equatable {
     private enum Rhythm: Sendable, Equatable {
         case fields(CronFields)
@@ -26,8 +26,7 @@ public struct CronExpression: Sendable, Equatable {
     public let timeZone: TimeZoneRules
     private let rhythm: Rhythm
 
-    /// Reads an expression. A zone that the text names counts before `timeZone`, which is the machine's
-    /// where it is nil.
+    /// Parses an expression. A zone in the text overrides `timeZone`, which defaults to the machine's.
     ///
     /// Errors: `CronError`, also for times that never come, such as February 30th.
     public init(_ text: String, timeZone: TimeZoneRules? = nil) throws(CronError) {
@@ -56,7 +55,7 @@ public struct CronExpression: Sendable, Equatable {
 
     /// The first time after `instant`; nil when the calendar has no more. An interval counts from `anchor`.
     ///
-    /// Complexity: some microseconds, also for what comes once in decades.
+    /// Complexity: some microseconds, even for a time that is decades away.
     public func next(
         after instant: WallClockInstant, anchor: WallClockInstant = WallClockInstant(milliseconds: 0)
     ) -> WallClockInstant? {

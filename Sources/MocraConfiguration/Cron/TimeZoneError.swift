@@ -1,6 +1,6 @@
 // What keeps a time zone from being known, as a person reads it.
 
-/// Why there is no such time zone here.
+/// An unknown or unreadable time zone.
 public struct TimeZoneError: Error, Sendable, Equatable {
     /// What is wrong.
     public let reason: String
@@ -9,6 +9,6 @@ public struct TimeZoneError: Error, Sendable, Equatable {
 }
 
 extension TimeZoneError: CustomStringConvertible {
-    /// One line: what, what to do.
+    /// One line with the cause and the remedy.
     public var description: String { "\(reason); \(wayOut)" }
 }

@@ -19,7 +19,7 @@ public struct TimeZoneRules: Sendable, Equatable {
         var offsetBefore: Int64
     }
 
-    /// The name by which the zone was asked for.
+    /// The name with which the zone was loaded.
     public let name: String
     /// Seconds since 1970 at which the offset changes, in order.
     let changes: [Int64]

@@ -33,7 +33,9 @@ struct SQLiteSinkFactory: LocalSinkFactory {
     }
 
     func makeSink(for context: SinkContext) throws -> any Sink {
-        if !isTemplate, let sink = try EarlierOutput.sink(path: path, rotateBytes: nil, context) { return sink }
+        if !isTemplate, let sink = try EarlierOutput.sink(path: path, rotateBytes: nil, context) {
+            return sink
+        }
         var path = path
         if isTemplate {
             path = path.replacing("{run}", with: context.runID ?? "")

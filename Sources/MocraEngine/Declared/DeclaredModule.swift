@@ -19,9 +19,9 @@ package import MocraFastPath
 public struct DeclaredModule: Sendable {
     public let name: String
     public let version: Int
-    /// Whether it is to run; a file may keep some that are not.
+    /// Whether the module may run.
     public let isEnabled: Bool
-    /// When it is to run again and again, as a cron expression; nil: when somebody says so.
+    /// Its schedule, as a cron expression; nil if it runs only on request.
     public let cron: String?
     /// Another one whenever the file says something else of it; not for other comments, or another place.
     package let digest: String
@@ -40,7 +40,7 @@ public struct DeclaredModule: Sendable {
 
     /// The modules of a file: YAML by its suffix (`.yaml`, `.yml`), else TOML.
     ///
-    /// Errors: `FileFaults`, everything that is wrong with it, each with line and key.
+    /// Errors: `FileFaults`, with the line and key of every error.
     public static func read(path: String) throws(FileFaults) -> [DeclaredModule] {
         try read(try ConfigurationFile(path: path))
     }
@@ -73,10 +73,10 @@ public struct DeclaredModule: Sendable {
     /// The field names of the steps that emit items, in order and with repeats.
     package var itemFields: [String] { nodes.filter(\.emits).flatMap(\.fields).map(\.name) }
 
-    /// Whether a person is asked about some of its items.
+    /// Whether some of its items need approval.
     public var asksPersons: Bool { nodes.contains { $0.wait != nil } }
 
-    /// Its nodes and where they lead, a line each.
+    /// Its steps and their edges, one per line.
     public var graph: String {
         let lines = nodes.map { node in
             var parts: [String] = []

@@ -10,10 +10,10 @@ public protocol Downloader: Sendable {
     /// The lanes, at least one. Hosts are spread over them, so that each host has one lane.
     var lanes: [Lane] { get }
 
-    /// What a person should know of how it fetches, nil when there is nothing. Asked before the shutdown.
+    /// A message for the user about how it fetches, or nil. It is read before the shutdown.
     func notice() async -> RunNotice?
 
-    /// Ends what still runs and waits until nothing of it is left.
+    /// Aborts the remaining fetches, and waits until they have ended.
     func shutdown() async
 }
 
@@ -21,7 +21,7 @@ extension Downloader {
     public func notice() async -> RunNotice? { nil }
 }
 
-/// One thread that fetches, and that runs the engine's work for the hosts it has.
+/// A thread that fetches, and runs the engine's work for its hosts.
 public protocol DownloadLane: AnyObject, Sendable {
     /// Names an alarm that was set.
     associatedtype Alarm: Sendable
@@ -29,8 +29,8 @@ public protocol DownloadLane: AnyObject, Sendable {
     /// The executor of this lane's thread.
     var executor: UnownedSerialExecutor { get }
 
-    /// The same thread for tasks, so that what a task waited for elsewhere comes back to it at once; nil
-    /// where there is no such executor.
+    /// A task executor on the same thread, so that tasks resume there without a detour; nil if the lane has
+    /// none.
     var taskExecutor: (any TaskExecutor)? { get }
 
     /// Runs `job` on the lane's thread, soon. From any thread; never waits.
@@ -39,14 +39,14 @@ public protocol DownloadLane: AnyObject, Sendable {
     /// Runs `job` on the lane's thread at `instant` or later. On the lane's thread only.
     func setAlarm(at instant: LoopInstant, _ job: @escaping @Sendable () -> Void) -> Alarm
 
-    /// Forgets an alarm; one that has rung already is no error. On the lane's thread only.
+    /// Cancels an alarm, which may have fired already. On the lane's thread only.
     func cancelAlarm(_ alarm: Alarm)
 
-    /// Where the URL's host is, for the limit of fetches at an address; nil where that is not known, and then
-    /// nothing limits them. On the lane's thread only.
+    /// The IP address of the URL's host, for the per-address limits. Nil if it is unknown, in which case they
+    /// do not apply. On the lane's thread only.
     func address(of url: WebURL) async -> InternetAddress?
 
-    /// Connections and buffers of the lane; nil where it has none to tell of.
+    /// The lane's connections and buffers; nil if it has none.
     func statistics() async -> LoopStatistics?
 
     /// One fetch, without redirects or retries. On the lane's thread only.
@@ -59,8 +59,8 @@ public protocol DownloadLane: AnyObject, Sendable {
         _ request: FetchRequest, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download
 
-    /// As above, for a request or a module that says how far answers that are kept serve it; nil: neither
-    /// does. A lane that keeps none need not have it.
+    /// As above, with the cache policy of the request or its module, if either has one. Only caching lanes
+    /// need to implement it.
     func fetch(
         _ request: FetchRequest, cache: CacheUse?, requested: (@Sendable () -> Void)?
     ) async throws(FetchError) -> Download

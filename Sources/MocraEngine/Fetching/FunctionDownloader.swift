@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// Asks a function of the author's for each answer; everything else of a crawl is as ever.
+/// Gets each response from a function. The rest of the crawl works as usual.
 ///
 /// ```swift
 /// let browser = FunctionDownloader { request throws(FetchError) in
@@ -12,7 +12,8 @@ public import MocraFastPath
 /// try await engine.run(downloader: browser)
 /// ```
 public final class FunctionDownloader: Downloader {
-    /// Answers a request. Runs on a lane's thread and must not block it; an error is that of the fetch.
+    /// Returns the response to a request. It runs on a lane's thread and must not block. An error fails the
+    /// fetch.
     public typealias Answer = @Sendable (FetchRequest) async throws(FetchError) -> OwnedAnswer
 
     public let lanes: [FunctionLane]

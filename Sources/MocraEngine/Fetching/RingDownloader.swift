@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// Fetches through io_uring, or epoll where that is refused: one ring loop a lane.
+/// Fetches through io_uring, or through epoll where that is unavailable. Each lane is one I/O loop.
 public final class RingDownloader: Downloader {
     public let lanes: [RingLane]
     private let fetcher: Fetcher
@@ -16,7 +16,7 @@ public final class RingDownloader: Downloader {
         lanes = fetcher.loops.map(RingLane.init)
     }
 
-    /// Tells of a driver that is not io_uring.
+    /// Names the driver if it is not io_uring.
     public func notice() async -> RunNotice? {
         let statistics = await fetcher.loops.first?.statistics()
         guard let statistics, let reason = statistics.driverReason else { return nil }

@@ -3,14 +3,14 @@
 
 public import MocraFastPath
 
-/// Answers requests by what their server says over a WebSocket.
+/// Turns the messages of a WebSocket into a response.
 ///
 /// ```swift
 /// let feeds = try WebSocketDownloader(messagesMax: 100)
 /// try engine.use(feeds.answer, named: "websocket")
 /// ```
-/// A request whose `downloader` is `"websocket"` then opens `ws://` or `wss://` in the place of its `http://`
-/// or `https://`, sends its body, if it has one, as a first message, and listens. The answer is a JSON array
+/// A request whose `downloader` is `"websocket"` then opens `ws://` or `wss://` instead of its `http://` or
+/// `https://`, sends its body, if it has one, as a first message, and listens. The response is a JSON array
 /// of the messages, binary ones as Base64: `page.json(as: [String].self)`.
 public final class WebSocketDownloader: Sendable {
     private let fetcher: Fetcher
@@ -62,6 +62,6 @@ public final class WebSocketDownloader: Sendable {
             status: 200, headers: [HeaderField("Content-Type", "application/json")], body: writer.bytes)
     }
 
-    /// Ends its thread; nobody may be listening any more.
+    /// Stops its thread. No request may be in flight.
     public func shutdown() async { await fetcher.shutdown() }
 }

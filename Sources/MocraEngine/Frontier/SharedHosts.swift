@@ -4,14 +4,14 @@
 package import MocraFastPath
 import Synchronization
 
-/// Hosts that several runs of a process crawl at the same time, each of which is then asked as by one run.
+/// Applies the politeness limits of each host across several concurrent runs of a process.
 ///
 /// ```swift
 /// let hosts = SharedHosts()
 /// var options = RunOptions()
 /// options.sharedHosts = hosts       // the same for all runs
 /// ```
-/// One run at a time has a host; where others want it, they take turns, with the host's delay between.
+/// Runs that need the same host take turns, with the host's delay between them.
 ///
 /// Isolation: any thread.
 public final class SharedHosts: Sendable {

@@ -3,17 +3,17 @@
 
 public import MocraFastPath
 
-/// What becomes of an input that waits for a person.
+/// The decision on an input that waits for approval.
 public enum Decision: String, Sendable, Hashable, CaseIterable {
-    /// Its node starts.
+    /// Its step starts.
     case approve
     /// It is dropped, and counted as `rejected`.
     case reject
-    /// It is for someone else to decide: it waits on, marked, for as long as it takes.
+    /// It is marked for someone else to decide, and waits without a timeout.
     case escalate
 }
 
-/// Asks a person before a node gets its input.
+/// Requires approval before a step gets its input.
 ///
 /// ```swift
 /// output.next(
@@ -21,16 +21,16 @@ public enum Decision: String, Sendable, Hashable, CaseIterable {
 ///     after: Approval("The price has halved", facts: ["title": offer.title], timeout: .seconds(86_400)))
 /// ```
 public struct Approval: Sendable, Hashable {
-    /// Why a person is needed, in a line.
+    /// Why approval is needed, in one line.
     public var reason: String
-    /// What there is to know for the decision, by name.
+    /// Named values that help with the decision.
     public var facts: [String: String]
-    /// How long it waits; nil: for as long as it takes.
+    /// How long it waits; nil for no limit.
     public var timeout: Duration?
-    /// What is decided when the time is over.
+    /// The decision after the timeout.
     public var timeoutDecision: Decision
 
-    /// Asks with that reason. Unless told otherwise it waits for as long as it takes.
+    /// Creates a request for approval, by default without a timeout.
     public init(
         _ reason: String, facts: [String: String] = [:], timeout: Duration? = nil,
         timeoutDecision: Decision = .reject
@@ -42,9 +42,9 @@ public struct Approval: Sendable, Hashable {
     }
 }
 
-/// An input that waits for a person.
+/// An input that waits for approval.
 public struct Suspension: Sendable, Hashable, Identifiable {
-    /// Of its run; the oldest has the smallest.
+    /// Unique within its run, and ascending with time.
     public let id: Int
     public let module: String
     /// The node that it is for.
@@ -55,6 +55,6 @@ public struct Suspension: Sendable, Hashable, Identifiable {
     public let since: WallClockInstant
     /// When `approval.timeoutDecision` is taken; nil: never.
     public let until: WallClockInstant?
-    /// Whether it was left to someone else already.
+    /// Whether it has been escalated.
     public let isEscalated: Bool
 }

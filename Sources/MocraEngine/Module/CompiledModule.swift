@@ -16,12 +16,12 @@ public enum ModuleError: Error, Sendable, Equatable, CustomStringConvertible {
     case rateLimit(module: String, found: Double)
     case maxInflight(module: String, found: Int)
     case maxErrors(module: String, found: Int)
-    /// Arrows lead round in a circle.
+    /// The workflow's edges form a cycle.
     case cycle(module: String, nodes: [String])
-    /// No arrow leads there from the first node. `graph`: the arrows as text.
+    /// No path leads from the first step to this one. `graph` lists the edges.
     case unreachable(module: String, node: String, graph: String)
     case joinCount(module: String, node: String, found: Int)
-    /// A login is one session's.
+    /// A module cannot have both a login and a session pool.
     case sessionPool(module: String)
     case cookie(module: String, name: String, fault: CookieFault)
 

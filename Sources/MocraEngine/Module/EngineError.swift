@@ -2,34 +2,34 @@
 
 public import MocraFastPath
 
-/// Why an engine could not be made, or a run not be finished.
+/// Why an engine could not be created, or a run could not finish.
 public enum EngineError: Error, Sendable, Equatable {
-    /// Every fault of the configuration.
+    /// All errors in the configuration.
     case configuration([ConfigurationError])
     /// A module was not registered.
     case module(ModuleError)
     /// No module is registered.
     case noModules
-    /// Code of a module that a run begins with (`preProcess`) or cannot go on without (`login`) failed.
+    /// A module's `preProcess` or `login` failed.
     case moduleStep(module: String, step: String, reason: String)
     /// The fetch core did not start: io_uring is off, the CA file cannot be read, …
     case fetcher(FetchError)
     /// Items could not be written.
     case sink(SinkError)
-    /// What a run keeps could not be read or written.
+    /// The run's state could not be read or written.
     case store(StoreError)
     /// The ledger does not balance: a bug.
     case ledger(LedgerCounts)
-    /// Module code computes without end, on a thread that nothing can take back. Units: milliseconds.
+    /// Module code has blocked a thread for this long, and cannot be interrupted. Units: milliseconds.
     case stuck(afterMs: Int)
-    /// The process may have so few files open at once that no connection could be made.
+    /// The limit of open files is too low for any connection.
     case descriptors(limit: Int, open: Int)
     /// The engine was used after its run began.
     case alreadyRun
 }
 
 extension EngineError: CustomStringConvertible {
-    /// One line a fault.
+    /// One line per error.
     public var description: String {
         switch self {
         case .configuration(let errors):

@@ -1,19 +1,19 @@
 // A node that waits for several others, as an author writes it.
 // Must not know where parts are kept meanwhile.
 
-/// When a join starts its node.
+/// When a join starts its step.
 public enum JoinRule: Sendable, Hashable {
-    /// Once each node that an arrow comes from has sent a part.
+    /// Once each preceding step has sent a part.
     case all
-    /// With the first part. Later ones are left out.
+    /// With the first part. Later ones are skipped.
     case any
-    /// Once there are so many parts, whoever sent them.
+    /// Once this many parts have arrived, from any steps.
     case count(Int)
     /// When nothing else is left to do: with all parts of the run.
     case end
 }
 
-/// A node that starts with what several others found, once for each key.
+/// A step that starts with the results of several others, once for each key.
 ///
 /// ```swift
 /// struct Merge: JoiningNode {
@@ -23,13 +23,13 @@ public enum JoinRule: Sendable, Hashable {
 /// }
 /// output.join(Merge.self, .reviews(17), key: "product-4711")
 /// ```
-/// A join that still waits when nothing else is left to do starts with what it has; `Joined.isComplete` then
-/// says no. What comes for a key after its start is left out, and counted as `late`.
+/// A join that still waits when nothing else is left to do starts with what it has; `Joined.isComplete` is
+/// then false. A part that arrives after its key has started is skipped, and counted as `late`.
 public protocol JoiningNode: Node where Input == Joined<Part> {
-    /// What the nodes before it send.
+    /// The type that the preceding steps send.
     associatedtype Part: Codable & Sendable
 
-    /// `.all`, unless a node says otherwise.
+    /// Defaults to `.all`.
     static var opens: JoinRule { get }
 }
 

@@ -2,7 +2,7 @@
 
 public import MocraFastPath
 
-/// Signs a module in: before its first page, and again when an answer shows that the session has ended.
+/// Signs a module in before its first page, and again when a response shows that the session has expired.
 ///
 /// ```swift
 /// struct Token: Login {
@@ -12,12 +12,12 @@ public import MocraFastPath
 ///     }
 /// }
 /// ```
-/// Pages wait meanwhile. One that nobody can sign in for ends the run: what is queued stays queued.
+/// Pages wait meanwhile. If the login keeps failing, the run ends and its URLs stay queued.
 public protocol Login: Sendable {
-    /// Whether an answer was made for nobody. Status 401, unless a login says otherwise.
+    /// Whether a response shows that the session is not signed in. By default, status 401.
     func isNeeded(after response: borrowing Response) -> Bool
 
-    /// Signs in. Cookies that the answers set are the session's.
+    /// Signs in. Cookies that the responses set are the session's.
     ///
     /// - Returns: Header fields for the module's requests from now on, such as a token. They go to the
     ///   origins of its start alone.

@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// Sees what the modules of an engine ask for, get and make, and may change or drop it.
+/// Sees the requests, responses and items of an engine's modules, and may change or drop them.
 ///
 /// ```swift
 /// struct OnlyWithPrice: Middleware {
@@ -13,22 +13,22 @@ public import MocraFastPath
 /// }
 /// try engine.use(OnlyWithPrice(), for: ["shop"])
 /// ```
-/// Each function does nothing unless a middleware has its own. What they throw is an error of the page, with
-/// which its module failed.
+/// The default implementations do nothing. An error that they throw fails the page, like an error in its
+/// module.
 ///
 /// Isolation: as for nodes. Cost: none where no middleware is used; items are read again where one is.
 public protocol Middleware: Sendable {
-    /// Requests pass lower ones first, answers and items the other way round.
+    /// Requests pass lower weights first; responses and items pass them last.
     var weight: Int { get }
 
-    /// A request that a module makes, before it is queued: once, however often it is tried.
+    /// Called once for each request, before it is queued.
     func request(_ request: inout Request, _ place: MiddlewarePlace) async throws -> MiddlewareVerdict
 
-    /// Each try, just before it is sent: for signatures and tokens that grow old. Must not wait. Archives
-    /// have the request as it was before.
+    /// Called just before each attempt, for signatures and short-lived tokens. It must not wait. Archives
+    /// record the request without these changes.
     func send(_ request: inout FetchRequest, _ place: MiddlewarePlace)
 
-    /// An answer, before its node reads it.
+    /// A response, before its node reads it.
     func response(_ response: borrowing Response, _ place: MiddlewarePlace) async throws -> MiddlewareVerdict
 
     /// An item, before it goes to the sinks.
@@ -51,7 +51,7 @@ extension Middleware {
     public func item(_ item: JSONNode, _ place: MiddlewarePlace) async throws -> ItemVerdict { .keep }
 }
 
-/// Whose request, answer or item it is.
+/// Where a request, response or item comes from.
 public struct MiddlewarePlace: Sendable, Equatable {
     public var module: String
     public var node: NodeKey
@@ -65,13 +65,13 @@ public struct MiddlewarePlace: Sendable, Equatable {
     }
 }
 
-/// What becomes of a request or an answer. What is dropped is counted as `dropped`, but for the requests of a
-/// node's `generate`.
+/// What happens to a request or response. A drop is counted as `dropped`, except for the requests of a step's
+/// `generate`.
 public enum MiddlewareVerdict: Sendable, Equatable {
     case keep, drop
 }
 
-/// What becomes of an item.
+/// What happens to an item.
 public enum ItemVerdict: Sendable {
     case keep, drop
     case replace(any JSONRepresentable)

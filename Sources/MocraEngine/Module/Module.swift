@@ -9,29 +9,29 @@ public protocol Module: Sendable {
     static var name: String { get }
     static var version: Int { get }
     var options: ModuleOptions { get }
-    /// Header fields for every request, beside those of the request itself, which win.
+    /// Header fields forevery request. A request's own fields override them.
     ///
     /// Credentials and cookies among them (`Authorization`, `Cookie`) go only to the origins of the requests
     /// that the first node generates.
     var headers: [HeaderField] { get }
-    /// Cookies that its session begins with; they turn `ModuleOptions.session` on unless that says no.
+    /// The initial cookies of its session. They turn on `ModuleOptions.session` unless that is false.
     var cookies: [Cookie] { get }
-    /// How it signs in; nil: it does not. Its session is on then, unless `options` say no.
+    /// How the module signs in, or nil. A login turns on the session unless `options` disable it.
     var login: (any Login)? { get }
     var workflow: Workflow { get }
 
-    /// Before the first request, each time that the run begins or goes on. What it throws ends the run.
+    /// Called before the first request, each time that the run starts or resumes. An error ends the run.
     func preProcess(_ context: ModuleContext) async throws
-    /// Once the run has ended, whatever ended it. What it throws becomes a notice. Not called where the run
-    /// did not begin: since another module could not prepare itself, for example.
+    /// Called when the run has ended, for any reason. An error becomes a notice. It is not called if the run
+    /// did not start, for example because another module's `preProcess` failed.
     func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws
 }
 
-/// What `preProcess` and `postProcess` are told.
+/// The context of `preProcess` and `postProcess`.
 public struct ModuleContext: Sendable, Hashable {
     public let run: RunIdentifier
     public let module: String
-    /// Whether an earlier process had the run before.
+    /// Whether the run has resumed from an earlier process.
     public let isResumed: Bool
     let moduleCache: ModuleCache
 
@@ -69,7 +69,7 @@ enum MediaUse: Sendable {
     case unread
 }
 
-/// What a module asks of the engine for all its requests.
+/// A module's settings for all its requests.
 public struct ModuleOptions: Sendable {
     /// The hosts that the module may visit. Nil: a spider stays on the hosts that it starts on, a module's
     /// nodes may go anywhere.
@@ -78,23 +78,22 @@ public struct ModuleOptions: Sendable {
     public var timeout: Duration?
     /// Added to the priority of each request.
     public var priority: Int
-    /// Fetches a second, over all hosts; nil for as many as their delays allow.
+    /// Maximum requests per second, across all hosts; nil applies only the hosts' delays.
     public var rateLimit: Double?
-    /// Fetches at a time, over all hosts; nil for as many as their limits allow. With 1 pages come one after
-    /// another.
+    /// Maximum concurrent requests, across all hosts; nil applies only the hosts' limits.
     public var maxInflight: Int?
     /// Whether cookies that servers set are sent back to them, as a browser does; nil for what is configured.
     public var session: Bool?
-    /// Several sessions beside one another; nil for one.
+    /// Several concurrent sessions; nil for one.
     public var sessionPool: SessionPool?
     /// The proxies of its fetches; nil for those of the run.
     public var proxyPool: ProxyPool?
-    /// How far a run's `ResponseCache` serves it; nil for as the cache is set.
+    /// Its policy for the run's `ResponseCache`; nil uses the cache's default.
     public var responseCache: CacheUse?
-    /// Whether robots.txt and the directives of pages count; nil for what is configured.
+    /// Whether robots.txt and pages' robots directives are obeyed; nil uses the configuration.
     public var robots: RobotsMode?
-    /// So many failures of its code in a row put it aside, or end the run where there is no other module; 0:
-    /// none do; nil for what is configured.
+    /// The module is disabled after this many consecutive errors in its code, and the run ends if it has no
+    /// other module. 0 disables the limit, and nil uses the configuration.
     public var maxErrors: Int?
     /// Whether a node, or a whole cluster, runs at most one run of the module at a time.
     public var lock = false

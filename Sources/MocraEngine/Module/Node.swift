@@ -12,23 +12,21 @@ public struct NoInput: Codable, Sendable, Hashable {
 /// not block; what waits, waits with `await`. Values of a node are shared by all threads, so a node is
 /// `Sendable`.
 ///
-/// Errors: what they throw costs the page one retry (kind `parse` or `generate`), then its place.
+/// Errors: after an error (kind `parse` or `generate`) the page is retried once, and then dead-lettered.
 public protocol Node: Sendable {
     /// What `generate` needs. `NoInput` for the first node of a workflow; another node that takes none starts
     /// once a run, when a page of the node before it leads to nothing, or at the latest when nothing else is
     /// left to do.
     associatedtype Input: Codable & Sendable
 
-    /// The node's name in its module. Stable: what is queued refers to it.
+    /// The step's name in its module. Queued work refers to it, so keep it stable.
     static var key: NodeKey { get }
 
-    /// Decoded bytes at which the bodies that it reads are cut; nil, unless a node says otherwise, stands for
-    /// what is configured.
+    /// The size at which decoded bodies are truncated. Nil, the default, uses the configuration.
     static var bodyBytesMax: Int? { get }
 
-    /// How often work may come back to the node from itself, or from a node that it led to: what is
-    /// dispatched by a page counts the laps behind that page, all loops together. 0, unless a node says
-    /// otherwise: never.
+    /// How often work may return to this step, from itself or from a later one. All cycles on a page's path
+    /// count together. The default of 0 allows none.
     static var lapsMax: Int { get }
 
     /// The names of the sinks that take its items. The default, nil, stands for `ModuleOptions.sinks`.
@@ -37,15 +35,14 @@ public protocol Node: Sendable {
     /// The requests for an input.
     func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request]
 
-    /// Reads an answer with a status of 200 to 299.
+    /// Parses a response with a status from 200 to 299.
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput
 
-    /// Hears of every other final answer: a redirect (whose target the engine follows by itself), or a status
-    /// that is left after the retries. Does nothing unless a node has its own.
+    /// Called forevery other final response: a redirect, which the engine follows itself, or a status that
+    /// remains after the retries. The default does nothing.
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput
 
-    /// Hears of a request that ended without an answer, after its retries. Does nothing unless a node has its
-    /// own.
+    /// Called for a request that got no response after its retries. The default does nothing.
     func handleFailure(
         _ failure: FetchFailure, of request: Request, _ context: ParseContext
     ) async throws -> NodeOutput

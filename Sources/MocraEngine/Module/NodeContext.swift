@@ -25,11 +25,11 @@ public struct ParseContext: Sendable {
     public let node: NodeKey
     /// The depth of the page.
     public let depth: Int
-    /// The page that had the link; nil for a start.
+    /// The page that had the link; nil for a seed URL.
     public let parent: WebURL?
     /// The URLs that redirected to this one, the first one first.
     public let redirectChain: [WebURL]
-    /// When the answer, or the failure, was there.
+    /// When the response or the failure arrived.
     public let at: WallClockInstant
     /// From the start of the last fetch. 0 when none was made.
     /// Units: milliseconds.

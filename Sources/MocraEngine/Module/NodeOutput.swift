@@ -4,10 +4,9 @@
 
 import MocraFastPath
 
-/// What came of one response.
+/// The result of parsing one response.
 ///
-/// Built by calls on a variable, or by one of the static functions where there is one thing to say:
-/// `return .items(quotes)`.
+/// Build it with the mutating methods, or return one of the static shorthands: `return .items(quotes)`.
 public struct NodeOutput: Sendable {
     /// An input for a node, not yet matched with it.
     struct Dispatch: Sendable {
@@ -39,7 +38,7 @@ public struct NodeOutput: Sendable {
     /// The step whose sinks take the items, if that is not the step that read this response.
     var itemStep: NodeKey?
 
-    /// Nothing.
+    /// Creates an empty output.
     public init() {}
 
     /// All requests. Complexity: resolves each of `links`.
@@ -130,8 +129,7 @@ public struct NodeOutput: Sendable {
         if links != nil { (listedRequests, links) = (requests, nil) }
     }
 
-    /// Counts what is left out on purpose: links that are not followed, items that are not made. The summary
-    /// shows it among what was skipped; no URL is refused by it.
+    /// Counts links or items that the module skips on purpose, for the summary. It does not refuse any URL.
     public mutating func skip(_ count: Int = 1, for reason: SkipReason) {
         if count > 0 { skips[reason, default: 0] += count }
     }
@@ -155,7 +153,7 @@ public struct NodeOutput: Sendable {
         dispatches.append(Dispatch(node: nil, input: input))
     }
 
-    /// As `next(_:_:)`, once a person, or the approval's time-out, has approved of it.
+    /// As `next(_:_:)`, once an operator or the timeout has approved the input.
     public mutating func next<N: Node>(_ node: N.Type, _ input: N.Input, after approval: Approval) {
         dispatches.append(Dispatch(node: N.key, input: input, approval: approval))
     }
@@ -167,16 +165,15 @@ public struct NodeOutput: Sendable {
         dispatches.append(Dispatch(node: node, input: input, approval: approval))
     }
 
-    /// Sends a part to a node that waits for several, under a key of the author's choice. A key has at most
-    /// 1,000 bytes.
+    /// Sends a part to a joining step, under a key of at most 1,000 bytes.
     public mutating func join<N: JoiningNode>(_ node: N.Type, _ part: N.Part, key: String = "") {
         dispatches.append(Dispatch(node: N.key, input: part, joinKey: key))
     }
 
-    /// Ends this branch: the items count, requests and inputs of this output are dropped.
+    /// Ends this branch. The output's items are kept, and its requests and inputs are dropped.
     public mutating func finish() { isFinished = true }
 
-    /// Ends the run: the items count, what is being fetched is finished, and nothing else is started.
+    /// Ends the run. The output's items are kept, fetches in flight finish, and no more start.
     public mutating func stop() { stopsRun = true }
 
     /// As above, by the node's key.

@@ -8,7 +8,7 @@ public struct SiteField: Sendable {
     /// All matches, in an array; else the first one, or null.
     private let takesAll: Bool
 
-    /// Why a text is no field.
+    /// An invalid field definition.
     public struct Fault: Error, Sendable, CustomStringConvertible {
         public let description: String
     }
@@ -16,7 +16,7 @@ public struct SiteField: Sendable {
     /// Reads `price=css:.price::text` for the first match, or `links[]=css:a::attr(href)` for all; `xpath:`,
     /// `json:`, `regex:`, `js:`, `header:` and `rel:` beside `css:`, and chains with `>>`.
     ///
-    /// Errors: `Fault`, which says what is wrong and how it should be.
+    /// Errors: `Fault`, which describes the error and the expected form.
     public init(_ text: String) throws(Fault) {
         let equals = text.firstIndex(of: "=") ?? text.endIndex
         let rest = text[equals...].dropFirst()
@@ -46,7 +46,7 @@ public struct SiteField: Sendable {
         self.name = String(name)
     }
 
-    /// The name that a field's text gives it, whether or not it is right.
+    /// The name in a field definition, even in an invalid one.
     public static func name(in text: String) -> String {
         let name = text.prefix { $0 != "=" }
         return String(name.hasSuffix("[]") ? name.dropLast(2) : name)

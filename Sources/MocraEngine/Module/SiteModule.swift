@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// Crawls sites: everything that can be reached from the starts on the hosts in scope.
+/// Crawls everything that is reachable from the seed URLs, on the hosts in scope.
 public struct SiteModule: Module {
     public static let name = "site"
 
@@ -23,7 +23,7 @@ public struct SiteModule: Module {
     /// - Parameters:
     ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
     ///   - allowedHosts: More hosts in scope.
-    ///   - headers: Header fields for every request. Credentials among them go to the starts' origins alone.
+    ///   - headers: Header fields forevery request. Credentials among them go to the starts' origins alone.
     ///   - sitemaps: Also crawl what the sitemaps list that the robots.txt of the starts' hosts name; a start
     ///     may be a sitemap itself.
     ///   - fields: What the item of each page has beside the usual.
@@ -49,7 +49,7 @@ public struct SiteModule: Module {
         scope.seedIndex = seeds.index
     }
 
-    /// What its items may have, in the order in which they have it, beside the fields that are asked for.
+    /// The standard fields of its items, in order. Selected fields follow them.
     public static let itemFields = [
         "url", "redirect_chain", "status", "depth", "parent", "content_type", "bytes", "wire_bytes",
         "truncated", "title", "links", "location", "error", "message", "fetch_ms", "fetched_at",

@@ -3,7 +3,7 @@
 
 public import MocraFastPath
 
-/// A crawler of one step: where to start, and what to make of a page.
+/// A crawler with one step: seed URLs, and a function that parses each page.
 ///
 /// ```swift
 /// struct Titles: Spider {
@@ -24,15 +24,15 @@ public protocol Spider: Sendable {
     static var version: Int { get }
     /// Unless its `scope` says otherwise, the scope is `CrawlScope(seeds:)` of `start`.
     var options: ModuleOptions { get }
-    /// Header fields for every request, beside those of the request itself.
+    /// Header fields forevery request, in addition to the request's own.
     var headers: [HeaderField] { get }
-    /// Cookies that its session begins with; they turn `ModuleOptions.session` on unless that says no.
+    /// The initial cookies of its session. They turn on `ModuleOptions.session` unless that is false.
     var cookies: [Cookie] { get }
-    /// How it signs in; nil: it does not. Its session is on then, unless `options` say no.
+    /// How the spider signs in, or nil. A login turns on the session unless `options` disable it.
     var login: (any Login)? { get }
     var start: [Request] { get }
 
-    /// Reads an answer with a status of 200 to 299.
+    /// Parses a response with a status from 200 to 299.
     func parse(_ page: borrowing Response, into output: inout Output<Item>) throws
 }
 
@@ -44,7 +44,7 @@ extension Spider {
     public var login: (any Login)? { nil }
 }
 
-/// What a spider makes of a page: items of one type, and pages to fetch.
+/// A spider's result for a page: items of one type, and pages to fetch.
 public struct Output<Item: Sendable>: Sendable {
     var output = NodeOutput()
 
@@ -61,16 +61,16 @@ public struct Output<Item: Sendable>: Sendable {
     /// Follows the links of a page that its robots directives allow. The fastest way to crawl a whole site.
     public mutating func followLinks(of page: borrowing Response) { output.followLinks(of: page) }
 
-    /// Adds the pages that values of a page lead to, one step deeper: `page.css("li.next a::attr(href)")`. Of
-    /// an element its `href` or `src` counts; what is no URL is passed over.
+    /// Follows the URLs in a selection, one level deeper: `page.css("li.next a::attr(href)")`. An element
+    /// gives its `href` or `src`. Values that are not URLs are skipped.
     public mutating func follow(_ links: HTMLSelection) {
         for url in links.urls { output.follow(Request(url)) }
     }
 
-    /// Ends this branch: the items count, the requests of this output are dropped.
+    /// Ends this branch. The output's items are kept, and its requests are dropped.
     public mutating func finish() { output.finish() }
 
-    /// Ends the run: the items count, what is being fetched is finished, and nothing else is started.
+    /// Ends the run. The output's items are kept, fetches in flight finish, and no more start.
     public mutating func stop() { output.stop() }
 }
 

@@ -2,7 +2,7 @@
 
 import MocraFastPath
 
-/// A node that hands over its requests one by one, as the crawl has room for them.
+/// A step that yields its requests one by one, with backpressure from the crawl.
 ///
 /// ```swift
 /// struct Catalogue: StreamingNode {
@@ -16,18 +16,18 @@ import MocraFastPath
 ///     …
 /// }
 /// ```
-/// After a crash, or a stop in between, a run that is kept asks the node again from the beginning; what it
-/// has already is known then, but for requests with `dontFilter`.
+/// After a crash or a stop, a persistent run calls `generate` again from the beginning. Requests that it
+/// already has are deduplicated, except those with `dontFilter`.
 public protocol StreamingNode: Node {
     /// As a `Node` has it; named again so that the compiler finds it by the function below.
     associatedtype Input
 
-    /// Sends the requests for an input. What `send` throws is for the engine: let it pass.
+    /// Sends the requests for an input. Do not catch the errors of `send`.
     func generate(_ input: Input, _ context: GenerateContext, into outlet: RequestOutlet) async throws
 }
 
 extension StreamingNode {
-    /// None: they go into the outlet.
+    /// Returns no requests, since they go to the outlet.
     public func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request] { [] }
 }
 

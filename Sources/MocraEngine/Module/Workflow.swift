@@ -10,7 +10,7 @@ import MocraFastPath
 /// Workflow { List(); Detail() }
 /// Workflow { List() --> [Detail(), Reviews()] --> Merge() }
 /// ```
-/// The run starts with the first node. A node's output goes on by `NodeOutput.next`: to a node that an arrow
+/// The run starts with the first node. A step passes work on with `NodeOutput.next`: to a node that an arrow
 /// leads to, or, without arrows, to any node further down. A node that stands in several places is one node.
 public struct Workflow: Sendable {
     let nodes: [ErasedNode]

@@ -3,22 +3,22 @@
 
 import MocraFastPath
 
-/// Asks a module again about pages that were fetched before.
+/// Runs a module on the pages of web archives.
 ///
-/// Of a URL that is there several times the last answer counts: a crawl that went on after a crash made its
-/// item of that one. Archives of others work too; what they do not say (depth, parent) is 0 and nothing.
+/// If a URL occurs several times, its last response is used, as in a crawl that resumed after a crash.
+/// Archives of other crawlers work too, with a depth of 0 and no parent.
 ///
 /// ```swift
 /// let replay = try ArchiveReplay(SiteModule(starts: []))
 /// let summary = try await replay.run(["pages.warc.gz"], to: [JSONLinesSink(path: "items.jsonl")])
 /// ```
 public struct ArchiveReplay: Sendable {
-    /// What came of an archive.
+    /// The result of a replay.
     public struct Summary: Sendable, Equatable {
-        /// Answers that the module was given.
+        /// Responses that the module was given.
         public var pages = 0
         public var items = 0
-        /// Answers whose body is neither here nor can be unpacked.
+        /// Responses whose body is missing or cannot be decompressed.
         public var missing = 0
         /// Pages with which the module failed.
         public var failed = 0
@@ -73,8 +73,8 @@ public struct ArchiveReplay: Sendable {
         }
     }
 
-    /// Lets that node read the pages of other crawls, whose archives do not say which one is to: the first
-    /// does otherwise. False: there is no such node.
+    /// Selects the step that parses pages from other crawlers' archives; the default is the first. Returns
+    /// false if there is no such step.
     public mutating func readOthers(by node: NodeKey) -> Bool {
         guard let index = module.nodeIndex(node) else { return false }
         othersNode = index
@@ -92,7 +92,8 @@ public struct ArchiveReplay: Sendable {
 
     /// Reads the archives, in order, and closes the sinks.
     ///
-    /// Errors: `WARCError` for a file that is no archive, `SinkError`. Memory: a page, and some bytes a URL.
+    /// Errors: `WARCError` for a file that is not an archive, and `SinkError`. Memory: one page, and a few
+    /// bytes per URL.
     public func run(_ paths: [String], to sinks: [any Sink]) async throws -> Summary {
         let survey = try survey(paths)
         var summary = Summary()

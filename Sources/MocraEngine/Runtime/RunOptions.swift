@@ -4,15 +4,14 @@ package import MocraFastPath
 
 /// Options of one run.
 public struct RunOptions: Sendable, Equatable {
-    /// The run is stopped after so long, as by `Engine.stop`; nil for no limit.
-    /// Units: milliseconds.
+    /// The run stops after this time, as with `Engine.stop`; nil for no limit. Units: milliseconds.
     public var maxTimeMs: Int?
-    /// Where chance (the jitter of retries) starts from; nil for a new one each run.
+    /// The random seed for the jitter of retries; nil picks a new one for each run.
     public var seed: UInt64?
-    /// In a run that goes on: every module generates its first requests again, so that new starts count.
+    /// Whether a resumed run generates its seed requests again, so that new seed URLs are added.
     public var startsAgain: Bool
-    /// Whether the run goes on until `Engine.decide`, or time, has decided on all that waits for a person.
-    /// Otherwise it ends as `suspended` when nothing else is left; a kept one goes on from there.
+    /// Whether the run waits until `Engine.decide` or a timeout has settled every approval. Otherwise it ends
+    /// as `suspended` when nothing else is left, and a persistent run can resume later.
     public var waitsForDecisions = false
     /// Set where other runs of the process may crawl the same hosts.
     public var sharedHosts: SharedHosts?

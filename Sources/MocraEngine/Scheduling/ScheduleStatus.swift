@@ -1,6 +1,6 @@
 // How a schedule stands, for people and programs that ask.
 
-/// A schedule as it stands.
+/// The state of a schedule.
 public struct ScheduleStatus: Sendable, Equatable {
     /// Its name.
     public let name: String
@@ -8,7 +8,7 @@ public struct ScheduleStatus: Sendable, Equatable {
     public let cron: CronExpression
     /// Nil while it is paused, or when none comes.
     public let next: WallClockInstant?
-    /// The times of the runs that go on.
+    /// The scheduled times of its active runs.
     public let running: [WallClockInstant]
     /// Whether its times pass without a run.
     public let isPaused: Bool

@@ -1,20 +1,20 @@
 // One run of a schedule, and what its scheduler tells of it.
 
-/// A run that its time has come for.
+/// A run that is due.
 public struct ScheduledRun: Sendable, Hashable {
     /// The name of its schedule.
     public let schedule: String
-    /// The time that it was scheduled for; it names the run. A run that a person asked for has the moment.
+    /// The time for which it was scheduled, which names the run. For a manual run, the time of the request.
     public let time: WallClockInstant
-    /// A directory of its own, for an engine that keeps its state; it is not made yet.
+    /// A directory for the state of a persistent engine. It does not exist yet.
     public let directory: String
-    /// An earlier process began it and did not come to its end.
+    /// Whether it resumes a run that an earlier process did not finish.
     public let goesOn: Bool
 
     /// The time in the form of `text(of:)`: `20260131T030000Z`.
     public var timeText: String { Self.text(of: time) }
 
-    /// A time as it stands in names of files.
+    /// Formats a time for file names.
     public static func text(of time: WallClockInstant) -> String {
         let text = time.description.filter { $0 != "-" && $0 != ":" }
         return time.milliseconds % 1_000 == 0 ? text.dropLast(5) + "Z" : text
@@ -32,19 +32,19 @@ public enum SchedulerEvent: Sendable {
     /// A time passed without a run.
     case missed(schedule: String, time: WallClockInstant, Miss)
 
-    /// Why.
+    /// Why a time was missed.
     public enum Miss: Sendable, Equatable {
-        /// Nothing was there to start it within the tolerance: no process, or a machine that slept.
+        /// No process could start it within the tolerance, for example because the machine was asleep.
         case late
         /// The run before had not ended within the tolerance.
         case running
-        /// Runs of other schedules left no room within the tolerance.
+        /// Runs of other schedules occupied all slots throughout the tolerance.
         case busy
     }
 }
 
 extension SchedulerEvent.Miss: CustomStringConvertible {
-    /// As it stands in a sentence.
+    /// The reason, as part of a sentence.
     public var description: String {
         switch self {
         case .late: "the scheduler was not running"

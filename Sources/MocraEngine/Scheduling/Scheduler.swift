@@ -4,7 +4,7 @@
 import FoundationEssentials
 import Synchronization
 
-/// Runs modules again and again, each by its cron expression.
+/// Runs modules on cron schedules.
 ///
 /// ```swift
 /// let scheduler = try Scheduler(dataDirectory: "data")
@@ -20,20 +20,20 @@ import Synchronization
 /// try await scheduler.run()
 /// ```
 ///
-/// What it remembers is in `dataDirectory`: a time that passed while no process ran is made up for once, when
-/// the tolerance allows, and a run that was broken off goes on where its engine kept it.
+/// Its state is in `dataDirectory`. A time that passed while no process ran fires once, if it is within the
+/// tolerance. An interrupted persistent run resumes.
 ///
 /// Isolation: every function may be called from any thread.
 public final class Scheduler: Sendable {
-    /// Section `scheduler`, and how it ends.
+    /// Section `scheduler`, and the shutdown settings.
     public struct Options: Sendable, Equatable {
         /// How late a run may start. Units: milliseconds.
         public var misfireToleranceMs = 300_000
-        /// Runs at once, over all schedules.
+        /// Maximum concurrent runs, across all schedules.
         public var concurrency = 100
         /// How long runs may take to finish what they fetch after `stop`. Units: milliseconds.
         public var drainMs = 25_000
-        /// Directories of ended runs that are kept for `mocra why`, `log` and `dlq`, of each schedule.
+        /// How many directories of finished runs each schedule retains, for `mocra why`, `log` and `dlq`.
         public var runsKept = 7
         /// Whether a time waits for as long as what is remembered cannot be written, instead of ending the
         /// scheduler.
@@ -87,7 +87,7 @@ public final class Scheduler: Sendable {
     private let now: @Sendable () -> WallClockInstant
     private let state: Mutex<State>
 
-    /// A scheduler that remembers in a directory, which is made when it runs.
+    /// Creates a scheduler whose state is in a directory. `run` creates the directory.
     ///
     /// - Parameter onEvent: is told of what happens; on any thread, and must not take long.
     public convenience init(
@@ -150,8 +150,8 @@ public final class Scheduler: Sendable {
 
     /// Starts runs at their times until `stop`, or until no schedule has a time left.
     ///
-    /// Cancelling the calling task breaks runs off at once. Errors: `SchedulerError`; runs that fail are told
-    /// by event and do not end it.
+    /// Cancelling the calling task aborts the runs. Errors: `SchedulerError`; a failed run is reported as an
+    /// event, and does not stop the scheduler.
     public func run() async throws(SchedulerError) {
         try state.withLock { state throws(SchedulerError) in
             guard !state.isBegun else { throw .alreadyRun }
@@ -194,14 +194,14 @@ public final class Scheduler: Sendable {
         if let failure { throw failure }
     }
 
-    /// Begins no run any more, and lets those that go on finish what they fetch, for `drainMs` at most; `run`
-    /// then returns. What they did not come to goes on at the next start.
+    /// Starts no more runs, and gives the active ones up to `drainMs` to finish their fetches; `run` then
+    /// returns. They resume at the next start.
     public func stop() {
         state.withLock { $0.isStopping = true }
         poke()
     }
 
-    /// Breaks off what runs; `run` then returns.
+    /// Aborts the active runs; `run` then returns.
     public func cancel() {
         let engines = state.withLock { state in
             state.isStopping = true
@@ -214,8 +214,8 @@ public final class Scheduler: Sendable {
 
     /// Starts a run of a schedule now, also while it is paused.
     ///
-    /// Returns: false when there is no such schedule, or when its last run goes on and none may run beside
-    /// it.
+    /// Returns: false when there is no such schedule, or when its last run is active and runs may not
+    /// overlap.
     public func fire(_ name: String) -> Bool {
         change { $0.fire(name, at: now()) }
     }
@@ -225,7 +225,7 @@ public final class Scheduler: Sendable {
         _ = change { $0.setPaused(name, true, at: now()) }
     }
 
-    /// Ends a pause. What passed meanwhile is not made up for.
+    /// Ends a pause. Times that passed meanwhile do not fire.
     public func resume(_ name: String) {
         _ = change { $0.setPaused(name, false, at: now()) }
     }

@@ -1,21 +1,21 @@
 // What keeps a scheduler from running, as a person reads it.
 
-/// Why schedules cannot be kept.
+/// Why the scheduler cannot run.
 public enum SchedulerError: Error, Sendable, Equatable {
-    /// The directory cannot be made, written or had alone.
+    /// Its directory cannot be created, written or locked.
     case store(StoreError)
     /// What earlier runs left there cannot be read.
     case damaged(path: String, reason: String)
-    /// There is a schedule of this name already, or it is no name of a directory.
+    /// A schedule with this name exists, or the name is not valid for a directory.
     case name(String)
     /// There is nothing to run.
     case noSchedules
-    /// It was changed, or asked to run, after it had begun to.
+    /// It was changed or started after `run` had been called.
     case alreadyRun
 }
 
 extension SchedulerError: CustomStringConvertible {
-    /// One line: what, where, what to do.
+    /// One line with the cause and the remedy.
     public var description: String {
         switch self {
         case .store(let error): error.description

@@ -4,31 +4,31 @@ public import MocraFastPath
 
 /// Something that happened in a run.
 public enum CrawlEvent: Sendable {
-    /// Which page, and who asked for it.
+    /// A page, and the step that requested it.
     public struct Page: Sendable, Hashable {
         public let url: WebURL
         public let module: String
         public let node: NodeKey
-        /// The steps from a start.
+        /// The depth from a seed URL.
         public let depth: Int
     }
 
     case runBegan(RunIdentifier)
-    /// A fetch begins; a page that is tried again has several.
+    /// A fetch starts. A retried page has several.
     case request(Page)
-    /// The answer to one.
+    /// The response to a fetch.
     case response(Page, status: Int, bytes: Int, fetchMs: Int)
     /// A page gave items, which the sinks get.
     case items(Page, count: Int)
-    /// A page was given up, or a failure is its end.
+    /// A page failed for good.
     case failure(Page, ErrorKind, message: String)
-    /// A node begins to make requests of an input, or without one.
+    /// A step starts to generate requests.
     case node(NodeKey, module: String)
-    /// An input of a node waits for a person.
+    /// A step's input waits for approval.
     case suspended(Approval, node: NodeKey, module: String)
-    /// So many items lack a required field that the site has changed. Once a field.
+    /// A required field is missing so often that the site has probably changed. It is sent once per field.
     case fieldMissing(MissingField)
     case runEnded(RunSummary)
-    /// So many events before this one came too fast for this listener.
+    /// This many events were dropped, because the listener was too slow.
     case lost(Int)
 }

@@ -13,13 +13,12 @@ public struct MissingField: Sendable, Equatable {
     /// All items of the node.
     public var items: Int
 
-    /// Whether so many lack it that the site has changed, rather than some of its pages being odd: a tenth
-    /// of at least twenty.
+    /// Whether the site has probably changed: the field is missing from a tenth of at least twenty items.
     public var isAlarming: Bool { items >= 20 && count * 10 >= items }
 }
 
 extension MissingField: CustomStringConvertible {
-    /// In a sentence, for a person.
+    /// One sentence for the user.
     public var description: String {
         let share = "\(HumanText.count(count)) of \(HumanText.count(items)) items"
         let question = isAlarming ? ": has the site changed?" : ""

@@ -1,16 +1,16 @@
 // How much longer a run takes, as far as its numbers allow a statement.
 // Pure: it knows no clock; snapshots of the run carry their time.
 
-/// What can be said about a run's end.
+/// An estimate of a run's remaining time.
 public enum Forecast: Sendable, Equatable {
-    /// It is near this. Units: milliseconds.
+    /// Approximately this time. Units: milliseconds.
     case about(ms: Int)
-    /// What waits now takes longer than this, and what it leads to comes on top. Units: milliseconds.
+    /// More than this time, since the queued URLs alone take that long. Units: milliseconds.
     case over(ms: Int)
 }
 
 extension Forecast: CustomStringConvertible {
-    /// `about 3 min left`; no finer than it is known.
+    /// For example `about 3 min left`, rounded to the estimate's precision.
     public var description: String {
         switch self {
         case .about(let ms): "about \(Self.rough(ms, rounds: true)) left"
@@ -29,13 +29,12 @@ extension Forecast: CustomStringConvertible {
     }
 }
 
-/// Looks at what waits, was found and was done over the last while.
+/// Estimates the remaining time from the recent rates of discovery and completion.
 ///
-/// Two bounds: at the present speed what waits takes at least so long, and at the speed at which the frontier
-/// shrinks it is empty after at most so long, since a crawl finds less and less that is new. Close together
-/// they make a statement; a frontier that grows has the first alone, unless a limit of the run ends it.
-/// The host with the longest queue moves both: most crawls end with one host that is asked at its pace, long
-/// after the others are through.
+/// The lower bound is the time that the queued URLs take at the current rate. The upper bound is the time
+/// until the frontier is empty at the rate at which it shrinks. If they are close, the result is an estimate.
+/// A growing frontier has only the lower bound, unless the run has a limit. The host with the longest queue
+/// raises both, since most crawls end with one slow host.
 public struct ForecastMachine: Sendable {
     private struct Sample {
         var atMs: Int
@@ -71,7 +70,7 @@ public struct ForecastMachine: Sendable {
         self.maxTimeMs = maxTimeMs
     }
 
-    /// Takes a snapshot in, and says what can be said now; nil: nothing.
+    /// Takes a snapshot of the progress, and returns the current estimate, if there is one.
     public mutating func observed(_ progress: RunProgress) -> Forecast? {
         guard progress.pause == nil else {
             // What went before says nothing about the speed after a pause.

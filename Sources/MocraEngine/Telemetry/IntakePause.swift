@@ -1,13 +1,14 @@
 // What there is to say while a run takes nothing new, since its disk is nearly full.
 // Must not know a disk: the numbers come from whoever looked.
 
-/// A run that waits for room on its disk. What was under way is finished and kept; it goes on by itself.
+/// A pause for lack of disk space. Fetches in flight were finished and committed, and the run resumes by
+/// itself.
 public struct IntakePause: Sendable, Equatable {
-    /// On the disk that fills.
+    /// A path on the full disk.
     public var path: String
     /// What is free now. Units: bytes.
     public var freeBytes: Int
-    /// With so much free the run goes on. Units: bytes.
+    /// The free space at which the run resumes. Units: bytes.
     public var neededBytes: Int
 
     public init(path: String, freeBytes: Int, neededBytes: Int) {

@@ -9,7 +9,7 @@ public struct PhaseTimes: Sendable, Equatable {
     public enum Phase: Int, Sendable, CaseIterable {
         case dns, connect, tls, firstByte, total
 
-        /// As metrics call it.
+        /// Its name in metrics.
         public var name: String {
             switch self {
             case .dns: "dns"
@@ -29,10 +29,10 @@ public struct PhaseTimes: Sendable, Equatable {
     private var counts = [Int](repeating: 0, count: Phase.allCases.count * buckets)
     private var sumsUs = [Int](repeating: 0, count: Phase.allCases.count)
 
-    /// Nothing was fetched.
+    /// Creates an empty histogram.
     public init() {}
 
-    /// How many fetches had a phase that took no longer than each bound, the last one being all of them.
+    /// The cumulative counts of a phase, one for each bound. The last is the total.
     public func cumulated(_ phase: Phase) -> [Int] {
         var sum = 0
         return (0..<Self.buckets).map { bucket in
@@ -60,12 +60,12 @@ public struct PhaseTimes: Sendable, Equatable {
         sumsUs[phase.rawValue] += us
     }
 
-    /// Both together.
+    /// The sum of both.
     public static func + (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
         left.combined(with: right, +)
     }
 
-    /// What came since `right`.
+    /// The counts that were added since `right`.
     public static func - (left: PhaseTimes, right: PhaseTimes) -> PhaseTimes {
         left.combined(with: right, -)
     }

@@ -1,7 +1,7 @@
 // The numbers of a run, counted by each lane for itself and added up when someone asks.
 // Must not know how they are shown.
 
-/// How many answers there were, by the first digit of their status.
+/// The numbers of responses, by the first digit of their status.
 public struct StatusClasses: Sendable, Equatable {
     /// Index 0 is for statuses outside 100 to 599.
     private var counts: [6 of Int] = .init(repeating: 0)
@@ -29,10 +29,10 @@ public struct StatusClasses: Sendable, Equatable {
     }
 }
 
-/// How fast a host answered.
+/// How fast a host responded.
 public struct HostTiming: Sendable, Equatable {
     public var host: String
-    /// Answers.
+    /// Responses.
     public var fetches: Int
     /// Units: milliseconds, from the start of a fetch to the end of its body.
     public var meanMs: Int
@@ -48,7 +48,7 @@ public struct HostTiming: Sendable, Equatable {
 
 /// The numbers that only grow.
 public struct RunCounters: Sendable, Equatable {
-    /// URLs that were answered: each once, whatever its status and however often it was tried.
+    /// URLs that got a response, each counted once whatever its status and retries.
     public var pages = 0
     /// Fetches begun, retries and robots.txt included.
     public var requests = 0
@@ -64,7 +64,7 @@ public struct RunCounters: Sendable, Equatable {
     public var statusClasses = StatusClasses()
     /// URLs that ended with a failure, by its kind.
     public var errors: [ErrorKind: Int] = [:]
-    /// What modules left out on purpose, beside the URLs that the frontier refused.
+    /// What modules skipped on purpose, in addition to the URLs that the frontier refused.
     public var skips: [SkipReason: Int] = [:]
     var warnings = WarningTable()
 
@@ -112,7 +112,7 @@ package struct SinkProgress: Sendable, Equatable {
     package init() {}
 }
 
-/// A moment of a run: what a progress line shows.
+/// A snapshot of a run's progress.
 public struct RunProgress: Sendable, Equatable {
     /// Since the run began. Units: milliseconds.
     public var elapsedMs = 0
@@ -122,22 +122,21 @@ public struct RunProgress: Sendable, Equatable {
     public var skips: [SkipReason: Int] = [:]
     /// Of fetches since this process began; empty without `telemetry.metrics_enabled`.
     public var phases = PhaseTimes()
-    /// Fetches that run, those of robots.txt included.
+    /// Fetches in flight, including those of robots.txt.
     public var inFlight = 0
-    /// Set while nothing new is begun, since the disk is nearly full.
+    /// Set while fetching is paused because the disk is nearly full.
     public var pause: IntakePause?
     /// In how long the next queued URL may be fetched; nil when only an event can bring a fetch.
     /// Units: milliseconds.
     public var nextMs: Int?
-    /// The failure after which a URL was queued again last, since another one succeeded: `HOST: KIND`.
+    /// The latest failure that led to a retry, unless a URL has succeeded since: `HOST: KIND`.
     public var trouble: String?
-    /// Inputs of nodes that wait for a person.
+    /// Step inputs that wait for approval.
     public var suspended = 0
     /// Hosts that were seen within the scope. A persistent run counts a host when it loads it into memory,
     /// which in a broad crawl can be later, or more than once.
     public var hosts = 0
-    /// What waits for one host takes at least so long at that host's delay: the longest of all hosts.
-    /// Units: milliseconds.
+    /// The longest time that one host's queue takes at that host's delay. Units: milliseconds.
     public var longestHostMs = 0
     /// The slowest first, by their mean.
     public var slowestHosts: [HostTiming] = []
@@ -145,7 +144,7 @@ public struct RunProgress: Sendable, Equatable {
     /// Required fields that items of declared modules lacked since this process began, the most frequent
     /// first.
     public var missingFields: [MissingField] = []
-    /// Notices beyond those that are kept.
+    /// The number of notices beyond the limit.
     public var noticesLeftOut = 0
     /// What nodes took to read pages, and the store to write, since this process began.
     package var parses: [NodePlace: DurationHistogram] = [:]
@@ -169,7 +168,7 @@ public struct RunProgress: Sendable, Equatable {
     /// Why the result may be incomplete. A persistent run includes the warnings from before it was resumed.
     public var warnings: [CrawlWarning] { counters.warnings.sorted }
 
-    /// Pages a second since the run began.
+    /// Pages per second since the run began.
     public var pagesPerSecond: Double {
         elapsedMs > 0 ? Double(counters.pages) * 1_000 / Double(elapsedMs) : 0
     }

@@ -1,7 +1,7 @@
 // What a run came to, for a person and for a program.
 // Pure functions of numbers; must not know a terminal or a file.
 
-/// The end of a run in numbers.
+/// The final figures of a run.
 public struct RunSummary: Sendable, Equatable {
     public var run: RunIdentifier
     public var outcome: RunOutcome
@@ -46,7 +46,7 @@ extension RunSummary {
         warnings.filter { $0.severity == .refused }.reduce(0) { $0 + min($1.count, .max - $0) }
     }
 
-    /// The summary for a person: several lines, the last one without a line feed.
+    /// The summary for the user: several lines, the last one without a line feed.
     public func text() -> String {
         var lines: [String] = []
         let rate = HumanText.decimal(progress.pagesPerSecond)

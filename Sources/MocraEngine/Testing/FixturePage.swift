@@ -4,7 +4,7 @@
 import FoundationEssentials
 public import MocraFastPath
 
-/// An answer with the URL that it belongs to.
+/// A response with its URL, for tests.
 public struct FixturePage: Sendable {
     public var url: WebURL
     public var status = 200
@@ -45,8 +45,8 @@ public struct FixturePage: Sendable {
             body: [UInt8](try Data(contentsOf: URL(fileURLWithPath: file))))
     }
 
-    /// The pages of a web archive, such as `mocra crawl -o pages.warc.gz` writes; of a URL that is there
-    /// several times, the last answer.
+    /// The pages of a web archive, such as `mocra crawl -o pages.warc.gz` writes. A URL that occurs several
+    /// times gives its last response.
     ///
     /// Errors: `WARCError`.
     public static func archived(in path: String) throws(WARCError) -> [FixturePage] {

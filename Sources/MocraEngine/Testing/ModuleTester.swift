@@ -40,12 +40,12 @@ public struct ModuleTester: Sendable {
 
     // MARK: One node
 
-    /// What came of a page.
+    /// The result of parsing a page.
     public struct Output: Sendable {
         /// Each a JSON object.
         public var items: [String]
         public var requests: [Request]
-        /// What other nodes start with; without a node's key for all behind this one that take it.
+        /// The inputs for other steps. One without a key goes to every later step that accepts its type.
         public var inputs: [(node: NodeKey?, input: any Codable & Sendable)]
         public var isFinished: Bool
         public var stopsRun: Bool
@@ -67,7 +67,7 @@ public struct ModuleTester: Sendable {
 
     /// The requests that a node makes of an input.
     ///
-    /// Errors: `ModuleTesterError` for a node that there is not; what the node throws.
+    /// Errors: `ModuleTesterError` for an unknown step, and the step's own errors.
     public func generate(_ node: NodeKey, _ input: some Codable & Sendable) async throws -> [Request] {
         let node = try self.node(node)
         // As it would come out of a store.
@@ -78,7 +78,7 @@ public struct ModuleTester: Sendable {
         )
     }
 
-    /// What a node makes of a page; the first node, unless `request` or `node` names another.
+    /// Parses a page with the first step, unless `request` or `node` names another.
     ///
     /// Errors: as above, and `ExtractionError` for selectors that are wrong.
     public func parse(
@@ -112,8 +112,7 @@ public struct ModuleTester: Sendable {
 
     // MARK: A run
 
-    /// A whole run on these pages: what is not among them does not exist (404). Without delays between
-    /// fetches.
+    /// Runs a whole crawl on these pages, without delays. Any other URL returns 404.
     ///
     /// Errors: `EngineError`.
     public func run(
@@ -137,7 +136,7 @@ public struct ModuleTester: Sendable {
     }
 }
 
-/// Why a module cannot be tested so.
+/// Why a test cannot be run.
 public struct ModuleTesterError: Error, CustomStringConvertible {
     var module: String
     var node: NodeKey

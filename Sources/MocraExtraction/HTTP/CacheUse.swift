@@ -2,10 +2,10 @@
 
 /// What a `ResponseCache` may do for a request.
 public enum CacheUse: Sendable, Hashable {
-    /// Nothing: the server is asked, and its answer is not kept.
+    /// Nothing: the request goes to the server, and its response is not cached.
     case never
     /// What HTTP allows (RFC 9111).
     case asServed
-    /// An answer serves for so long, whatever its server says.
+    /// A response is reused for this long, whatever its headers say.
     case fixed(Duration)
 }

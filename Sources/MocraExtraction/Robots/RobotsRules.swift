@@ -8,7 +8,7 @@ public import MocraFastPath
 /// Shape: one array of pattern bytes and one of small records, longest pattern first, so that the first match
 /// decides. A file of the usual size costs a few hundred bytes.
 ///
-/// Source: RFC 9309. What to assume when there is no file is the caller's: `allowAll` for a 4xx answer,
+/// Source: RFC 9309. What to assume when there is no file is the caller's: `allowAll` for a 4xx response,
 /// `disallowAll` for a server that cannot be reached or answers 5xx (§2.3.1).
 public struct RobotsRules: Sendable, Equatable {
     /// A rule's pattern as a range of `patterns`, in normal form, without the `$` that anchors it.

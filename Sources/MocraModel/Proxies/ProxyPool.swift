@@ -3,7 +3,7 @@
 public import MocraFastPath
 import Synchronization
 
-/// Lets the fetches of a run go through several proxies, and leaves out those that fail for a while.
+/// Spreads a run's fetches over several proxies, and pauses those that fail.
 ///
 /// ```swift
 /// try engine.use(ProxyPool([FetchProxy("socks5://one.example"), FetchProxy("http://two.example:8080")]))
@@ -12,24 +12,24 @@ import Synchronization
 public final class ProxyPool: Sendable {
     /// Its settings.
     public struct Options: Sendable, Equatable {
-        /// So many failures in a row, and a proxy rests.
+        /// A proxy is paused after this many consecutive failures.
         public var failuresMax = 3
-        /// How long.
+        /// How long a failed proxy is paused.
         public var rest: Duration = .seconds(300)
-        /// Fetches a second through each proxy; nil: as many as come.
+        /// Maximum requests per second through each proxy; nil for no limit.
         public var rateLimit: Double?
-        /// Whether a host is always asked through the same proxy, as long as that is well: for sites that tie
-        /// a session to an address.
+        /// Whether a host always uses the same proxy while that is healthy, for sites that tie a session to
+        /// an address.
         public var keepsHosts = false
-        /// Statuses by which sites turn an address away, and not a page.
+        /// Statuses with which sites block an address rather than a page.
         public var refusals: Set<Int> = [403, 407, 429]
-        /// Where fewer than this share of the proxies are well, `refill` is asked for others.
+        /// `refill` is called when the fraction of healthy proxies falls below this.
         public var refillBelow = 0.3
 
         public init() {}
     }
 
-    /// Gives the proxies there are now, by tier.
+    /// Returns the current proxies, by tier.
     public typealias Refill = @Sendable () async throws -> [[FetchProxy]]
 
     /// A fetch's proxy, to be given back.
@@ -56,7 +56,7 @@ public final class ProxyPool: Sendable {
     /// Longer nobody waits for its answer. Units: milliseconds.
     private static let refillMsMax = 30_000
 
-    /// Proxies that are all as good.
+    /// Creates a pool with one tier.
     public convenience init(_ proxies: [FetchProxy], options: Options = Options()) {
         self.init(tiers: [proxies], options: options)
     }

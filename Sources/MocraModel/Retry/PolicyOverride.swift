@@ -14,17 +14,17 @@ public enum ErrorPhase: String, Sendable, CaseIterable {
 
 /// When a failure becomes a dead letter.
 public enum DeadLetterRule: String, Sendable, CaseIterable {
-    /// Not at all: the module gets it, unless it is what hangs.
+    /// Never. The module gets the failure, unless its own code hangs.
     case never
-    /// When it is not tried again, for whatever reason.
+    /// When no further retry follows, for any reason.
     case onExhausted = "on_exhausted"
-    /// At the first failure, without a retry: whoever requeues it decides when.
+    /// At the first failure, without a retry.
     case always
 }
 
-/// One entry of `policy.overrides[]`: failures that match all that is given are treated by what is set.
+/// One entry of `policy.overrides[]`. It changes the handling of the failures that match all its conditions.
 ///
-/// What is nil matches everything, or leaves the table as it is.
+/// A nil condition matches everything, and a nil setting keeps the default.
 public struct PolicyOverride: Sendable, Equatable {
     public var kind: ErrorKind?
     /// A host name and all names below it, in lower case without a dot at its end.
@@ -41,12 +41,12 @@ public struct PolicyOverride: Sendable, Equatable {
 
     public init() {}
 
-    /// Retries that one entry may ask for.
+    /// The maximum retries that an entry may set.
     public static let retriesMax = 100
-    /// The longest wait that one entry may ask for: a day.
+    /// The longest delay that an entry may set: one day.
     public static let waitMsMax = 86_400_000
 
-    /// What is wrong with it; empty when nothing is. `index` is its place in the list, from 0.
+    /// The entry's errors, if any. `index` is its position in the list, from 0.
     public func faults(index: Int) -> [ConfigurationError] {
         var faults: [ConfigurationError] = []
         func refuse(_ key: String, _ found: String, _ accepted: String) {
@@ -74,7 +74,7 @@ public struct PolicyOverride: Sendable, Equatable {
         return faults
     }
 
-    /// All faults of a list.
+    /// All errors in a list of entries.
     public static func faults(_ overrides: [PolicyOverride]) -> [ConfigurationError] {
         overrides.enumerated().flatMap { $1.faults(index: $0) }
     }

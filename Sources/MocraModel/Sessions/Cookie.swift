@@ -102,7 +102,7 @@ extension Cookie {
     }
 }
 
-/// Why a cookie is not kept.
+/// Why a cookie is rejected.
 public enum CookieFault: Error, Sendable, Hashable, CaseIterable, CustomStringConvertible {
     case empty
     case tooLong

@@ -5,17 +5,17 @@ public import MocraFastPath
 
 /// The cookies that a browser would have, by its rules.
 ///
-/// Every request counts as one of its own site, whatever page had the link: SameSite protects a person whose
-/// browser is led astray, and what a module asks for it wants.
+/// Every request counts as same-site, whatever page had the link. SameSite protects a browser's user from
+/// forged requests, while a module's requests are intended.
 ///
 /// Shape: a value; copies share memory until one changes.
 /// Source: RFC 6265bis §5.
 public struct CookieJar: Sendable {
-    /// What a jar holds at most.
+    /// The limits of a jar.
     public struct Limits: Sendable, Equatable {
         /// Cookies of a registrable domain with all hosts below it.
         public var cookiesPerSite = 180
-        /// What all cookies take in memory, about; those of the sites that were asked least lately go first.
+        /// Approximate memory for all cookies. Those of the least recently used sites are evicted first.
         /// Units: bytes.
         public var bytesMax = 64 << 20
 
@@ -63,7 +63,7 @@ public struct CookieJar: Sendable {
 
     // MARK: Changes
 
-    /// Takes what an answer of `url` says in a Set-Cookie field.
+    /// Stores the cookie in a Set-Cookie field of a response from `url`.
     ///
     /// - Errors: why it is not kept. A browser passes over such a cookie, and so may the caller.
     public mutating func set(
@@ -134,7 +134,7 @@ public struct CookieJar: Sendable {
 
     /// The value of the Cookie field for a request; nil when no cookie goes there.
     ///
-    /// Not a mere question: what is used stays longer. Complexity: the cookies of the URL's site.
+    /// It marks the cookies as recently used. Complexity: the cookies of the URL's site.
     public mutating func field(for url: WebURL, at now: WallClockInstant) -> String? {
         field(for: url, site: Self.site(of: url), at: now)
     }

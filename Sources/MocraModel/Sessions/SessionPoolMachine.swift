@@ -1,14 +1,15 @@
 // Which session of a module's pool the next page gets, and which of them are used up.
 // Pure: must not know cookies, a clock or a task.
 
-/// How a module spreads its pages over sessions, each with cookies of its own, as if several people came.
+/// Spreads a module's pages over several sessions, each with its own cookies.
 public struct SessionPool: Sendable, Hashable {
-    /// Sessions at a time.
+    /// The number of concurrent sessions.
     public var size: Int
-    /// After so many pages another session takes its place.
+    /// A session is replaced after this many pages.
     public var pagesMax: Int
-    /// Statuses by which a site turns a session away rather than a page: the session is dropped with its
-    /// cookies, and the page fetched again by another one. 429 is none of them, since it asks all to wait.
+    /// Statuses with which a site blocks a session rather than a page. The session and its cookies are
+    /// dropped, and another one fetches the page again. 429 is not among them, since it applies to all
+    /// sessions.
     public var refusals: Set<Int>
 
     public init(size: Int = 10, pagesMax: Int = 50, refusals: Set<Int> = [401, 403]) {

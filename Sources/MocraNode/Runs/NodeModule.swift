@@ -2,13 +2,13 @@
 
 public import MocraEngine
 
-/// A module that a node runs when it is asked to, or at its times.
+/// A module that a node runs on request or on a schedule.
 public struct NodeModule: Sendable {
     public let name: String
     public let version: Int
-    /// When it runs by itself; nil: when somebody asks.
+    /// Its schedule; nil if it runs only on request.
     public let cron: String?
-    /// Its nodes, a line each; empty for one that is compiled in.
+    /// Its steps, one per line; empty for a compiled module.
     public let graph: String
     /// Changes with what it does, as far as that can be told: a file's module by its text, another one by its
     /// version.

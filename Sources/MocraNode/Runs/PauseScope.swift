@@ -1,6 +1,6 @@
 // What can be paused, and how that is written.
 
-/// What a pause holds up.
+/// The runs that a pause affects.
 public enum PauseScope: Sendable, Hashable, Codable, CustomStringConvertible {
     /// All runs of the node.
     case node

@@ -5,12 +5,12 @@ import MocraFastPath
 
 /// A run of a node.
 public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
-    /// Where it stands.
+    /// The state of a run.
     public enum State: String, Codable, Sendable, CaseIterable {
-        /// It waits for its turn, or for the end of a pause; one that had begun goes on where it was.
+        /// It waits for a slot, or for the end of a pause. A run that had started resumes where it was.
         case queued
         case running
-        /// Everything else is done, and inputs wait for a person.
+        /// Only inputs that wait for approval are left.
         case suspended
         case completed
         /// It has used up a budget or met too many errors.
@@ -20,11 +20,11 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
         case failed
         case cancelled
 
-        /// Whether nothing more happens by itself.
+        /// Whether the run is final, unless an operator acts.
         public var isOver: Bool { self != .queued && self != .running }
     }
 
-    /// Who asked for it.
+    /// What dispatched a run.
     public enum Origin: String, Codable, Sendable {
         case api, schedule, start
     }
@@ -33,30 +33,30 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     public let id: String
     public let modules: [String]
     public let origin: Origin
-    /// For whom, and where: names that mean something to whoever asked.
+    /// The caller's labels for the account and the platform.
     public var account = ""
     public var platform = ""
     /// The highest goes first.
     public var priority = 0
     public var meta: [String: String] = [:]
-    /// Two requests with the same one are one run.
+    /// Dispatches with the same key create one run.
     public var idempotencyKey: String?
-    /// The span of whoever asked, as W3C Trace Context has it.
+    /// The caller's span, in W3C Trace Context format.
     public var traceparent: String?
     public var state = State.queued
-    /// As RFC 3339 has it, like the two below.
+    /// In RFC 3339 format, like the next two.
     public let createdAt: String
     public var startedAt: String?
     public var endedAt: String?
-    /// How often it was begun or went on.
+    /// How often it has started or resumed.
     public var starts = 0
-    /// Why it failed, or is not going on.
+    /// Why it failed, or why it is waiting.
     public var reason: String?
     /// Somebody has given it up, and it has yet to end.
     var isCancelled: Bool?
     /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
     var isInPostProcess: Bool?
-    /// What was set by the API for runs like it when it began last, as `modules/books@3`.
+    /// The `/config` entries that applied at its last start, such as `modules/books@3`.
     public var settings: [String]?
     public var deadLetters = 0
     public var figures = RunFigures()
@@ -71,7 +71,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
 
     var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
 
-    /// A run that was just asked for.
+    /// Creates the record of a newly dispatched run.
     public init(id: String, modules: [String], origin: Origin, createdAt: WallClockInstant) {
         self.id = id
         self.modules = modules
@@ -80,7 +80,7 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     }
 }
 
-/// How far a run is.
+/// A run's progress.
 public struct RunFigures: Codable, Sendable, Equatable {
     /// Where every URL is: discovered = done + queued + leased + filtered + dead.
     public struct Ledger: Codable, Sendable, Equatable {
@@ -105,14 +105,14 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var errors: [String: Int] = [:]
     public var skipped: [String: Int] = [:]
     public var ledger = Ledger()
-    /// Inputs that wait for a person.
+    /// Inputs that wait for approval.
     public var suspended = 0
-    /// What a person should know, a line each.
+    /// Messages for the user, one line each.
     public var notices: [String] = []
     /// Why the result may be incomplete, totalled across resumes. Nil if there are no warnings.
     public var warnings: [CrawlWarning]?
 
-    /// Nothing happened yet.
+    /// Creates figures that are all zero.
     public init() {}
 
     /// With the time that the run took before, and what it had to say then, which the next engine does not
@@ -127,7 +127,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
 
     private static let noticesMax = 40
 
-    /// A moment of a run.
+    /// Creates the figures for a snapshot of a run.
     public init(_ progress: RunProgress) {
         let counters = progress.counters
         durationMs = progress.elapsedMs

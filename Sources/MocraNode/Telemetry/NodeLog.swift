@@ -52,7 +52,7 @@ public final class NodeLog: Sendable {
         self.write = write
     }
 
-    /// For whoever has something to say.
+    /// A logger that writes to this log.
     public var logger: Logger { Logger(label: "mocra") { _ in NodeLogHandler(log: self) } }
 
     /// From now on it has at least these, in this form.

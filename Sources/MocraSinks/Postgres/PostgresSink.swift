@@ -4,7 +4,7 @@
 import MocraFastPath
 import Synchronization
 
-/// Inserts items into a table, a batch a transaction, each once.
+/// Inserts each item into a table once, with one transaction per batch.
 ///
 /// The table has the identity of an item as its key, the item, and the time of its insertion:
 ///
@@ -13,17 +13,17 @@ import Synchronization
 /// now())
 /// ```
 ///
-/// It is made if it is missing. An item that comes again, because the connection broke or the crawl was
-/// killed, has the same identity and changes nothing. While the server is away the crawl waits, and connects
-/// again with growing pauses; a run that keeps its state has the items until they are taken.
+/// The table is created if it is missing. An item that is repeated after a lost connection or a crash has the
+/// same id, and changes nothing. While the server is down, the crawl waits and reconnects with backoff. A
+/// persistent run stores the items until the server has committed them.
 public final class PostgresSink: Sink, ServerSink {
     /// Everything has a default.
     public struct Options: Sendable {
         /// The table, perhaps with its schema: `crawl.items`.
         public var table = "items"
-        /// A file with where and as whom to connect, a URI or `key=value` pairs as libpq has them. What it
-        /// leaves out, or everything without it, comes from `PGHOST` and the other variables. Read for each
-        /// connection, so that a password can be changed while a crawl runs.
+        /// A file with a libpq connection string, as a URI or `key=value` pairs. `PGHOST` and the other
+        /// variables supply what it omits. It is read for each connection, so a password can change during a
+        /// crawl.
         public var dsnFile: String?
         /// Items in a transaction.
         public var batch = 1_000
@@ -33,10 +33,10 @@ public final class PostgresSink: Sink, ServerSink {
         public var retryBaseMs: Int?
         /// The longest delay between retries. Nil for 5 minutes.
         public var retryMaxMs: Int?
-        /// Where items go, one a line, that the table's own constraints keep out; nil: the first ends the
-        /// run.
+        /// A JSON Lines file for the items that the table's constraints reject. If nil, the first such item
+        /// ends the run.
         public var refusedFile: String?
-        /// Pages whose items may wait before whoever brings more has to.
+        /// The number of pages whose items may be queued before writers must wait.
         public var capacity = 64
 
         public init() {}
@@ -71,7 +71,7 @@ public final class PostgresSink: Sink, ServerSink {
 
     public func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
 
-    /// Returns when the server has committed every item; there is no way back, and no need for one.
+    /// Returns when the server has committed every item. The sink cannot rewind, and does not need to.
     public func commit() async throws(SinkError) -> UInt64? {
         try await sender.flush()
         return nil

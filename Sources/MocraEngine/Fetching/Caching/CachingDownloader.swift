@@ -2,7 +2,7 @@
 
 public import MocraFastPath
 
-/// Fetches through another downloader what a cache does not have, or only whether it has changed.
+/// Serves requests from a cache, and uses another downloader for misses and revalidation.
 public final class CachingDownloader<Base: Downloader>: Downloader {
     public let lanes: [CachingLane<Base.Lane>]
     private let base: Base

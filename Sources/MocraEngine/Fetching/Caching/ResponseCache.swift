@@ -3,22 +3,22 @@
 package import MocraFastPath
 import Synchronization
 
-/// Keeps answers in a directory, so that pages that have not changed are not sent again.
+/// Caches responses in a directory, so that unchanged pages are not downloaded again.
 ///
 /// ```swift
 /// try engine.use(ResponseCache(path: "cache"))
 /// ```
-/// It follows HTTP (RFC 9111): what is fresh is not asked for, anything else with `If-None-Match` or
-/// `If-Modified-Since`. A fixed `ttl` goes before what servers say: for work on a module, which
-/// then fetches no page twice.
+/// It follows RFC 9111: a fresh response is reused, and a stale one is revalidated with `If-None-Match` or
+/// `If-Modified-Since`. A fixed `ttl` overrides the servers' headers, so that no page is fetched twice while
+/// you develop a module.
 ///
 /// Isolation: any thread. The run closes it, unless several share it.
 public final class ResponseCache: Sendable {
     /// Its settings.
     public struct Options: Sendable, Equatable {
-        /// How far it serves requests and modules that do not say it themselves.
+        /// The default policy for requests and modules.
         public var use = CacheUse.asServed
-        /// What was not asked for since is dropped when the cache is opened.
+        /// Entries that were not used for this long are dropped when the cache is opened.
         public var keeps: Duration = .seconds(30 * 86_400)
 
         public init() {}
@@ -52,7 +52,7 @@ public final class ResponseCache: Sendable {
 
     /// Opens the cache in a directory, or makes one.
     ///
-    /// Errors: as for what a run keeps; `locked` while another process has it.
+    /// Errors: `StoreError`; `locked` while another process has it.
     public convenience init(path: String, options: Options = Options()) throws(EngineError) {
         do throws(StoreError) {
             self.init(try RocksDBStore(path: path), options)
