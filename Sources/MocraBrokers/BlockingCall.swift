@@ -13,7 +13,7 @@ package enum BlockingCall {
     }
 
     /// Starts a detached thread.
-    static func detach(_ body: @escaping @Sendable () -> Void) {
+    package static func detach(_ body: @escaping @Sendable () -> Void) {
         var thread = pthread_t()
         let result = unsafe pthread_create(
             &thread, nil,

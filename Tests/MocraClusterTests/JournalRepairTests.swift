@@ -23,11 +23,11 @@ import Testing
         try journal.commit(batch)
     }
 
-    private func rewrite(_ local: any Store, _ history: JournalHistory, linkBase: UInt64? = nil) throws
+    private func rewrite(_ local: any Store, _ history: JournalHistory) throws
         -> JournalHistory
     {
         let rewrite = try JournalRewrite(
-            ShardJournal(log, local: local), epoch: epoch(2), history: history, linkBase: linkBase)
+            ShardJournal(log, local: local), epoch: epoch(2), history: history)
         try rewrite.finish()
         return JournalHistory(sequence: rewrite.sequence, epoch: epoch(2), restart: rewrite.restart)
     }
@@ -62,13 +62,51 @@ import Testing
     @Test func aShardWithoutACopyContinuesEmptyWithNewLinkNumbers() async throws {
         let (_, before) = try owner(on: log)
         log.loseTail(100)
-        let after = try rewrite(MemoryStore(), before, linkBase: 7 << 32)
+        let after = try rewrite(MemoryStore(), before)
         let reader = ShardJournal(log)
         try reader.catchUp(with: after)
         #expect(try reader.local.value(.seen, reader.keys.lowerBound + [0]) == nil)
-        let store = try ShardStore(reader)
-        #expect(store.linkBase == 7 << 32)
-        await store.close()
+        try reader.acquire(epoch(3))
+        var bases: [UInt64] = []
+        for _ in 0..<2 {
+            try ShardStore.raiseLinkBase(in: reader)
+            let store = try ShardStore(reader)
+            bases.append(store.linkBase)
+            await store.close()
+        }
+        #expect(bases[0] >= 1 << 32 && bases[1] >= bases[0] + 1 << 32)
+    }
+
+    @Test func aCopyThatOutdatedControlStateCallsIntactDoesNotReplaceNewerRecords() throws {
+        let (first, outdated) = try owner(on: log)
+        let second = ShardJournal(log)
+        try second.catchUp(with: outdated)
+        try second.acquire(epoch(2))
+        while !second.wantsSnapshot { try put(50, in: second) }
+        while second.wantsSnapshot { try second.snapshotStep() }
+        let returned = ShardJournal(log, local: first.local)
+        try returned.catchUp(with: outdated)
+        #expect(try returned.contents() == second.contents())
+    }
+
+    @Test func aForcedRecoveryOfTheClusterLeavesNoCopyIntact() throws {
+        var state = ControlMachine()
+        _ = state.apply(.shards(.create(count: 1, key: [])))
+        let (journal, _) = try owner(on: log)
+        _ = state.apply(.journal(.advance([.init(shard: 0, epoch: epoch(1), sequence: journal.sequence)])))
+        #expect(try journal.copy(state.shards!.shards[0].history)?.isIntact == true)
+        state.advance(toMs: 0, term: 0, generation: 1)
+        #expect(try journal.copy(state.shards!.shards[0].history)?.isIntact == false)
+    }
+
+    @Test(arguments: [false, true]) func aProbeRecordDisturbsNoOwner(isFirst: Bool) throws {
+        if isFirst { _ = try log.append(ShardJournal.probeRecord) }
+        let (journal, history) = try owner(on: log)
+        _ = try log.append(ShardJournal.probeRecord)
+        try put(99, in: journal)
+        let reader = ShardJournal(log)
+        try reader.catchUp(with: history)
+        #expect(try reader.contents() == journal.contents())
     }
 
     @Test func aFormerOwnerReportsCommitsThatItsSuccessorNeverSaw() throws {

@@ -164,7 +164,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         guard case .acquired(let epoch) = control.apply(.shards(.acquire(shard: index, member: node.member)))
         else { return }
         let rewrite = try JournalRewrite(
-            journal(index, on: node), epoch: epoch, history: table.shards[index].history, linkBase: nil)
+            journal(index, on: node), epoch: epoch, history: table.shards[index].history)
         let restart = JournalCommand.restart(
             shard: index, rewrite.restart, sequence: rewrite.sequence, mayLackCommits: false)
         guard control.apply(.journal(restart)) == .done else { return }

@@ -41,6 +41,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     mutating func advance(toMs timeMs: Int64, term: UInt64, generation: UInt64) {
         if term == clockTerm { nowMs = max(nowMs, timeMs) }
         clockTerm = max(clockTerm, term)
+        if generation > self.generation { shards?.forgetWriters() }
         self.generation = max(self.generation, generation)
     }
 

@@ -91,6 +91,11 @@ package struct ShardTable: Codable, Sendable, Equatable {
         return .done
     }
 
+    /// After a forced recovery, the journals may have later owners than this table knows.
+    mutating func forgetWriters() {
+        for index in shards.indices { (shards[index].writtenIn, shards[index].isRecoveryForced) = (nil, nil) }
+    }
+
     mutating func apply(_ command: JournalCommand) -> ControlResult {
         switch command {
         case .advance(let reports):

@@ -39,9 +39,15 @@ package final class JournalBroker: Sendable {
     }
 
     /// Whether the broker responds about a shard's journal, if only to say that it is missing. Blocks.
-    package func responds(for shard: Int, warn: ([String]) -> Void) -> Bool {
+    ///
+    /// - Parameter table: If given, the broker must also accept a record.
+    package func responds(for shard: Int, writingTo table: ShardTable?, warn: ([String]) -> Void) -> Bool {
         do throws(JournalError) {
-            _ = try logToProbe(shard, warn: warn).offsets()
+            let log = try logToProbe(shard, warn: warn)
+            _ = try log.offsets()
+            if let table {
+                _ = try SealedJournalLog(log, key: table.key, shard: shard).append(ShardJournal.probeRecord)
+            }
             return true
         } catch {
             if case .unavailable = error { return false }

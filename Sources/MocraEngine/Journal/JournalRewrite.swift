@@ -9,16 +9,11 @@ package struct JournalRewrite: Sendable {
     private let journal: ShardJournal
     private let position: JournalPosition
     private let keepsCopy: Bool
-    private let changes: StoreBatch
 
     package var sequence: UInt64 { position.sequence }
 
     /// Appends the snapshot. Without a copy, the shard becomes empty.
-    ///
-    /// - Parameter linkBase: For a copy that may lack commits. See `ShardStore.linkBase`.
-    package init(_ journal: ShardJournal, epoch: FencingToken, history: JournalHistory, linkBase: UInt64?)
-        throws(JournalError)
-    {
+    package init(_ journal: ShardJournal, epoch: FencingToken, history: JournalHistory) throws(JournalError) {
         let copy = try journal.copy(history)
         var position = JournalPosition(offset: 0, epoch: epoch)
         position.sequence = max(history.sequence, copy?.sequence ?? 0)
@@ -33,24 +28,17 @@ package struct JournalRewrite: Sendable {
             }
             if !rows.isEmpty { try Self.append(.snapshotRows, rows.journalPayload, to: journal, &position) }
         }
-        var changes = StoreBatch()
-        if let linkBase {
-            var row = RowWriter(capacity: 8)
-            row.sortable(linkBase)
-            changes.put(.meta, journal.keys.linkBaseKey, row.bytes)
-            try Self.append(.snapshotRows, changes.journalPayload, to: journal, &position)
-        }
         try Self.append(.snapshotEnd, [], to: journal, &position)
         position.baseOffset = start
         restart = JournalHistory.Restart(epoch: epoch, offset: start)
-        (self.journal, self.position, keepsCopy, self.changes) = (journal, position, copy != nil, changes)
+        (self.journal, self.position, keepsCopy) = (journal, position, copy != nil)
     }
 
     /// Moves the copy to the end of the snapshot. Call it once the control state has the restart.
     package func finish() throws(JournalError) {
         do throws(StoreError) {
             if !keepsCopy { try ShardJournal.discard(shard: journal.keys.shard, in: journal.local) }
-            var batch = changes
+            var batch = StoreBatch()
             batch.put(.meta, journal.keys.positionKey, position.row(cluster: journal.cluster))
             ShardCopy.markOwned(journal.keys.shard, in: restart.epoch, &batch)
             try journal.local.write(batch, durably: true)

@@ -38,6 +38,10 @@ package final class ShardJournal: Sendable {
         var position: JournalPosition { replay?.position ?? JournalPosition(offset: 0) }
     }
 
+    /// A record that any node may append, to test its access. It changes no row and fences no owner.
+    package static let probeRecord: [UInt8] =
+        JournalRecord(kind: .marker, epoch: FencingToken(generation: 0, counter: 0)).bytes
+
     private static let attemptsMax: Int = 4
 
     let keys: ShardKeys
@@ -132,15 +136,21 @@ package final class ShardJournal: Sendable {
                 return (position, records, false)
             }
             // Unless a later owner has continued the journal, the copy may be the best that is left.
-            guard let epoch = position.epoch, let last = history.epoch, epoch < last, !stored.isEmpty,
-                let end = try log.read(from: stored.upperBound - 1).first.map(Self.decode), end.epoch >= last
+            guard let epoch = position.epoch, let last = history.epoch, epoch < last,
+                let end = try lastEpoch(in: stored), end >= last
             else { throw Self.lostTail }
             wasAhead = true
-        } else if try copy(history)?.isIntact == true {
+        } else if let copy = try copy(history), copy.isIntact,
+            try lastEpoch(in: stored) ?? copy.epoch <= copy.epoch
+        {
             throw .damaged("the journal was truncated beyond the last record of its last owner")
         }
         try discardCopy()
         return (JournalPosition(offset: first), [], wasAhead)
+    }
+
+    private func lastEpoch(in stored: Range<Int64>) throws(JournalError) -> FencingToken? {
+        stored.isEmpty ? nil : try log.read(from: stored.upperBound - 1).first.map(Self.decode)?.epoch
     }
 
     /// Some of the records after a position. Nil if the journal lacks the record that led to it.

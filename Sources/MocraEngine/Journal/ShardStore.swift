@@ -20,8 +20,7 @@ package final class ShardStore: RunStoreHost {
     private static let compactBytesPerURL: Int = 384
 
     package let rows: any Store
-    /// Added to the sequence numbers of outgoing links. It is raised when the shard has lost commits, because
-    /// other shards would skip new links under the lost ones' numbers.
+    /// Added to the sequence numbers of outgoing links.
     package let linkBase: UInt64
     private let journal: ShardJournal
     private let thread: GroupCommitter
@@ -45,11 +44,26 @@ package final class ShardStore: RunStoreHost {
             found[id] = prefix
             return true
         }
-        linkBase = try rows.value(.meta, journal.keys.linkBaseKey)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
+        linkBase = try Self.linkBase(in: journal)
         (self.rows, self.journal, self.countURLs) = (rows, journal, countURLs)
         prefixes = Mutex((found, found.values.map(journal.keys.runNumber).max() ?? 0))
         thread = GroupCommitter(rows, gatherUs: Self.gatherUs)
         writer = StoreWriter(owning: thread)
+    }
+
+    /// Call it unless the last owner handed the shard over. If the broker has lost that owner's last commits,
+    /// other shards would skip new links under the lost ones' numbers.
+    package static func raiseLinkBase(in journal: ShardJournal) throws {
+        // The clock covers the loss of the last base too. A shard sends fewer than 2^32 rows a second.
+        let byClock = UInt64(WallClockInstant.now().milliseconds / 1_000) << 32
+        var (batch, row) = (StoreBatch(), RowWriter(capacity: 8))
+        row.sortable(max(byClock, try linkBase(in: journal) + 1 << 32))
+        batch.put(.meta, journal.keys.linkBaseKey, row.bytes)
+        try journal.commit(batch)
+    }
+
+    private static func linkBase(in journal: ShardJournal) throws(StoreError) -> UInt64 {
+        try journal.local.value(.meta, journal.keys.linkBaseKey)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
     }
 
     /// Opens the database that holds a node's copies of shards.

@@ -6,6 +6,7 @@ import Synchronization
 /// Finds out whether this node has lost the journals' broker, also while it commits nothing.
 ///
 /// It asks about each shard in turn. A broker that has lost one server still responds about most of them.
+/// A shard whose commits have failed is tested with a write, until one succeeds.
 final class BrokerProbe: Sendable {
     private struct State {
         var nextAt: LoopInstant = .now()
@@ -13,8 +14,9 @@ final class BrokerProbe: Sendable {
         var inFlight: Int = 0
         /// When the first request after the last response was sent.
         var silentSince: LoopInstant?
-        /// Shards that failed while this node owned them, and have had no response since then.
+        /// Shards that failed while this node owned them, and have accepted no write since then.
         var failing: [Int: LoopInstant] = [:]
+        var isWriting: Bool = false
     }
 
     /// A request that gets no response takes 5 s.
@@ -40,28 +42,32 @@ final class BrokerProbe: Sendable {
 
     func suspect(_ shard: Int) { state.withLock { $0.failing[shard] = $0.failing[shard] ?? .now() } }
 
-    /// Sends the next request if it is due, and does not wait for it.
-    func tick(warn: @escaping @Sendable ([String]) -> Void) {
-        let shard = state.withLock { state -> Int? in
+    /// Sends the next requests if they are due, and does not wait for them.
+    func tick(_ table: ShardTable, warn: @escaping @Sendable ([String]) -> Void) {
+        let turn = state.withLock { state -> (shard: Int, writes: Bool)? in
             guard state.nextAt <= .now(), state.inFlight < Self.inFlightMax else { return nil }
             state.nextAt = LoopInstant.now().advanced(byMs: leaseMs / 8)
             state.silentSince = state.silentSince ?? .now()
             state.turn += 1
             state.inFlight += 1
-            let (round, suspects) = (state.turn / 2, state.failing.keys.sorted())
-            if suspects.isEmpty { return state.turn % shards }
-            return state.turn.isMultiple(of: 2) ? suspects[round % suspects.count] : round % shards
+            return (state.turn % shards, !state.failing.isEmpty && !exchange(&state.isWriting, with: true))
         }
-        guard let shard else { return }
-        Task {
-            let responds = await BlockingCall.complete { [broker] in broker.responds(for: shard, warn: warn) }
+        guard let turn else { return }
+        BlockingCall.detach { [self] in
+            let responds = broker.responds(for: turn.shard, writingTo: nil, warn: warn)
             state.withLock { state in
                 state.inFlight -= 1
-                guard responds else { return }
-                // After a cut, asking about every suspect again would take long. Their owners report them.
-                if state.silentSince?.milliseconds(to: .now()) ?? 0 > leaseMs { state.failing = [:] }
-                (state.silentSince, state.failing[shard]) = (nil, nil)
+                if responds { state.silentSince = nil }
             }
+        }
+        guard turn.writes else { return }
+        BlockingCall.detach { [self] in
+            while let shard = state.withLock({ $0.failing.keys.randomElement() }),
+                broker.responds(for: shard, writingTo: table, warn: warn)
+            {
+                state.withLock { $0.failing[shard] = nil }
+            }
+            state.withLock { $0.isWriting = false }
         }
     }
 }

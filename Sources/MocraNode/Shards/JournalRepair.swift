@@ -38,10 +38,8 @@ struct JournalRepair: Sendable {
         guard isIntact || state.isRecoveryForced == true else { return false }
         let journal = try await context.openJournal(index, in: table, isFollower: false)
         watch(journal)
-        // The shard has sent fewer than 2^32 rows a second.
-        let linkBase = isIntact ? nil : UInt64(WallClockInstant.now().milliseconds / 1_000) << 32
         let rewrite = try await BlockingCall.complete { () throws(JournalError) in
-            try JournalRewrite(journal, epoch: epoch, history: state.history, linkBase: linkBase)
+            try JournalRewrite(journal, epoch: epoch, history: state.history)
         }
         let restart = JournalCommand.restart(
             shard: index, rewrite.restart, sequence: rewrite.sequence, mayLackCommits: !isIntact)

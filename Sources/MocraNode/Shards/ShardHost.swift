@@ -89,7 +89,7 @@ actor ShardHost {
     private func tick() async {
         guard context.lease.wasAcquired, let member = context.client.raft.status.memberID, await hasTable()
         else { return }
-        context.probe.tick(warn: context.warnOnce)
+        if let table = context.table { context.probe.tick(table, warn: context.warnOnce) }
         await applyOverrides()
         context.isPaused.store(await context.office.ownPauses.contains(.node), ordering: .relaxed)
         let active = context.client.replica.read {

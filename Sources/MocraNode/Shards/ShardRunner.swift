@@ -300,9 +300,14 @@ actor ShardRunner {
 
     private func acquire(as member: MemberID, _ table: ShardTable) async throws {
         guard let journal = try await catchUpOrRepair(as: member, table) else { return }
+        let wasHandedOver = context.table?.shards[index].restedMs ?? 0 > 0
         let result = try await context.client.send(.shards(.acquire(shard: index, member: member)))
         guard case .acquired(let epoch) = result else { return }
         try await BlockingCall.complete { () throws(JournalError) in try journal.acquire(epoch) }
+        // Nodes of the first version would ignore the base.
+        if !wasHandedOver, context.tracksEpochs {
+            try await BlockingCall.complete { try ShardStore.raiseLinkBase(in: journal) }
+        }
         // From here on, an empty journal is known to have lost its records.
         try await context.report([.init(shard: index, epoch: epoch, sequence: journal.sequence)])
         shard = try OpenShard(
@@ -328,7 +333,7 @@ actor ShardRunner {
     }
 
     private func release(as member: MemberID, epoch: FencingToken?) async throws {
-        let restedMs = idleSince.milliseconds(to: .now())
+        let restedMs = max(1, idleSince.milliseconds(to: .now()))
         try await context.client.send(
             .shards(.release(shard: index, member: member, epoch: epoch, restedMs: restedMs)))
     }
