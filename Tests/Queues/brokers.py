@@ -182,6 +182,9 @@ class NATSClient:
 
     def request(self, subject: str, body: bytes | Config) -> Config:
         self.send(subject, body if isinstance(body, bytes) else json.dumps(body).encode())
+        return self.response(subject)
+
+    def response(self, subject: str) -> Config:
         response = self.receive()
         assert response and "error" not in json.loads(response), f"{subject}: {response!r}"
         return json.loads(response)
@@ -212,8 +215,11 @@ class NATSServers:
 
     def publish(self, messages: Iterable[bytes]) -> None:
         with self.client() as client:
-            for message in messages:
-                client.request(f"{self.name}.task", message)
+            bodies = list(messages)
+            for body in bodies:
+                client.send(f"{self.name}.task", body)
+            for _ in bodies:
+                client.response(f"{self.name}.task")
 
     def read(self, topic: str) -> list[bytes]:
         with self.client() as client:

@@ -7,7 +7,9 @@ topics whose names start with `test-`, and leaves them there.
 """
 
 import argparse
+import json
 import os
+import re
 import time
 from collections import Counter
 from pathlib import Path
@@ -24,6 +26,18 @@ CHANGES = ("join", "join", "leave", "join", "leave", "leave")
 def login(lab: Lab) -> Login | None:
     options = lab.options
     return Login(options.user, options.password_file, options.mechanism) if options.user else None
+
+
+def check_that_partitions_stay(nodes: list[Node]) -> None:
+    """A worker that gets a partition twice in a row has lost it for no reason."""
+    pattern = re.compile(r"^(\S+) info reading \S+ partitions (.*)$", re.MULTILINE)
+    events = sorted((at, node.name, text) for node in nodes for at, text in pattern.findall(node.log))
+    assert len(events) >= len(nodes), events
+    owners: dict[int, str] = {}
+    for _, name, text in events:
+        for partition in json.loads(text):
+            assert owners.get(partition) != name, f"{name} lost partition {partition}: {events}"
+            owners[partition] = name
 
 
 def churn(lab: Lab, broker: Kafka | NATSServers) -> None:
@@ -57,7 +71,10 @@ def churn(lab: Lab, broker: Kafka | NATSServers) -> None:
     requests = Counter((request.site, request.url) for request in origin.log)
     repeated = len({site for (site, _), times in requests.items() if times > 1})
     print(f"{count} tasks in {time.monotonic() - began:.0f} s, {repeated} ran twice")
-    assert repeated < count / 100
+    check_that_partitions_stay(lab.nodes)
+    # Unlike Kafka, the mock refuses every commit during a rebalance, so a worker that leaves cannot commit.
+    if not (isinstance(broker, Kafka) and broker.mock):
+        assert repeated < count / 100
     errors = [line for node in lab.nodes for line in node.log.splitlines() if " error " in line.lower()]
     assert not errors, errors
 

@@ -8,7 +8,7 @@ import Glibc
     enum Role {
         /// Produces and administers. librdkafka's background thread serves its events.
         case producer
-        /// Reads partitions or a group's offsets, without joining it. The background thread serves its errors.
+        /// Reads partitions or offsets outside a group. The background thread serves its errors.
         case reader
         /// A group member, whose driver polls for events.
         case member

@@ -99,8 +99,8 @@ private struct KafkaJournalLog: JournalLog {
             // No records would mean the end. The partition was truncated, or a lagging replica has responded.
             guard !messages.isEmpty else {
                 throw .unavailable(
-                    "\(journals.errors.place), topic \(journals.topic): partition \(partition) ended at offset"
-                        + " \(offset) instead of \(stored.upperBound)")
+                    "\(journals.errors.place), topic \(journals.topic): partition \(partition) ended"
+                        + " at offset \(offset) instead of \(stored.upperBound)")
             }
             return messages
         }.journalRecords(from: offset)

@@ -61,7 +61,7 @@ struct NATSStream: Decodable {
         if isInMemory { warnings.append("memory storage loses messages on a restart; use file storage") }
         if config.persistMode == "async" {
             warnings.append(
-                "persist_mode async acknowledges messages before it writes them; recreate the stream without it"
+                "persist_mode async acknowledges messages before writing them; recreate it without that"
             )
         }
         if config.noAck == true { warnings.append("with no_ack, every publish times out; turn it off") }
