@@ -171,7 +171,7 @@ cluster_tests() { process_test Cluster/quick.py; }
 queue_tests() { process_test Queues/quick.py; }
 shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
-fault_tests() { process_test Cluster/node_faults.py --only crawl_finishes; }
+fault_tests() { process_test Cluster/node_faults.py --only lost_the_broker; }
 journal_tests() { process_test Cluster/lost_tails.py --only running_owners; }
 content_tests() { process_test Content/content.py && process_test Content/links.py; }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
@@ -180,8 +180,13 @@ browser_tests() {
 }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
-sink_contract() { process_test Sinks/contract.py; }
-sink_bad_input() { process_test Sinks/bad_input.py; }
+sink_tests() {
+    process_test Sinks/contract.py && process_test Sinks/routing.py --only '^(?!.*(sharded|kills))'
+}
+format_tests() {
+    process_test Sinks/parquet.py && process_test Sinks/s3.py && process_test Sinks/bad_input.py
+}
+operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
@@ -190,8 +195,8 @@ process_test_steps() {
     step "sharded crawls" side_by_side shard_tests module_tests
     step "lost brokers and journals" side_by_side fault_tests journal_tests
     step "content, files and link checks" side_by_side content_tests file_tests
-    step "sinks" side_by_side sink_contract sink_bad_input
-    step "scrapers" scraping_tests
+    step "sinks" side_by_side sink_tests format_tests
+    step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "rendering" browser_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"

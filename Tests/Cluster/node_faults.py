@@ -4,7 +4,9 @@
 usage: node_faults.py MOCRA
 """
 
+import json
 import signal
+import subprocess
 import time
 
 from harness import Cluster, Config, Lab, Node, main, wait_until
@@ -61,6 +63,27 @@ def test_a_crawl_finishes_without_a_node_that_lost_the_broker(lab: Lab) -> None:
     relays[lost].heal()
     cluster.wait_healthy()
     wait_balanced(cluster)
+
+
+def test_a_crawl_finishes_without_a_node_that_may_not_write(lab: Lab) -> None:
+    web, broker, postgres = Web(lab, hosts=20, pages=7), NATS(lab), lab.postgres()
+    denied = {"publish": {"deny": ["test.journal.>"]}}
+    users = [{"user": "a", "password": "p"}, {"user": "b", "password": "p", "permissions": denied}]
+    settings = lab.directory / "nats.conf"
+    settings.write_text(json.dumps({"authorization": {"users": users}, "no_auth_user": "a"}))
+    broker.stop()
+    broker.process = subprocess.Popen([*broker.process.args, "-c", settings])
+    (password := lab.directory / "password").touch(0o600)
+    password.write_text("p")
+    config = {"modules": [web.module()], "sinks": [postgres.sink()]}
+    cluster = lab.cluster(1, sharded(broker, SHARDS, config))
+    first, second = cluster.nodes[0], cluster.add()
+    second.configure({"channel_config": {"nats": {"username": "b", "password_file": password}}})
+    second.start()
+    wait_until("its fault", lambda: any(each.get("fault") for each in first.status()["nodes"]), 120)
+    wait_balanced(cluster, [first])
+    check_exact(first.wait_for_run(first.dispatch("pages")), web, postgres)
+    assert member(first, second.name)["fault"] == "broker"
 
 
 def test_nothing_moves_while_all_nodes_lack_the_broker(lab: Lab) -> None:

@@ -125,7 +125,11 @@ struct KafkaTopics {
                 throw errors.timedOut
             }
             defer { unsafe rd_kafka_message_destroy(message) }
-            if unsafe message.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF { break }
+            if unsafe message.pointee.err == RD_KAFKA_RESP_ERR__PARTITION_EOF {
+                // No messages would mean that the range has none, but a lagging replica may have responded.
+                guard messages.isEmpty, unsafe message.pointee.offset < offsets.upperBound else { break }
+                throw .unavailable("\(errors.place), topic \(topic): partition \(partition) ended early")
+            }
             try unsafe errors.check(message.pointee.err, topic: topic, needs: .read)
             unsafe messages.append(BrokerMessage(message))
             unsafe bytes += message.pointee.len

@@ -108,7 +108,7 @@ package enum NodeValidation {
         try NodeLog.check(configuration.logger)
         if let warning = try APIKeys(configuration.api).warning { warnings.append(warning) }
         warnings += try APICertificate(configuration.api)?.expiryWarnings ?? []
-        if let text = configuration.telemetry.metricsBind { _ = try address(text) }
+        try checkListeners(configuration)
         warnings += try NodeTraces.check(configuration.telemetry)
         guard
             let raft = RaftOptions(
@@ -118,6 +118,31 @@ package enum NodeValidation {
             return warnings + (try RaftNode.check(raft))
         } catch {
             throw NodeError(error)
+        }
+    }
+
+    private static func checkListeners(_ configuration: EngineConfiguration) throws(NodeError) {
+        var listeners: [(key: String, address: (host: String, port: Int))] = []
+        if let port = configuration.api.port {
+            let bind = configuration.api.bind
+            // An IPv6 address has at least two colons.
+            guard bind.count(where: { $0 == ":" }) != 1 else {
+                throw .configuration("api.bind: found \(bind.debugDescription); put the port in api.port")
+            }
+            listeners.append(("api.port", (bind, port)))
+        }
+        if let text = configuration.telemetry.metricsBind {
+            listeners.append(("telemetry.metrics_bind", try address(text)))
+        }
+        // Raft's own check explains an invalid address.
+        if configuration.raft.isEnabled, let own = configuration.raft.address.flatMap({ try? address($0) }) {
+            listeners.append(("raft.addr", own))
+        }
+        for (index, (key, own)) in listeners.enumerated() where own.port != 0 {
+            for (other, taken) in listeners[..<index] where taken.port == own.port {
+                guard own.host == taken.host || [own.host, taken.host].contains("0.0.0.0") else { continue }
+                throw .configuration("\(other) and \(key) both use port \(own.port)")
+            }
         }
     }
 

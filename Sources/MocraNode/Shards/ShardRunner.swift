@@ -62,6 +62,8 @@ actor ShardRunner {
     /// Nil once the copy has been discarded.
     private var usedAt: LoopInstant? = .now()
     private var problem: String?
+    /// Whether `problem` was logged as an error.
+    private var isProblemSevere: Bool = false
     /// Whether `problem` is damage to the journal.
     private var isDamaged: Bool = false
     /// Gives the shard up without waiting for the broker, which `transition` may be doing.
@@ -229,11 +231,15 @@ actor ShardRunner {
             return
         }
         isDamaged = error.isJournalDamage
-        if wasOwner, case .unavailable? = error as? JournalError { context.probe.suspect(index) }
-        if problem != "\(error)", !isStopped {
-            context.log.error(
+        if wasOwner, error.isBrokerOutage { context.probe.suspect(index) }
+        // An election on the broker fails a few attempts, and is routine.
+        let isSevere = !error.isBrokerOutage || retryMs == Self.backoffMs.upperBound
+        if problem != "\(error)" || isSevere && !isProblemSevere, !isStopped {
+            context.log.log(
+                level: isSevere ? .error : .warning,
                 "shard \(index) \(wasOwner ? "is unavailable" : "cannot be replayed"): \(error)")
         }
+        isProblemSevere = isSevere
         (problem, retryAt) = ("\(error)", LoopInstant.now().advanced(byMs: retryMs))
         retryMs = min(2 * retryMs, Self.backoffMs.upperBound)
     }
@@ -386,6 +392,10 @@ actor ShardRunner {
 }
 
 extension Error {
+    fileprivate var isBrokerOutage: Bool {
+        if case .unavailable? = self as? JournalError { true } else { false }
+    }
+
     fileprivate var isJournalDamage: Bool {
         if case .damaged? = self as? JournalError { true } else { false }
     }

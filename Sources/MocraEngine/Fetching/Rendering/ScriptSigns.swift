@@ -1,3 +1,5 @@
+import MocraFastPath
+
 /// Whether a page's HTML suggests that scripts build its content.
 enum ScriptSigns: Sendable, Equatable {
     case none

@@ -10,6 +10,8 @@ metadata:
   name: {{ include "mocra.name" .root }}-{{ sha256sum $pod | trunc 8 }}
   {{- include "mocra.labels" .root | nindent 2 }}
 spec:
+  # A finished Job would keep `kubectl apply` from running the same one again.
+  ttlSecondsAfterFinished: 600
   # The pod has none of the nodes' labels, so that the Service and the disruption budget ignore it.
   template:
     spec: {{- $pod | nindent 6 }}
