@@ -170,15 +170,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         if storage.resume != nil {
             try plan.checkResuming(earlier)
             plan = plan.merged(over: earlier)
-            let places = plan.outputs.map(RemoteFiles.place)
-            for output in earlier.outputs where RemoteFiles.store(for: output) != nil && !earlier.isFinished {
-                guard case let place = RemoteFiles.place(of: output), !places.contains(place) else {
-                    continue
-                }
-                Terminal.printError(
-                    "mocra: warning: \(place) is no longer an output; any parts that it has not uploaded stay"
-                        + " in \(path) until you resume with it")
-            }
+            Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
                 Terminal.printError(
                     "mocra: \(wider) applies only to URLs found from now on; to fetch URLs skipped"
@@ -199,6 +191,17 @@ package struct CrawlCommand: AsyncParsableCommand {
         }
         state.isReplaced = true
         return (plan, state, false)
+    }
+
+    private static func warnAboutDroppedUploads(of earlier: CrawlPlan, in plan: CrawlPlan, state path: String)
+    {
+        let places = plan.outputs.map(RemoteFiles.place)
+        for output in earlier.outputs where RemoteFiles.store(for: output) != nil && !earlier.isFinished {
+            guard case let place = RemoteFiles.place(of: output), !places.contains(place) else { continue }
+            Terminal.printError(
+                "mocra: warning: \(place) is no longer an output; any parts that it has not uploaded stay"
+                    + " in \(path) until you resume with it")
+        }
     }
 
     private func checkNoState(_ plan: CrawlPlan) throws {

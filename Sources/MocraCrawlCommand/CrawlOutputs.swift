@@ -135,6 +135,10 @@ package struct CrawlOutputs {
                 Terminal.printError("mocra: " + ($0 ?? "the sink is accepting items again"))
             }
             let sink = try configured.open(context)
+            if configured.isLocal, path.drop(while: { $0 != "{" }).contains("}") {
+                Terminal.printError(
+                    "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every")
+            }
             if configured.type == "jsonl", let warning = formatWarning(for: path) {
                 Terminal.printError("mocra: warning: \(warning)")
             }

@@ -212,7 +212,8 @@ import Testing
     @Test func aPageCannotMakeASearchTakeForever() {
         let page = String(repeating: "<i>", count: 1) + String(repeating: "<a></a>", count: 100_000)
         TestTree.with(page.utf8) { tree in
-            #expect(tree.find("b ~ a", steps: 1_000_000) == ["failed"])
+            #expect(tree.find("b ~ a", steps: 1_000_000) == [])
+            #expect(tree.find("b ~ a", steps: 100) == ["failed"])
             #expect(tree.find("a:nth-last-of-type(7)", steps: 1_000_000) == ["a"])
         }
         // One tag with many attributes, opened again in each paragraph.

@@ -116,7 +116,8 @@ struct RaftTransportTests {
         let directory = try TemporaryDirectory()
         func make(_ nodes: String...) async -> String {
             await failureText {
-                try ClusterCertificates.make(directory: directory.path, cluster: "t", nodes: nodes, days: 1)
+                _ = try ClusterCertificates.make(
+                    directory: directory.path, cluster: "t", nodes: nodes, days: 1)
             }
         }
         #expect(await make("a") == "no error")

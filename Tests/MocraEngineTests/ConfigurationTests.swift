@@ -72,7 +72,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 158)
+        #expect(names.count == 160)
     }
 
     @Test func `the defaults are valid`() {

@@ -146,6 +146,19 @@ def test_items_survive_the_renaming_of_their_sink(lab: Lab) -> None:
     check(hook.unique(), page=urls, detail=urls[1:])
 
 
+def test_items_survive_the_removal_of_their_sink(lab: Lab) -> None:
+    urls, pages, details = lab.origin().urls(1, pages=5), Webhook(lab), Webhook(lab)
+    details.is_down = True
+    sinks = [pages.sink("pages"), details.sink("details")]
+    node = lab.node("n", {"modules": [two_steps(urls[:1], ["pages"], ["details"])], "sinks": sinks})
+    run = node.start().dispatch("shop")
+    wait_until("all items", lambda: node.run(run)["figures"]["items"] == 9 and len(pages.unique()) == 5)
+    node.stop()
+    node.configure({"modules": [two_steps(urls[:1], ["pages"], ["pages"])], "sinks": sinks[:1]})
+    node.start().wait_for_run(run)
+    check(pages.unique(), page=urls, detail=urls[1:])
+
+
 def test_routes_are_exact_in_a_sharded_run(lab: Lab) -> None:
     origin, pages, details, nats = lab.origin(), Webhook(lab), Webhook(lab), NATS(lab)
     sites = [origin.urls(host, pages=10) for host in range(1, 9)]

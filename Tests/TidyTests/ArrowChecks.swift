@@ -157,7 +157,13 @@ enum ArrowChecks {
             ["Sources/CMocraIO/decode_zlib.c", "Sources/System/CZlib/shim.h", "Tests/Fuzz/decode_fuzzer.c"]
         ),
         ("brotli/", ["Sources/CMocraIO/decode_brotli.c", "Sources/System/CBrotli/shim.h"]),
-        ("zstd", ["Sources/CMocraIO/decode_zstd.c", "Sources/System/CZstd/shim.h"]),
+        (
+            "zstd",
+            [
+                "Sources/CMocraIO/decode_zstd.c", "Sources/CMocraParquet/chunk.h",
+                "Sources/System/CZstd/shim.h",
+            ]
+        ),
         (
             "libdeflate",
             [

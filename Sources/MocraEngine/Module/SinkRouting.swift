@@ -44,6 +44,11 @@ struct SinkRouting: Sendable {
         guard let route = items.source?.route, index < names.count, let name = names[index] else {
             return true
         }
-        return route.contains(name) || (!route.isEmpty && !route.contains { names.contains($0) })
+        return route.contains(name) || hasLostItsSinks(items)
+    }
+
+    func hasLostItsSinks(_ items: ItemBatch) -> Bool {
+        guard let route = items.source?.route else { return false }
+        return !route.isEmpty && !route.contains { names.contains($0) }
     }
 }

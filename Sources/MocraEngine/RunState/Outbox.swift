@@ -147,8 +147,14 @@ final class Outbox: Sendable {
     /// What an earlier process left, at once: a sink gets it in the same pieces as then.
     func restore(_ rows: [(sequence: UInt64, items: ItemBatch)]) {
         let drains = state.withLock { state in
-            state.lines.indices.compactMap { index in
+            let absent = state.position.sinks.filter { !names.contains($0.key) }.values.map(\.sequence).min()
+            return state.lines.indices.compactMap { index in
                 let known = state.position.sinks[names[index]]?.sequence ?? 0
+                // This sink has passed these rows while they were still routed to one that is gone.
+                for row in rows where row.sequence <= known && row.sequence > absent ?? .max {
+                    guard routing.hasLostItsSinks(row.items) else { continue }
+                    state.lines[index].add(entry(known, row.items, for: index))
+                }
                 for row in rows where row.sequence > known {
                     state.lines[index].add(entry(row.sequence, row.items, for: index))
                 }

@@ -105,6 +105,7 @@ package enum NodeValidation {
     static func checkFiles(of name: String, _ setup: RunOffice.Setup) throws(NodeError) -> [String] {
         let configuration = setup.configuration
         var warnings = configuration.warnings + setup.usedSinks.flatMap(\.sink.common.warnings)
+        warnings += routesWithoutItems(setup)
         try NodeLog.check(configuration.logger)
         if let warning = try APIKeys(configuration.api).warning { warnings.append(warning) }
         warnings += try APICertificate(configuration.api)?.expiryWarnings ?? []
@@ -119,6 +120,14 @@ package enum NodeValidation {
         } catch {
             throw NodeError(error)
         }
+    }
+
+    private static func routesWithoutItems(_ setup: RunOffice.Setup) -> [String] {
+        let takers = Set(setup.usedSinks.filter { $0.sink.format != "warc" }.map(\.name))
+        return setup.modules.filter { module in
+            let routes = [module.traits.sinks].compactMap(\.self) + module.traits.stepSinks.values
+            return routes.contains { takers.isDisjoint(with: $0) }
+        }.map { "module \"\($0.name)\" routes items only to WARC sinks, which store pages and drop items" }
     }
 
     private static func checkListeners(_ configuration: EngineConfiguration) throws(NodeError) {
