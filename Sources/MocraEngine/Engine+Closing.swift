@@ -32,14 +32,21 @@ extension Engine {
 
     /// Closes every sink, whatever becomes of the others; the first error.
     static func close(_ sinks: [any Sink]) async -> EngineError? {
-        var failure: EngineError?
-        for sink in sinks {
-            do throws(SinkError) {
-                try await sink.close()
-            } catch {
-                failure = failure ?? .sink(error)
+        // Each may have to wait for its server.
+        await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
+            for (index, sink) in sinks.enumerated() {
+                group.addTask {
+                    do throws(SinkError) {
+                        try await sink.close()
+                        return nil
+                    } catch {
+                        return (index, error)
+                    }
+                }
             }
+            var failures: [(index: Int, error: SinkError)] = []
+            for await case let failure? in group { failures.append(failure) }
+            return failures.min { $0.index < $1.index }.map { EngineError.sink($0.error) }
         }
-        return failure
     }
 }

@@ -46,15 +46,20 @@ package final class SharedSinks: Sendable {
     /// Aborts deliveries that nobody waits for, and closes every sink. Returns the first error.
     package func close() async -> SinkError? {
         for queue in queues { await queue.stop() }
-        var failure: SinkError?
-        for sink in sinks {
-            do throws(SinkError) {
-                try await sink.close()
-            } catch {
-                failure = failure ?? error
+        // Each may have to wait for its server.
+        return await withTaskGroup(of: SinkError?.self) { group in
+            for sink in sinks {
+                group.addTask {
+                    do throws(SinkError) {
+                        try await sink.close()
+                        return nil
+                    } catch {
+                        return error
+                    }
+                }
             }
+            return await group.reduce(nil) { $0 ?? $1 }
         }
-        return failure
     }
 }
 

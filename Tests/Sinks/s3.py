@@ -133,7 +133,7 @@ def check_formats(lab: Lab, server: Gateway | MinIO, store: Store) -> None:
     records = [record for part in parts("warc.gz") for record in ArchiveIterator(io.BytesIO(part))]
     assert sorted(r.rec_headers["WARC-Target-URI"] for r in records if r.rec_type == "request") == pages
     kept = {path.name for path in lab.directory.glob("state/s3-*/*")}
-    assert kept == {"names.json", "format.json", "uploaded.jsonl"}, kept
+    assert kept == {"names.json", "format.json", "uploaded.jsonl", "verified"}, kept
 
     source, output = f"s3://{bucket}/{AWKWARD}/warc.gz/", f"s3://{bucket}/replayed/"
     Mocra(lab, server.endpoint, "replay", "--warc", source, "-o", output).wait()
@@ -448,6 +448,117 @@ def test_a_sharded_run_pauses_without_repeats_and_waits_for_its_manifest(lab: La
     assert len(gateway.store.keys(bucket)) <= 2 * 4 + 1, "each shard may end one part whenever it stops"
 
 
+def test_a_changed_url_loses_no_waiting_parts(lab: Lab) -> None:
+    gateway, origin = Gateway(lab), lab.origin()
+    bucket, origin.delay = gateway.store.bucket(), 0.05
+    flags = ["-o", f"s3://{bucket}/old/", "--concurrency", "1", "--state", "state"]
+    process = crawl(lab, gateway, origin.url(1, pages=60), *flags)
+    wait_until(
+        "a waiting part", lambda: len(origin.log) > 20 and list(lab.directory.glob("state/s3-*/*.items"))
+    )
+    process.kill()
+    origin.delay = 0
+    crawl(lab, gateway, "--resume", "state", "-o", f"s3://{bucket}/new/").wait(1, f"{bucket}/old/items.jsonl")
+    output = f"s3://{bucket}/old/items.jsonl?endpoint={gateway.endpoint}&retry_max_ms=100"
+    crawl(lab, gateway, "--resume", "state", "-o", output).wait()
+    assert urls(gateway.store.items(bucket)) == sorted(origin.urls(1, pages=60))
+
+
+def test_two_sinks_cannot_share_a_key(lab: Lab) -> None:
+    gateway, seed = Gateway(lab), lab.origin().url(1)
+    first, second = "s3://bucket/a/", "s3://bucket/a/items-{run}.jsonl?region=us-east-1"
+    crawl(lab, gateway, seed, "-o", first, "-o", second).wait(2, "two sinks write to")
+    sinks = [{"type": "s3", "name": name, "url": first} for name in "ab"]
+    node = lab.node("node", {"modules": [site_module("pages", seed)], "sinks": sinks})
+    result = lab.mocra("config", "check", node.write_config(), check=False)
+    assert result.returncode and "two sinks write to" in result.stdout + result.stderr, result
+
+
+def test_failover_keeps_parts_and_gives_repeats_one_id(lab: Lab) -> None:
+    gateway, origin = Gateway(lab), lab.origin()
+    store, bucket, origin.delay = gateway.store, gateway.store.bucket(), 0.1
+    config = {
+        "politeness": {"per_host_concurrency": 1},
+        "modules": [site_module("pages", origin.url(1, pages=60))],
+        "sinks": [{"type": "s3", "url": f"s3://{bucket}/", "rotate_ms": 300}],
+    }
+    cluster = Cluster(lab, config)
+    for _ in range(3):
+        cluster.add().environment = environment(gateway.endpoint)
+    cluster.start()
+    run = cluster.nodes[0].dispatch("pages")
+    wait_until("some parts", lambda: len(store.keys(bucket)) >= 3)
+    lost = cluster.named(cluster.nodes[0].run(run)["node"])
+    lost.wipe()
+    before, origin.delay = {key: store.get(bucket, key) for key in store.keys(bucket)}, 0
+    cluster.others(lost)[0].wait_for_run(run, timeout=120)
+    assert all(store.get(bucket, key) == data for key, data in before.items()), "a part has changed"
+    items = store.items(bucket)
+    distinct = {(item["url"], item["_mocra_id"]) for item in items}
+    assert len(items) > 60 and sorted(url for url, _ in distinct) == sorted(origin.urls(1, pages=60))
+
+
+def test_a_node_finishes_its_sharded_output_after_the_run_has_completed(lab: Lab) -> None:
+    require("pyarrow")
+    import pyarrow.parquet
+
+    gateway, web = Gateway(lab), Web(lab, hosts=12, pages=20)
+    store, bucket = gateway.store, gateway.store.bucket()
+    sinks = [{"type": "parquet", "path": "out/{run}.parquet"}]
+    keys = ["{run}/pages.warc", "{run}/items.jsonl", "{run}/items-more.jsonl"]
+    sinks += [{"type": "s3", "url": f"s3://{bucket}/{key}"} for key in keys]
+    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 300}}
+    cluster = Cluster(lab, sharded(NATS(lab), 3, config))
+    for _ in range(3):
+        cluster.add().environment = environment(gateway.endpoint)
+    wait_balanced(cluster.start())
+    run = cluster.nodes[0].dispatch("pages")
+    wait_until("half of the pages", lambda: len(web.log) > 140)
+    lost = max(cluster.nodes, key=lambda node: node.metric("mocra_fetch_requests_total") or 0)
+    lost.kill()
+    cluster.others(lost)[0].wait_for_run(run, timeout=120)
+    [waiting] = lost.data.glob("runs/*/s3-*/*.warc")
+    lost.start()
+
+    def listed(name: str) -> list[str]:
+        manifest = json.loads(store.get(bucket, f"{run}/_{name}.manifest.json"))
+        return [part["key"] for part in manifest["parts"]]
+
+    wait_until("the WARC part in the manifest", lambda: f"{run}/{waiting.name}" in listed("pages.warc"))
+    files = [path for node in cluster.nodes for path in (node.directory / "out").iterdir()]
+    assert {path.suffix for path in files} == {".parquet"}, files
+    found = {row["url"] for path in files for row in pyarrow.parquet.read_table(path).to_pylist()}
+    assert sorted(found) == web.urls()
+    assert listed("items.jsonl") and not any("more" in key for key in listed("items.jsonl"))
+
+
+def test_a_cancelled_sharded_run_uploads_its_parts_or_says_so(lab: Lab) -> None:
+    gateway, web = Gateway(lab), Web(lab, hosts=4, pages=500)
+    bucket = gateway.store.bucket()
+    sink = {"type": "s3", "url": f"s3://{bucket}/{{run}}/", "retry_max_ms": 200}
+    config = {"modules": [web.module()], "sinks": [sink]}
+    cluster = Cluster(lab, sharded(NATS(lab), 2, config, {"politeness": {"delay_ms": 150}}))
+    node = cluster.add()
+    node.environment = environment(gateway.endpoint)
+    wait_balanced(cluster.start())
+
+    def cancel_during_outage() -> tuple[str, list[str]]:
+        run, count = node.dispatch("pages"), len(web.log)
+        wait_until("some pages", lambda: len(web.log) > count + 60)
+        gateway.fault = lambda _: error(503, "SlowDown")
+        node.post(f"/runs/{run}/cancel")
+        return run, node.wait_for_run(run, "cancelled")["figures"]["notices"]
+
+    run, notices = cancel_during_outage()
+    assert "may not be delivered" in str(notices), notices
+    wait_until("the warning", lambda: "the data that was not uploaded is in" in node.log)
+
+    gateway.fault = None
+    run, _ = cancel_during_outage()
+    gateway.fault = None
+    wait_until("the last part", lambda: gateway.store.keys(bucket, run))
+
+
 def test_minio_formats_and_files(lab: Lab) -> None:
     minio = MinIO(lab)
     check_formats(lab, minio, minio)
@@ -523,5 +634,5 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--full", action="store_true", help="also run the slow tests, most of them on MinIO")
     tests = {name: test for name, test in globals().items() if name.startswith("test_")}
-    slow = re.compile("minio|sharded|stops_reading")
+    slow = re.compile("minio|sharded|failover|stops_reading")
     main([test for name, test in tests.items() if "--full" in sys.argv or not slow.search(name)], parser)

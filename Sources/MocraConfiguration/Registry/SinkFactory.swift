@@ -38,6 +38,12 @@ public struct SinkContext: Sendable {
     package var capacity: Int = 1_024
     package var allowsPrivate: Bool = false
     package var onWarning: @Sendable (String) -> Void = { _ in }
+    /// Whether another node may start the run over, with the same id and without this directory.
+    package var isInCluster: Bool = false
+    /// Whether a sharded run was cancelled, so that no journal will deliver its items again.
+    package var isRunCancelled: @Sendable () -> Bool = { false }
+    /// The `uploadTarget` of each of the run's sinks that has one.
+    package var uploadTargets: [String] = []
 
     package init(directory: String?, isResuming: Bool) {
         self.directory = directory

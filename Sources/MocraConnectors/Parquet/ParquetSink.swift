@@ -19,13 +19,7 @@ final class ParquetSink: Sink, WarningSource {
 
     var warnings: [CrawlWarning] {
         let (count, column) = writer.file.misfits
-        guard count > 0 else { return [] }
-        return [
-            CrawlWarning(
-                code: "column_mismatch", subject: writer.file.path, count: count, example: column,
-                cause: "values do not have their column's type",
-                remedy: "read them from the column _other, or declare the field's type")
-        ]
+        return count > 0 ? [.columnMismatch(in: writer.file.path, count: count, column: column)] : []
     }
 
     func write(_ items: ItemBatch) async throws(SinkError) { try await writer.write(items) }
@@ -55,5 +49,14 @@ final class ParquetSink: Sink, WarningSource {
             throw .cannotOpen(path: path, reason: "its directory is not writable")
         }
         return (folder == "/" ? "" : folder) + "/" + (target.split(separator: "/").last ?? "")
+    }
+}
+
+extension CrawlWarning {
+    static func columnMismatch(in place: String, count: Int, column: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "column_mismatch", subject: place, count: count, example: column,
+            cause: "values do not have their column's type",
+            remedy: "read them from the column _other, or declare the field's type")
     }
 }

@@ -13,6 +13,7 @@ private struct S3SinkFactory: UploadingSinkFactory {
     private var destination: S3Destination?
 
     var format: String { destination?.format.rawValue ?? "" }
+    var target: String { destination?.target ?? "" }
 
     init(_ settings: inout ComponentSettings) {
         let url = settings.requiredString("url")
@@ -20,6 +21,11 @@ private struct S3SinkFactory: UploadingSinkFactory {
         let (caFile, profile) = (settings.string("ca_file"), settings.string("profile"))
         let usesPathStyle = settings.boolean("path_style")
         let timeoutMs = settings.integer("timeout_ms", in: S3Location.timeoutsMs)
+        let retryBaseMs = settings.integer("retry_base_ms", in: S3Location.timeoutsMs)
+        let retryMaxMs = settings.integer("retry_max_ms", in: S3Location.timeoutsMs)
+        if retryMaxMs ?? .max < retryBaseMs ?? 0 {
+            settings.reject("retry_max_ms", "accepted: at least retry_base_ms")
+        }
         let rotateMs = settings.integer("rotate_ms", in: S3Location.partAgesMs)
         let rotateBytes = settings.partSize(
             "rotate_bytes", in: S3Location.partSizes, accepted: S3Location.acceptedSizes)
@@ -35,7 +41,8 @@ private struct S3SinkFactory: UploadingSinkFactory {
             location.connection = S3Location.Connection(
                 endpoint: endpoint ?? own.endpoint, region: region ?? own.region,
                 usesPathStyle: usesPathStyle ?? own.usesPathStyle, caFile: caFile ?? own.caFile,
-                profile: profile ?? own.profile, timeoutMs: timeoutMs ?? own.timeoutMs)
+                profile: profile ?? own.profile, timeoutMs: timeoutMs ?? own.timeoutMs,
+                retryBaseMs: retryBaseMs ?? own.retryBaseMs, retryMaxMs: retryMaxMs ?? own.retryMaxMs)
             location.rotateBytes = rotateBytes ?? location.rotateBytes
             location.rotateMs = rotateMs ?? location.rotateMs
             destination = try S3Destination(location)
@@ -46,6 +53,9 @@ private struct S3SinkFactory: UploadingSinkFactory {
 
     func makeSink(for context: SinkContext) throws -> any Sink {
         guard let destination else { preconditionFailure("an invalid sink is never opened") }
+        if context.isResuming, let directory = context.directory {
+            try SpoolDirectory.requireNoAbandonedParts(in: directory, targets: context.uploadTargets)
+        }
         let uploader = try PartUploader(destination, context)
         return destination.format == .warc ? S3ArchiveSink(uploader, context) : S3ItemSink(uploader, context)
     }

@@ -30,6 +30,8 @@ extension RunOffice {
             guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }
             log.warning("\(line); \(notice)")
         case .failed(let reason): log.error("run \(id) failed: \(reason)")
+        case .waits(let reason) where table.runs[id]?.state == .cancelled:
+            log.warning("run \(id) was cancelled, and some of its output may not be delivered: \(reason)")
         case .waits(let reason): log.error("run \(id) will be retried: \(reason)")
         }
     }

@@ -98,6 +98,11 @@ final class PartSession: Sendable {
         var result = Result(
             end: end, totals: progress.map { totals($0, deadLetters: store.letterCount(of: record.id) ?? 0) })
         result.totals?.add(closing.warnings)
+        if let error = closing.error, stop == .cancel {
+            let notice = "some output may not be delivered: \(error)"
+            result.totals?.figures.notices.append(notice)
+            context.log.warning("run \(record.id): \(notice)")
+        }
         return result
     }
 

@@ -53,7 +53,7 @@ final class ShardContext: Sendable {
         }
         (count, self.client, self.office, self.lease) = (configuration.raft.shards, client, office, lease)
         probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
-        outputs = ShardOutputs(office)
+        outputs = ShardOutputs(office, client)
         courier = LinkCourier(client)
         shares = LimitShares(client)
         addressShares = AddressShares(client, office.runtime.addresses)

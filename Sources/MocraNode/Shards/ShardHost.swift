@@ -34,7 +34,7 @@ actor ShardHost {
         loops = [
             ClusterMember.repeating { await self.tick() }, Task.detached { await self.context.courier.run() },
             Task.detached { await self.context.addressShares.run() },
-            Task { await self.reportProgress() },
+            Task { await self.reportProgress() }, Task { await self.context.outputs.recover() },
         ]
         let setup = context.office.setup
         if setup.configuration.cache.backend == .local, setup.modules.contains(where: { !$0.isDeclared }) {

@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import MocraCluster
 import MocraEngine
 import MocraFastPath
 
@@ -13,11 +14,16 @@ actor ShardOutputs {
         var warnings: [CrawlWarning] = []
     }
 
+    /// What a run's marker file holds from the opening of its sinks until they are closed without an error.
+    private static let unclosed: [UInt8] = Array("unclosed".utf8)
+    private static let recoveryInterval: Duration = .seconds(2)
+
     private let office: RunOffice
+    private let client: ControlClient
     private var open: [String: (handle: Handle, users: Int)] = [:]
     private var closing: [String: Task<Closing, Never>] = [:]
 
-    init(_ office: RunOffice) { self.office = office }
+    init(_ office: RunOffice, _ client: ControlClient) { (self.office, self.client) = (office, client) }
 
     /// The caller awaits the handle, and passes it to `release` in any case.
     func acquire(_ record: RunRecord) -> Handle {
@@ -38,9 +44,10 @@ actor ShardOutputs {
         guard open[id] == nil else { return Closing() }
         let task = Task {
             guard case .success(let sinks) = await handle.result else { return Closing() }
-            // The directory is then only removed earlier.
-            try? markUsed(id)
-            return Closing(error: await sinks.close(), warnings: sinks.warnings)
+            let error = await sinks.close()
+            // The next start then only closes the sinks once more.
+            try? markUsed(id, isClosed: error == nil)
+            return Closing(error: error, warnings: sinks.warnings)
         }
         closing[id] = task
         let result = await task.value
@@ -51,10 +58,44 @@ actor ShardOutputs {
     /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
     func writeManifests(of record: RunRecord) async -> String? {
         guard office.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
+        return await openAndClose(record, hasCompleted: true)
+    }
+
+    /// Finishes the files and uploads the parts that an earlier process left, since this node may get no
+    /// shard of their runs again. Returns when those runs have ended, or the task is cancelled.
+    func recover() async {
+        // Before the first run, there is no directory.
+        let ids = (try? FileManager.default.contentsOfDirectory(atPath: office.files.path + "/runs")) ?? []
+        var pending = Set(ids.filter { (try? OwnedFile.read(markerPath(of: $0))) == Self.unclosed })
+        var closed: Set<String> = []
+        var problems: [String: String] = [:]
+        while !pending.isEmpty {
+            for id in pending where !Task.isCancelled {
+                // The replica may not have caught up yet.
+                guard let run = client.replica.read({ $0.runs[id] }), let record = RunRecord(run) else {
+                    if !FileManager.default.fileExists(atPath: markerPath(of: id)) { pending.remove(id) }
+                    continue
+                }
+                // The coordinator may have listed the parts before this node had uploaded its own.
+                let hasCompleted = record.state == .completed
+                var problem = closed.contains(id) ? nil : await openAndClose(record, hasCompleted: false)
+                if problem == nil { closed.insert(id) }
+                if problem == nil, hasCompleted { problem = await writeManifests(of: record) }
+                if problem == nil, run.phase == .ended { pending.remove(id) }
+                if let problem, problems.updateValue(problem, forKey: id) != problem {
+                    office.log.error("run \(id): cannot finish this node's output, retrying: \(problem)")
+                }
+            }
+            guard (try? await Task.sleep(for: Self.recoveryInterval)) != nil else { return }
+        }
+    }
+
+    /// Returns why it failed, or nil.
+    private func openAndClose(_ record: RunRecord, hasCompleted: Bool) async -> String? {
         let handle = acquire(record)
         switch await handle.result {
         case .success(let sinks):
-            sinks.runHasCompleted()
+            if hasCompleted { sinks.runHasCompleted() }
             return await release(handle, of: record.id, hasFailed: false).error?.description
         case .failure(let error):
             _ = await release(handle, of: record.id, hasFailed: true)
@@ -68,8 +109,7 @@ actor ShardOutputs {
         let limit = Date.now - Double(office.setup.configuration.store.runsKeptMs) / 1_000
         // Whatever cannot be listed or removed now is tried again at the next call.
         for id in (try? manager.contentsOfDirectory(atPath: files.path + "/runs")) ?? [] where !isKnown(id) {
-            let marker = try? manager.attributesOfItem(
-                atPath: RunDirectory(files.directory(of: id)).shardedMarkerPath)
+            let marker = try? manager.attributesOfItem(atPath: markerPath(of: id))
             guard open[id] == nil, let usedAt = marker?[.modificationDate] as? Date, usedAt < limit else {
                 continue
             }
@@ -77,21 +117,27 @@ actor ShardOutputs {
         }
     }
 
-    private func markUsed(_ id: String) throws(StoreError) {
-        let directory = office.files.directory(of: id)
-        try OwnedFile.makeDirectory(directory)
-        try OwnedFile.replace(RunDirectory(directory).shardedMarkerPath, [])
+    private func markerPath(of id: String) -> String {
+        RunDirectory(office.files.directory(of: id)).shardedMarkerPath
+    }
+
+    private func markUsed(_ id: String, isClosed: Bool) throws(StoreError) {
+        try OwnedFile.makeDirectory(office.files.directory(of: id))
+        try OwnedFile.replace(markerPath(of: id), isClosed ? [] : Self.unclosed)
     }
 
     private func openSinks(of record: RunRecord) async throws -> SharedSinks {
         guard let run = record.identifier else { throw NodeError.noRun(record.id) }
         do throws(StoreError) {
-            try markUsed(record.id)
+            try markUsed(record.id, isClosed: false)
         } catch {
             throw NodeError.store(error)
         }
         let configuration = office.configuration(of: record)
-        let sinks = try await office.openSinks(of: record, configuration, appending: true)
+        let sinks = try await office.openSinks(of: record, configuration, appending: true) {
+            [client, id = record.id] in
+            client.replica.read { $0.runs[id]?.cancellation != nil || $0.runs[id]?.phase == .ended }
+        }
         do throws(SinkError) {
             return try await SharedSinks(
                 sinks, run: run, directory: office.files.directory(of: record.id),

@@ -145,6 +145,10 @@ struct ShardedRun {
         if let cancelledAt {
             let isRunning = parts.contains { $0?.isRunning == true }
             guard !isRunning || cancelledAt.milliseconds(to: .now()) > Self.cancelMs else { return false }
+            if isRunning {
+                record.figures.notices.append(
+                    "some shards were still stopping, so output may not be delivered: see the nodes' logs")
+            }
             if let missing = reports.first(where: { !$0.isOpen })?.shard {
                 record.figures.notices.append("shard \(missing) was unavailable: the figures may be too low")
             }

@@ -16,7 +16,6 @@ final class S3Client: Sendable {
         let value = Mutex(LoopInstant.now())
     }
 
-    private static let backoff = RetrySchedule.fullJitter(baseMs: 500, maxMs: 10_000)
     private static let credentialCodes: Set<String> = [
         "ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId", "SignatureDoesNotMatch",
         "TokenRefreshRequired",
@@ -31,6 +30,7 @@ final class S3Client: Sendable {
     private let isRegionSet: Bool
     private let timeoutMs: Int
     private let retryMs: Int?
+    private let backoff: RetrySchedule
     private let onTrouble: @Sendable (String?) -> Void
     private let fetcher: Fetcher
     private let credentials: AWSCredentialCache
@@ -59,6 +59,8 @@ final class S3Client: Sendable {
         usesPathStyle = connection.usesPathStyle ?? style ?? (endpoint != nil || !isLabel)
         (bucket, self.endpoint, isRegionSet) = (location.bucket, endpoint, region != nil)
         (timeoutMs, self.retryMs, self.onTrouble) = (connection.timeoutMs, retryMs, onTrouble)
+        let retryMaxMs = connection.retryMaxMs ?? max(10_000, connection.retryBaseMs ?? 0)
+        backoff = .fullJitter(baseMs: min(connection.retryBaseMs ?? 500, retryMaxMs), maxMs: retryMaxMs)
         state = Mutex(State(region: region ?? "us-east-1"))
         fetcher = try Self.makeFetcher(timeoutMs: timeoutMs, caFile: connection.caFile ?? environment.caFile)
         credentials = AWSCredentialCache(profile: connection.profile, fetcher: fetcher)
@@ -281,7 +283,7 @@ final class S3Client: Sendable {
                 if failures == 1 { continue }
                 if let deadline, deadline <= .now() { throw error }
                 if !state.withLock({ exchange(&$0.isInTrouble, with: true) }) { onTrouble(error.message) }
-                let waitMs = Self.backoff.waitMs(retry: failures - 2, random: .random(in: 0...UInt64.max))
+                let waitMs = backoff.waitMs(retry: failures - 2, random: .random(in: 0...UInt64.max))
                 guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { throw error }
             }
         }

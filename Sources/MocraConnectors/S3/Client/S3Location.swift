@@ -11,6 +11,8 @@ struct S3Location: Sendable, Hashable {
         var caFile: String?
         var profile: String?
         var timeoutMs = 60_000
+        var retryBaseMs: Int?
+        var retryMaxMs: Int?
     }
 
     static let keyBytesMax = 1_024
@@ -80,12 +82,14 @@ struct S3Location: Sendable, Hashable {
             }
             connection.usesPathStyle = flag
         case "timeout_ms": connection.timeoutMs = try number(Int(value), in: Self.timeoutsMs)
+        case "retry_base_ms": connection.retryBaseMs = try number(Int(value), in: Self.timeoutsMs)
+        case "retry_max_ms": connection.retryMaxMs = try number(Int(value), in: Self.timeoutsMs)
         case "rotate_ms": rotateMs = try number(Int(value), in: Self.partAgesMs)
         case "rotate_bytes": rotateBytes = try number(ConfigurationKey.byteCount(value), in: Self.partSizes)
         default:
             throw AWSError(
                 "unknown option, accepted: endpoint, region, path_style, ca_file, profile, timeout_ms,"
-                    + " rotate_bytes, rotate_ms")
+                    + " retry_base_ms, retry_max_ms, rotate_bytes, rotate_ms")
         }
     }
 }

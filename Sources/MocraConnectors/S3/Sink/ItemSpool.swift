@@ -9,7 +9,7 @@ internal import Synchronization
 /// object. In a sharded run the files are not synced, because the journal has the items until their upload.
 actor ItemSpool {
     private static let lengthBits: UInt64 = 40
-    private static let fileSuffix = ".items"
+    static let fileSuffix = ".items"
     /// How long a flush waits for the node's other shards, which usually stop at the same time.
     private static let flushMs = 150
 
@@ -39,7 +39,8 @@ actor ItemSpool {
         (self.uploader, warn) = (uploader, context.onWarning)
         encoder = PartEncoder(
             destination: uploader.destination, spool: uploader.spool, columns: context.columns,
-            fieldTypes: context.fieldTypes, onProgress: uploader.client.noteProgress)
+            fieldTypes: context.fieldTypes, onProgress: uploader.client.noteProgress,
+            onMisfits: uploader.addMisfits)
     }
 
     deinit { thread.stop() }

@@ -20,6 +20,8 @@ struct PartEncoder: Sendable {
     let columns: CSVColumns
     let fieldTypes: [DeclaredFieldType]
     let onProgress: @Sendable () -> Void
+    /// Gets the number of a Parquet part's values that did not fit their column, and the first such column.
+    let onMisfits: @Sendable (Int, String) -> Void
 
     /// Returns the file to upload, and its number of items.
     func encode(_ source: String) throws(SinkError) -> (file: String, items: Int) {
@@ -41,6 +43,8 @@ struct PartEncoder: Sendable {
             schema: format.parquetSchema.map { Array($0.utf8) })
         let items = try forEachBlock(of: source) { lines throws(SinkError) in try writer.write(lines) }
         try writer.finish()
+        let (count, column) = writer.misfits
+        onMisfits(count, column)
         format.parquetSchema = writer.schema.map { String(decoding: $0, as: UTF8.self) }
         return items
     }

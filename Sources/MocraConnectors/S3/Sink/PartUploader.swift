@@ -25,8 +25,8 @@ struct SealedPart: Sendable {
 final class PartUploader: Sendable {
     private struct State {
         var names: PartNames?
-        /// Set for a sharded run.
-        var writer: String?
+        var isShared = false
+        var misfits = (count: 0, column: "")
         /// The first is being uploaded.
         var queue: [SealedPart] = []
         var lastUploaded = 0
@@ -51,7 +51,7 @@ final class PartUploader: Sendable {
 
     init(_ destination: S3Destination, _ context: SinkContext) throws(SinkError) {
         let place = destination.location.place
-        name = place + (destination.location.connection.endpoint.map { " at \($0)" } ?? "")
+        name = destination.target
         (self.destination, self.context) = (destination, context)
         spool = try SpoolDirectory(in: context.directory, for: name)
         do throws(AWSError) {
@@ -68,10 +68,17 @@ final class PartUploader: Sendable {
         if state.withLock({ $0.queue.isEmpty }) { spool.removeIfTemporary() }
     }
 
-    var isShared: Bool { state.withLock { $0.writer != nil } }
+    var isShared: Bool { state.withLock { $0.isShared } }
+    var misfits: (count: Int, column: String) { state.withLock { $0.misfits } }
     var hasRoom: Bool { state.withLock { $0.queue.count < Self.queueMax } }
 
-    func share() { state.withLock { $0.writer = Self.randomToken() } }
+    func share() { state.withLock { $0.isShared = true } }
+
+    func addMisfits(_ count: Int, _ column: String) {
+        state.withLock {
+            $0.misfits = ($0.misfits.count + count, $0.misfits.count > 0 ? $0.misfits.column : column)
+        }
+    }
 
     func runHasCompleted() { state.withLock { $0.writesManifest = true } }
 
@@ -80,9 +87,10 @@ final class PartUploader: Sendable {
     /// Prepares the spool directory for a new run. Blocks.
     func begin() throws(SinkError) {
         let time = context.time.isEmpty ? AWSSigner.timestamp(.now()) : context.time
-        let names = destination.names(
+        var names = destination.names(
             run: context.runID ?? "\(time)-\(Self.randomToken())",
             module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time)
+        if context.isInCluster || isShared { names.writer = Self.randomToken() }
         try spool.clear()
         try spool.write(names, to: SpoolDirectory.namesFile)
         state.withLock { $0.names = names }
@@ -90,7 +98,9 @@ final class PartUploader: Sendable {
 
     /// Continues the run in the spool directory, and returns its uploaded parts. Nil without one. Blocks.
     func resume() throws(SinkError) -> Set<Int>? {
-        guard let names = try spool.read(PartNames.self, from: SpoolDirectory.namesFile) else { return nil }
+        guard var names = try spool.read(PartNames.self, from: SpoolDirectory.namesFile) else { return nil }
+        // The waiting WARC parts of a sharded run keep the names of their files.
+        if isShared { names.writer = Self.randomToken() }
         state.withLock { $0.names = names }
         return Set(
             try spool.ledger().compactMap {
@@ -104,7 +114,7 @@ final class PartUploader: Sendable {
         return names
     }
 
-    func name(of part: Int) -> String { names.name(of: part, writer: state.withLock { $0.writer }) }
+    func name(of part: Int) -> String { names.name(of: part) }
 
     /// Queues a part, even without room. It waits until `start` has been called.
     func add(_ part: SealedPart) { change { $0.queue.append(part) } }
@@ -144,7 +154,8 @@ final class PartUploader: Sendable {
 
     /// Uploads the queued parts and, if the run has completed, its manifest.
     ///
-    /// - Parameter isOptional: The parts' items are also stored elsewhere, so they only get a moment.
+    /// - Parameter isOptional: Journals also have the parts' items, and deliver them again unless the run is
+    ///   cancelled, so the parts only get a moment.
     func close(isOptional: Bool = false) async throws(SinkError) {
         let (hasWork, writesManifest) = change { state in
             state.isClosing = true
@@ -155,7 +166,7 @@ final class PartUploader: Sendable {
         // The failure is thrown below.
         if hasWork { try? start() }
         let task = state.withLock { $0.task }
-        let isBrief = isOptional && !writesManifest
+        let isBrief = isOptional && !writesManifest && !context.isRunCancelled()
         // A persistent run keeps its parts, and a sharded run's coordinator tries again.
         let idleMs = !isShared && (writesManifest || !spool.isPersistent) ? 60_000 : 10_000
         let watchdog = Task { [self] in
@@ -174,8 +185,8 @@ final class PartUploader: Sendable {
         }
         if isEmpty {
             spool.removeIfTemporary()
-        } else if !spool.isPersistent {
-            context.onWarning("the data that was not uploaded is in \(spool.path)")
+        } else if !isBrief {
+            context.onWarning("\(name): the data that was not uploaded is in \(spool.path)")
         }
         if let failure { throw failure }
     }
@@ -192,6 +203,9 @@ final class PartUploader: Sendable {
         let objects = S3Objects(client: client)
         do {
             try await objects.checkWritable(names.directory + name(of: 0))
+            try await BlockingPool.disk.run { [spool] () throws(SinkError) in
+                try spool.write(true, to: SpoolDirectory.verifiedFile)
+            }
             change { $0.isVerified = true }
             while true {
                 try await wait { !$0.queue.isEmpty || $0.isClosing }
@@ -231,7 +245,7 @@ final class PartUploader: Sendable {
 
     private func writeManifest(_ objects: S3Objects) async throws {
         let parts: [Manifest.Part]
-        if isShared {
+        if names.writer != nil {
             parts = try await Manifest.listParts(names, in: objects)
         } else {
             parts = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
@@ -246,7 +260,8 @@ final class PartUploader: Sendable {
         .refused(place: destination.location.place, reason: reason)
     }
 
-    private static func randomToken() -> String {
+    /// `PartNames.writerDigits` hexadecimal digits.
+    static func randomToken() -> String {
         String(String(UInt64.random(in: 1 << 48..<1 << 49), radix: 16).dropFirst())
     }
 
@@ -262,7 +277,11 @@ final class PartUploader: Sendable {
             let changes = try state.withLock { state throws(SinkError) -> AsyncStream<Void>? in
                 if let failure = state.failure { throw failure }
                 if isMet(state) { return nil }
-                guard !Task.isCancelled else { throw .closed(path: name) }
+                guard !Task.isCancelled else {
+                    // A shard's engine recognizes its own cancellation by `closed`.
+                    guard !state.isShared, let error = client.lastError else { throw .closed(path: name) }
+                    throw refusal(error.message)
+                }
                 let (changes, waiter) = AsyncStream<Void>.makeStream()
                 state.waiters.append(waiter)
                 return changes

@@ -38,6 +38,12 @@ struct S3Destination: Sendable {
         }
     }
 
+    /// The URL without options. It is the same for all URLs that give a run's objects the same names.
+    var target: String {
+        let plain = template.dropLast(template.hasSuffix("-{run}") ? "-{run}".count : 0)
+        return "s3://\(location.bucket)/\(plain.contains("{run}") ? template : String(plain))\(suffix)"
+    }
+
     /// A part ends when it has this many bytes, counted before items are encoded or compressed.
     var rotateBytes: Int { location.rotateBytes ?? 128_000_000 }
     var rotateMs: Int { location.rotateMs ?? 300_000 }
@@ -50,30 +56,42 @@ struct S3Destination: Sendable {
         if !template.contains("{run}") { key += "-" + run }
         let start = key.lastIndex(of: "/").map { key.index(after: $0) } ?? key.startIndex
         return PartNames(
-            run: run, directory: String(key[..<start]), stem: String(key[start...]), suffix: suffix)
+            target: target, run: run, directory: String(key[..<start]), stem: String(key[start...]),
+            suffix: suffix)
     }
 }
 
 /// The keys of one run's parts and manifest.
 struct PartNames: Codable, Sendable {
+    static let writerDigits = 12
+
+    /// The destination's `target`.
+    var target: String
     var run: String
     /// Empty, or with a slash at its end.
     var directory: String
     var stem: String
     var suffix: String
+    /// Distinguishes the nodes of a cluster that have written parts of the run.
+    var writer: String?
 
     /// Query engines skip files whose names begin with an underscore.
     var manifestKey: String { "\(directory)_\(stem)\(suffix).manifest.json" }
 
-    /// - Parameter writer: Distinguishes the processes that write parts of a sharded run.
-    func name(of part: Int, writer: String?) -> String {
+    func name(of part: Int) -> String {
         let digits = String(repeating: "0", count: max(0, 5 - String(part).count)) + String(part)
         return "\(stem)-\(writer.map { $0 + "-" } ?? "")\(digits)\(suffix)"
     }
 
-    /// The inverse of `name`. Nil for another name.
+    /// The inverse of `name`, for any writer. Nil for another name.
     func part(named name: String) -> Int? {
-        guard name.hasPrefix(stem + "-"), name.hasSuffix(suffix), !name.contains("/") else { return nil }
-        return name.dropLast(suffix.count).split(separator: "-").last.flatMap { Int($0) }
+        guard name.hasPrefix(stem + "-"), name.hasSuffix(suffix) else { return nil }
+        let fields = name.dropFirst(stem.count + 1).dropLast(suffix.count)
+            .split(separator: "-", omittingEmptySubsequences: false)
+        let hasWriter =
+            fields.count == 2 && fields[0].count == Self.writerDigits && fields[0].allSatisfy(\.isHexDigit)
+        guard fields.count == 1 && writer == nil || hasWriter, let digits = fields.last, digits.count >= 5
+        else { return nil }
+        return Int(digits)
     }
 }

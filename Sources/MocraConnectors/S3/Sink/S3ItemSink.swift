@@ -2,20 +2,27 @@ internal import MocraConfiguration
 internal import Synchronization
 
 /// Delivers items to a bucket, as parts in JSON Lines, CSV or Parquet. `ItemSpool` has the guarantees.
-final class S3ItemSink: ItemUploadingSink {
+final class S3ItemSink: ItemUploadingSink, WarningSource {
     private let uploader: PartUploader
     private let spool: ItemSpool
     /// Bytes that collect in memory before they go to the spool's thread.
     private let bufferBytes: Int
+    /// A node that takes the run over repeats items, so they need ids.
+    private let addsIDs: Bool
     private let isClosed = Atomic(false)
 
     init(_ uploader: PartUploader, _ context: SinkContext) {
-        self.uploader = uploader
+        (self.uploader, addsIDs) = (uploader, context.isInCluster)
         spool = ItemSpool(uploader, context)
         bufferBytes = min(256 << 10, uploader.destination.rotateBytes / 16)
     }
 
     var name: String { uploader.name }
+
+    var warnings: [CrawlWarning] {
+        let (count, column) = uploader.misfits
+        return count > 0 ? [.columnMismatch(in: name, count: count, column: column)] : []
+    }
 
     /// A part ends at a commit, so commits must be small beside it. Without a state directory, each commit
     /// uploads a part.
@@ -26,9 +33,14 @@ final class S3ItemSink: ItemUploadingSink {
 
     func write(_ items: ItemBatch) async throws(SinkError) {
         try checkOpen()
+        var lines = items.lines
+        if addsIDs, items.origin == nil {
+            let identified = items.source.map { items.identified(from: $0) }
+            lines = (identified ?? items.identified(by: PartUploader.randomToken())).lines
+        }
         let (wasEmpty, isFull) = spool.buffer.withLock { buffer in
             let wasEmpty = buffer.isEmpty
-            buffer += items.lines
+            buffer += lines
             return (wasEmpty, buffer.count >= bufferBytes)
         }
         if isFull { try await spool.drain() } else if wasEmpty { try await spool.expectItems() }

@@ -8,11 +8,14 @@ internal import MocraFastPath
 /// ```
 /// names.json      the run's `PartNames`
 /// format.json     what all parts must have in common, such as columns
+/// verified        exists once the server has accepted the destination
 /// uploaded.jsonl  one `Manifest.Part` for each uploaded part
 /// ```
 struct SpoolDirectory: Sendable {
     static let namesFile = "names.json"
     static let formatFile = "format.json"
+    static let verifiedFile = "verified"
+    private static let prefix = "s3-"
     private static let blockBytes = 1 << 20
     private static let ledgerFile = "uploaded.jsonl"
 
@@ -24,13 +27,34 @@ struct SpoolDirectory: Sendable {
     init(in runDirectory: String?, for sinkName: String) throws(SinkError) {
         isPersistent = runDirectory != nil
         if let runDirectory {
-            path = "\(runDirectory)/s3-\(ContentHash(bytes: Array(sinkName.utf8)).description.prefix(16))"
+            let hash = ContentHash(bytes: Array(sinkName.utf8)).description.prefix(16)
+            path = "\(runDirectory)/\(Self.prefix)\(hash)"
         } else {
             do throws(FileDescriptor.Failure) {
                 path = try TemporaryFiles.directory()
             } catch {
                 throw .cannotOpen(path: TemporaryFiles.parent, reason: error.reason)
             }
+        }
+    }
+
+    private init(existing path: String) { (self.path, isPersistent) = (path, true) }
+
+    /// Throws if a run has waiting parts for a URL that none of its sinks has any more.
+    static func requireNoAbandonedParts(in runDirectory: String, targets: [String]) throws(SinkError) {
+        for entry in try SpoolDirectory(existing: runDirectory).files() where entry.hasPrefix(prefix) {
+            let spool = SpoolDirectory(existing: "\(runDirectory)/\(entry)")
+            guard let names = try spool.read(PartNames.self, from: namesFile), !targets.contains(names.target)
+            else { continue }
+            let files = try spool.files()
+            // The engine keeps the items until the destination is verified.
+            let hasItems =
+                files.contains(verifiedFile) && files.contains { $0.hasSuffix(ItemSpool.fileSuffix) }
+            guard hasItems || files.contains(where: { names.part(named: $0) != nil }) else { continue }
+            throw .refused(
+                place: names.target,
+                reason: "parts are waiting for this URL, which no sink has any more: add it again, or move"
+                    + " \(spool.path) elsewhere to continue without them")
         }
     }
 
