@@ -19,6 +19,9 @@ package struct CrawlOutputs {
         if let twice = plan.outputs.indices.first(where: { plan.outputs[..<$0].contains(plan.outputs[$0]) }) {
             throw Ending(Ending.wrongUse, "-o \(Redaction.path(plan.outputs[twice])): list each output once")
         }
+        if let target = outputs.map(\.sink).repeatedUploadTarget {
+            throw Ending(Ending.wrongUse, "-o: two sinks write to \(target): give each its own key")
+        }
         let selected = (plan.select ?? []).map(SiteField.name(in:))
         fields = try plan.fields.map(Self.fields)
         let hasTable = outputs.contains { ["csv", "parquet"].contains($0.sink.format) }
@@ -129,6 +132,7 @@ package struct CrawlOutputs {
             var context = SinkContext(directory: directory, isResuming: appending.contains(path))
             (context.index, context.columns, context.capacity) = (index, columns, capacity)
             context.fieldTypes = fieldTypes
+            context.uploadTargets = outputs.compactMap(\.sink.uploadTarget)
             context.allowsPrivate = plan.allowPrivate
             context.onWarning = { Terminal.printError("mocra: \($0)") }
             context.reportTrouble = {

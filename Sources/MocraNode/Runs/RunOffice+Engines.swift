@@ -98,11 +98,14 @@ extension RunOffice {
     }
 
     /// Opens the sinks that the run's modules use.
-    func openSinks(of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool) throws
-        -> [(name: String, sink: any Sink)]
-    {
+    func openSinks(
+        of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool,
+        isCancelled: @escaping @Sendable () -> Bool = { false }
+    ) throws -> [(name: String, sink: any Sink)] {
         var context = SinkContext(directory: files.directory(of: record.id), isResuming: appending)
         (context.runID, context.modules) = (record.id, record.modules)
+        (context.isInCluster, context.isRunCancelled) = (grants != nil || record.shards != nil, isCancelled)
+        context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
         let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0
         context.time = ScheduledRun.text(of: WallClockInstant(milliseconds: createdMs))
         // CSV columns follow the order in which the modules are declared.
@@ -110,8 +113,6 @@ extension RunOffice {
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
-        let fields = modules.map(\.itemFields) + (record.shards == nil ? [] : [["_mocra_id"]])
-        context.columns = CSVColumns(declared: fields)
         context.fieldTypes = modules.flatMap(\.fieldTypes)
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
@@ -121,6 +122,9 @@ extension RunOffice {
                 return nil
             }
             context.index = index
+            let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
+            context.columns = CSVColumns(
+                declared: modules.map(\.itemFields) + (hasIDs ? [["_mocra_id"]] : []))
             context.reportTrouble = { [log, pulse, name = used.name] reason in
                 pulse.sink(name, of: record.id, isFailing: reason != nil)
                 log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")

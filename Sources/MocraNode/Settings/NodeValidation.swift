@@ -62,6 +62,9 @@ package enum NodeValidation {
         }
         var setup = RunOffice.Setup(
             configuration: configuration, sinks: layers.configuredSinks, modules: modules)
+        if let target = setup.usedSinks.map(\.sink).repeatedUploadTarget {
+            throw NodeError.configuration("two sinks write to \(target): give each its own key")
+        }
         setup.proxy = layers.proxy
         (setup.downloaders, setup.downloaderKeys) = (layers.downloaders, layers.downloaderKeys)
         for key in EngineConfiguration.keys where layers.source(of: key.name) != .builtIn {
