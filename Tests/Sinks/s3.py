@@ -25,6 +25,7 @@ from urllib.parse import quote
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "Cluster"))
 
+import s3_clusters  # noqa: E402
 from harness import Cluster, Lab, main, site_module, wait_until  # noqa: E402
 from s3_servers import (  # noqa: E402
     ACCESS_KEY,
@@ -474,91 +475,6 @@ def test_two_sinks_cannot_share_a_key(lab: Lab) -> None:
     assert result.returncode and "two sinks write to" in result.stdout + result.stderr, result
 
 
-def test_failover_keeps_parts_and_gives_repeats_one_id(lab: Lab) -> None:
-    gateway, origin = Gateway(lab), lab.origin()
-    store, bucket, origin.delay = gateway.store, gateway.store.bucket(), 0.1
-    config = {
-        "politeness": {"per_host_concurrency": 1},
-        "modules": [site_module("pages", origin.url(1, pages=60))],
-        "sinks": [{"type": "s3", "url": f"s3://{bucket}/", "rotate_ms": 300}],
-    }
-    cluster = Cluster(lab, config)
-    for _ in range(3):
-        cluster.add().environment = environment(gateway.endpoint)
-    cluster.start()
-    run = cluster.nodes[0].dispatch("pages")
-    wait_until("some parts", lambda: len(store.keys(bucket)) >= 3)
-    lost = cluster.named(cluster.nodes[0].run(run)["node"])
-    lost.wipe()
-    before, origin.delay = {key: store.get(bucket, key) for key in store.keys(bucket)}, 0
-    cluster.others(lost)[0].wait_for_run(run, timeout=120)
-    assert all(store.get(bucket, key) == data for key, data in before.items()), "a part has changed"
-    items = store.items(bucket)
-    distinct = {(item["url"], item["_mocra_id"]) for item in items}
-    assert len(items) > 60 and sorted(url for url, _ in distinct) == sorted(origin.urls(1, pages=60))
-
-
-def test_a_node_finishes_its_sharded_output_after_the_run_has_completed(lab: Lab) -> None:
-    require("pyarrow")
-    import pyarrow.parquet
-
-    gateway, web = Gateway(lab), Web(lab, hosts=12, pages=20)
-    store, bucket = gateway.store, gateway.store.bucket()
-    sinks = [{"type": "parquet", "path": "out/{run}.parquet"}]
-    keys = ["{run}/pages.warc", "{run}/items.jsonl", "{run}/items-more.jsonl"]
-    sinks += [{"type": "s3", "url": f"s3://{bucket}/{key}"} for key in keys]
-    config = {"modules": [web.module()], "sinks": sinks, "politeness": {"delay_ms": 300}}
-    cluster = Cluster(lab, sharded(NATS(lab), 3, config))
-    for _ in range(3):
-        cluster.add().environment = environment(gateway.endpoint)
-    wait_balanced(cluster.start())
-    run = cluster.nodes[0].dispatch("pages")
-    wait_until("half of the pages", lambda: len(web.log) > 140)
-    lost = max(cluster.nodes, key=lambda node: node.metric("mocra_fetch_requests_total") or 0)
-    lost.kill()
-    cluster.others(lost)[0].wait_for_run(run, timeout=120)
-    [waiting] = lost.data.glob("runs/*/s3-*/*.warc")
-    lost.start()
-
-    def listed(name: str) -> list[str]:
-        manifest = json.loads(store.get(bucket, f"{run}/_{name}.manifest.json"))
-        return [part["key"] for part in manifest["parts"]]
-
-    wait_until("the WARC part in the manifest", lambda: f"{run}/{waiting.name}" in listed("pages.warc"))
-    files = [path for node in cluster.nodes for path in (node.directory / "out").iterdir()]
-    assert {path.suffix for path in files} == {".parquet"}, files
-    found = {row["url"] for path in files for row in pyarrow.parquet.read_table(path).to_pylist()}
-    assert sorted(found) == web.urls()
-    assert listed("items.jsonl") and not any("more" in key for key in listed("items.jsonl"))
-
-
-def test_a_cancelled_sharded_run_uploads_its_parts_or_says_so(lab: Lab) -> None:
-    gateway, web = Gateway(lab), Web(lab, hosts=4, pages=500)
-    bucket = gateway.store.bucket()
-    sink = {"type": "s3", "url": f"s3://{bucket}/{{run}}/", "retry_max_ms": 200}
-    config = {"modules": [web.module()], "sinks": [sink]}
-    cluster = Cluster(lab, sharded(NATS(lab), 2, config, {"politeness": {"delay_ms": 150}}))
-    node = cluster.add()
-    node.environment = environment(gateway.endpoint)
-    wait_balanced(cluster.start())
-
-    def cancel_during_outage() -> tuple[str, list[str]]:
-        run, count = node.dispatch("pages"), len(web.log)
-        wait_until("some pages", lambda: len(web.log) > count + 60)
-        gateway.fault = lambda _: error(503, "SlowDown")
-        node.post(f"/runs/{run}/cancel")
-        return run, node.wait_for_run(run, "cancelled")["figures"]["notices"]
-
-    run, notices = cancel_during_outage()
-    assert "may not be delivered" in str(notices), notices
-    wait_until("the warning", lambda: "the data that was not uploaded is in" in node.log)
-
-    gateway.fault = None
-    run, _ = cancel_during_outage()
-    gateway.fault = None
-    wait_until("the last part", lambda: gateway.store.keys(bucket, run))
-
-
 def test_minio_formats_and_files(lab: Lab) -> None:
     minio = MinIO(lab)
     check_formats(lab, minio, minio)
@@ -633,6 +549,6 @@ def test_minio_sharded_crawl_loses_a_disk(lab: Lab) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--full", action="store_true", help="also run the slow tests, most of them on MinIO")
-    tests = {name: test for name, test in globals().items() if name.startswith("test_")}
+    tests = {name: test for name, test in (globals() | vars(s3_clusters)).items() if name.startswith("test_")}
     slow = re.compile("minio|sharded|failover|stops_reading")
     main([test for name, test in tests.items() if "--full" in sys.argv or not slow.search(name)], parser)
