@@ -94,7 +94,7 @@ struct DeclaredPagination: Sendable {
         (step.isMatched, step.warning) = (next.isMatched, next.warning ?? step.warning)
         guard var request = next.request else {
             // An API's last cursor often leads to an empty page.
-            if counter == nil, history.number > 1, entries.all.isEmpty, page.isHTML {
+            if counter == nil, history.number > 1, entries.all.isEmpty, page.isHTML, !page.isUndeclaredJSON {
                 step.warning = .paginationEmpty
             }
             return step
