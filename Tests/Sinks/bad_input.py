@@ -167,9 +167,11 @@ def test_destinations(lab: Lab) -> None:
     fails(lab, ["-o", "items.db", "--output-secret", "/dev/null"], "requires -o URL", code=2)
 
     path = lab.directory / "mocra.toml"
+    module = site_module("pages", "http://127.0.0.1:1/")
 
     def check(sinks: list[Config], **sections: Any) -> tuple[int, str]:
-        path.write_text("".join(f"{k} = {toml(v)}\n" for k, v in {"sinks": sinks, **sections}.items()))
+        settings = {"name": "sinks", "modules": [module], "sinks": sinks, **sections}
+        path.write_text("".join(f"{k} = {toml(v)}\n" for k, v in settings.items()))
         done = lab.mocra("config", "check", path, check=False)
         return done.returncode, done.stdout + done.stderr
 
