@@ -109,7 +109,9 @@ struct PageDriver {
 
     mutating func perform(_ action: BrowserAction) async throws(RenderFailure) {
         switch action.kind {
-        case .wait: _ = try await waitFor(PageScripts.exists, action)
+        case .wait:
+            _ = try await waitFor(PageScripts.exists, action)
+            try await pause(ms: action.pauseMs ?? 0)
         case .click: try await click(at: try await waitFor(PageScripts.clickPoint, action))
         case .fill: _ = try await waitFor(PageScripts.fill, action)
         case .press: try await press(action)

@@ -197,7 +197,7 @@ public final class Engine: Sendable {
             fetch, loops: loops, parsers: Self.threads(configuration.node.parserThreads))
         return try await run(options) { () throws(FetchError) in
             let downloader = try pool.downloader(
-                for: settings, isExclusive: options.needsOwnLoops, part: options.part)
+                for: settings, isExclusive: options.needsOwnLoops, part: options.part, home: options.home)
             state.withLock { state in
                 (state.sharedParsers, state.loopSettings) = (downloader.parsers, settings)
                 state.fetchSlots = downloader.slots

@@ -18,12 +18,15 @@ final class StepRules: Sendable {
     let readsSavedBodies: Bool
     /// Whether the text of a PDF is extracted before the step's deadline starts.
     let readsPDFs: Bool
+    /// Whether the crawl log gets a row for a request that is refused in its turn, as by robots.txt.
+    let logsRefusals: Bool
 
     init(
         reach: Reach = .scope, saving: FileSaving? = nil, savesBeyondScope: Bool = true,
-        readsSavedBodies: Bool = false, readsPDFs: Bool = false
+        readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false
     ) {
         (self.reach, self.saving, self.savesBeyondScope) = (reach, saving, savesBeyondScope)
         (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
+        self.logsRefusals = logsRefusals
     }
 }

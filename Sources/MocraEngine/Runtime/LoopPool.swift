@@ -60,8 +60,9 @@ package final class LoopPool: Sendable {
     /// - Parameters:
     ///   - isExclusive: No other run uses the loops meanwhile.
     ///   - part: If set, the downloader has only the loop of this shard.
-    func downloader(for settings: Settings, isExclusive: Bool, part: RunPart? = nil) throws(FetchError)
-        -> PooledDownloader
+    ///   - home: If set, it has only the loop of this URL's host.
+    func downloader(for settings: Settings, isExclusive: Bool, part: RunPart? = nil, home: WebURL? = nil)
+        throws(FetchError) -> PooledDownloader
     {
         let entry = try state.withLock { state throws(FetchError) in
             let matches = state.entries.indices.filter { index in
@@ -83,7 +84,8 @@ package final class LoopPool: Sendable {
             state.entries[index].run = part?.run
             return state.entries[index]
         }
-        return PooledDownloader(entry.set, shard: part?.shards.own) { await self.release(entry.id) }
+        let loop = part?.shards.own ?? home.map { RunContext.lane(of: $0, count: settings.loops) }
+        return PooledDownloader(entry.set, shard: loop) { await self.release(entry.id) }
     }
 
     /// Stops the idle loops now, and the others when their last run ends. Later runs get new loops.

@@ -37,6 +37,8 @@ public struct RunOptions: Sendable, Equatable {
     package var runtime: CrawlRuntime?
     /// Whether the run has loops to itself, because its code could block them.
     package var needsOwnLoops = true
+    /// If set, the run has one lane, on the shared loop of this URL's host. That makes a short run cheaper.
+    package var home: WebURL?
     /// Set if the engine crawls one shard of the run. It needs `runtime`.
     package var part: RunPart?
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.

@@ -5,8 +5,12 @@ import MocraFastPath
 
 extension HTMLDocument {
     /// Complexity: linear in the page.
-    package func content(as format: ContentFormat, wholePage: Bool) -> PageContent {
-        withExtendedLifetime(self) { ContentTree(self).content(as: format, wholePage: wholePage) }
+    package func content(as format: ContentFormat, wholePage: Bool, tags: TagFilter = TagFilter())
+        -> PageContent
+    {
+        withExtendedLifetime(self) {
+            ContentTree(self).content(as: format, wholePage: wholePage) { tags.apply(to: &$0, in: self) }
+        }
     }
 }
 
@@ -34,11 +38,12 @@ extension ExtractionFaults {
         resolver = LinkResolver(base: document.baseURL, queryEncoding: document.queryEncoding)
     }
 
-    func content(as format: ContentFormat, wholePage: Bool) -> PageContent {
+    func content(as format: ContentFormat, wholePage: Bool, filter: (inout [UInt8]) -> Void) -> PageContent {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
         Self.require(unsafe mocra_content_select(tree, &keep))
         // The whole page includes the hidden parts that the selection keeps.
-        let written = wholePage ? keep.map { max($0, 1) } : keep
+        var written = wholePage ? keep.map { max($0, 1) } : keep
+        filter(&written)
         var content = unsafe written.withUnsafeBufferPointer {
             unsafe write(format, root: 0, keep: $0.baseAddress)
         }

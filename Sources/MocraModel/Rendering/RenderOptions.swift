@@ -81,6 +81,8 @@ public struct BrowserAction: Sendable, Equatable, Codable {
     package var roundsMax: Int = 0
     /// If set, the action fails on a page of any other origin, because it carries a secret.
     package var origins: [String]?
+    /// How long a `wait` goes on once its element exists. Unlike a script's timer, it survives a navigation.
+    package var pauseMs: Int?
 
     package init(_ kind: Kind, _ subject: String, value: String? = nil, roundsMax: Int = 0) {
         (self.kind, self.subject, self.value, self.roundsMax) = (kind, subject, value, roundsMax)

@@ -75,7 +75,13 @@ final class PersistentCommitPath: CommitPath {
 
     func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
         let entry = lane.frontier.entry(id)
-        durable.settle(completion(entry, .filtered(reason), nil, on: lane))
+        var record: FetchRecord?
+        if lane.stepRules(id)?.logsRefusals == true {
+            record = FetchRecord(at: .now())
+            record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
+            record?.message = reason.explanation
+        }
+        durable.settle(completion(entry, .filtered(reason), record, on: lane))
         lane.frontier.refuse(id, reason)
         pager.settled(entry.payload, &lane.frontier)
     }

@@ -1,0 +1,49 @@
+internal import CMocraHTML
+
+/// Narrows a page's content to some elements, and removes others.
+package struct TagFilter: Sendable {
+    private let included: HTMLSelector?
+    private let excluded: HTMLSelector?
+
+    package init(included: HTMLSelector? = nil, excluded: HTMLSelector? = nil) {
+        (self.included, self.excluded) = (included, excluded)
+    }
+
+    /// Whether it chooses the content, so that the selection of main content is not needed.
+    package var includes: Bool { included != nil }
+
+    /// Clears the bytes of the nodes that are not to be written. Complexity: linear in the page.
+    func apply(to keep: inout [UInt8], in document: HTMLDocument) {
+        if let included {
+            let isWanted = Self.withRelatives(document.css(included).nodes, in: document, count: keep.count)
+            for index in keep.indices where !isWanted[index] { keep[index] = 0 }
+        }
+        if let excluded {
+            for node in document.css(excluded).nodes where node.isElement { keep[Int(node.number)] = 0 }
+        }
+    }
+
+    /// Marks the nodes, their descendants and their ancestors.
+    private static func withRelatives(_ nodes: [HTMLNode], in document: HTMLDocument, count: Int) -> [Bool] {
+        var isMarked = [Bool](repeating: false, count: count)
+        var pending = nodes.filter(\.isElement).map(\.number)
+        while let number = pending.popLast() {
+            guard !isMarked[Int(number)] else { continue }
+            isMarked[Int(number)] = true
+            var child = document.node(number).first_child
+            while child != 0 {
+                pending.append(child)
+                child = document.node(child).next
+            }
+        }
+        for node in nodes where node.isElement {
+            var parent = document.node(node.number).parent
+            while !isMarked[Int(parent)] {
+                isMarked[Int(parent)] = true
+                parent = document.node(parent).parent
+            }
+        }
+        isMarked[0] = true
+        return isMarked
+    }
+}
