@@ -188,6 +188,7 @@ format_tests() {
 }
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
+scrape_api_tests() { process_test ScrapeAPI/quick.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests
@@ -198,6 +199,7 @@ process_test_steps() {
     step "sinks" side_by_side sink_tests format_tests
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "rendering" browser_tests
+    step "scrape API and MCP" scrape_api_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

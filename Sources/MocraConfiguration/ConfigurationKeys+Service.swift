@@ -35,6 +35,9 @@ extension EngineConfiguration {
             "api.cors_origins", .texts(\.api.corsOrigins, lengthMax: 255),
             "Origins allowed to call the API from a browser, such as https://ops.example.org. * allows all."),
         ConfigurationKey(
+            "api.scrape", .boolean(\.api.scrape),
+            "Serve Firecrawl's scrape, map, crawl and batch routes under /v2."),
+        ConfigurationKey(
             "limits.overflow_policy",
             .choice(OverflowPolicy.allCases.map(\.rawValue)) {
                 $0.limits.overflowPolicy.rawValue

@@ -23,6 +23,8 @@ public struct APIConfiguration: Sendable, Equatable {
     public var requireClientCert = false
     /// The origins whose pages may call the API; `*` allows all.
     public var corsOrigins: [String] = []
+    /// Whether the API has the Firecrawl-compatible routes under `/v2`.
+    public var scrape = false
 
     public init() {}
 }

@@ -14,7 +14,7 @@ public struct NodeReload: Sendable, Equatable {
         "node.data_dir", "api.bind", "api.port", "api.require_client_cert", "api.tls_client_ca",
         "scheduler.misfire_tolerance_secs", "telemetry.metrics_bind", "telemetry.otlp_endpoint",
         "telemetry.sample_ratio", "telemetry.service_name", "scheduler.concurrency",
-        "telemetry.metrics_enabled", "store.block_cache_mb", "store.wal_bytes_max",
+        "telemetry.metrics_enabled", "store.block_cache_mb", "store.wal_bytes_max", "api.scrape",
     ]
 
     /// Compares, and gives `new` back what it cannot change.
@@ -37,6 +37,7 @@ public struct NodeReload: Sendable, Equatable {
                 preconditionFailure("a value is not one of its own key: \(error)")
             }
         }
+        new.modules = new.modules.filter { !$0.isScrapeAPI } + old.modules.filter(\.isScrapeAPI)
         if old.sinks != new.sinks { applied.append("sinks") }
         if old.configuration.logger.outputs != new.configuration.logger.outputs {
             applied.append("logger.outputs")

@@ -45,7 +45,7 @@ struct Mocra: AsyncParsableCommand {
                 subcommands: [
                     RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
                     RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
-                    ClusterCommand.self,
+                    ClusterCommand.self, ServeCommand.self, MCPCommand.self,
                 ]),
             CommandGroup(
                 name: "Maintenance",

@@ -56,8 +56,10 @@ struct NodeAddress: ParsableArguments {
     }
 
     /// As above, whatever the answer is.
+    ///
+    /// - Parameter isScrape: The node may take minutes to respond, with a large body.
     func answer(
-        _ path: String, method: String = "GET", body: [String: Any]? = nil
+        _ path: String, method: String = "GET", body: [String: Any]? = nil, isScrape: Bool = false
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
         guard let base = api ?? environment["MOCRA_API"] else {
@@ -77,7 +79,7 @@ struct NodeAddress: ParsableArguments {
         // A command may ask more often than `api.rate_limit` allows; what is refused so was not done.
         var waitsLeft = 10
         while true {
-            let answer = try await fetch(request, base, environment)
+            let answer = try await fetch(request, base, environment, isScrape: isScrape)
             guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else {
                 return (answer.status, answer.bytes)
             }
@@ -101,10 +103,14 @@ struct NodeAddress: ParsableArguments {
     }
 
     private func fetch(
-        _ request: FetchRequest, _ base: String, _ environment: [String: String]
+        _ request: FetchRequest, _ base: String, _ environment: [String: String], isScrape: Bool
     ) async throws -> (status: Int, bytes: [UInt8], retryAfter: String?) {
         var configuration = FetchConfiguration()
         configuration.usesSearchDomains = true
+        if isScrape {
+            (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (330_000, 330_000)
+            configuration.maxResponseSizeBytes = 64 << 20
+        }
         // A node is on this machine more often than not.
         configuration.addressPolicy = .any
         configuration.caFile = caFile ?? environment["MOCRA_API_CA_FILE"]

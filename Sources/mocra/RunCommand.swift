@@ -49,7 +49,15 @@ struct RunCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Minimum level to log (logger.level).", valueName: "level"))
     var logLevel: String?
 
-    func run() async throws {
+    func run() async throws { try await Self.serve(read: { try read() }) }
+
+    /// Runs a node until a signal stops it.
+    ///
+    /// - Parameter onReady: Called once the node accepts work.
+    static func serve(
+        read: @escaping @Sendable () throws -> (ConfigurationLayers, [NodeModule]),
+        onReady: @escaping @Sendable (NodeService) async -> Void = { _ in }
+    ) async throws {
         let (layers, modules) = try read()
         let node: NodeService
         do {
@@ -74,7 +82,9 @@ struct RunCommand: AsyncParsableCommand {
         let hangups = Signals([SIGHUP]) { _ in Task { await reload(node) } }
         defer { withExtendedLifetime((signals, hangups)) {} }
         let readiness = Task {
-            if await node.isReady() { SystemdNotifier.tell("READY=1") }
+            guard await node.isReady() else { return }
+            SystemdNotifier.tell("READY=1")
+            await onReady(node)
         }
         defer { readiness.cancel() }
         do {
@@ -86,7 +96,7 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     /// What cannot be taken over changes nothing.
-    private func reload(_ node: NodeService) async {
+    private static func reload(_ node: NodeService) async {
         do {
             _ = try await node.reload()
         } catch {

@@ -53,7 +53,7 @@ struct ConfigurationTests {
             ("api.max_concurrency", "256", nil), ("limits.overflow_policy", "queue", nil),
             ("limits.max_queue_depth", "1024", nil), ("limits.readiness_cache_ms", "250", "ms"),
             ("scheduler.misfire_tolerance_secs", "300", "s"), ("logger.level", "info", nil),
-            ("logger.format", "text", nil),
+            ("logger.format", "text", nil), ("api.scrape", "false", nil),
         ] as [(String, String, String?)]) func `each key has its default and unit`(
             name: String, text: String, unit: String?
         ) throws
@@ -72,7 +72,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 160)
+        #expect(names.count == 161)
     }
 
     @Test func `the defaults are valid`() {

@@ -92,9 +92,21 @@ private final class APIConnection: ChannelDuplexHandler {
         if let tls { tls.close(promise: nil) } else { channel.close(promise: nil) }
     }
 
-    func handlerAdded(context: ChannelHandlerContext) { connections.add(self) }
+    func handlerAdded(context: ChannelHandlerContext) {
+        connections.add(self)
+        server.disconnects.opened(channel)
+    }
 
-    func handlerRemoved(context: ChannelHandlerContext) { connections.remove(self) }
+    func handlerRemoved(context: ChannelHandlerContext) {
+        connections.remove(self)
+        server.disconnects.closed(channel)
+    }
+
+    /// Hummingbird keeps a connection open when its client has closed it.
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .inputClosed? = event as? ChannelEvent { server.disconnects.closed(channel) }
+        context.fireUserInboundEventTriggered(event)
+    }
 
     func channelInactive(context: ChannelHandlerContext) {
         // Hummingbird's idle timer tells nobody that it has closed a connection.

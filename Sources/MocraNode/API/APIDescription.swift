@@ -72,12 +72,13 @@ enum APIDescription {
         writer.field("description", "Success.")
         content(route.type, route.answers.1, to: &writer)
         writer.endObject()
+        let fault = route.isScrapeAPI ? ScrapeSchemas.fault : Self.fault
         for (status, text) in faults(of: route) {
             writer.key("\(status)")
             writer.beginObject()
             writer.field("description", text)
             content(
-                "application/json", status == 503 && route.isProbe ? route.answers.1 : Self.fault, to: &writer
+                "application/json", status == 503 && route.isProbe ? route.answers.1 : fault, to: &writer
             )
             writer.endObject()
         }

@@ -16,6 +16,11 @@ struct APICall: Sendable {
     var caller: APICaller
     /// Another cluster member forwarded the request, and wants only this node's part of the response.
     var isFromPeer = false
+    /// The scheme and authority that the caller used. Only the scrape API's routes get it, and the next two.
+    var origin: String?
+    /// The body, which such a route parses itself.
+    var upload: [UInt8] = []
+    var disconnect: APIDisconnect?
 }
 
 /// What a route says.
@@ -124,6 +129,9 @@ struct APIRoute: Sendable {
     /// What it answers with, where that is not JSON.
     var type = "application/json"
     var handle: @Sendable (APICall) async throws -> APIAnswer
+
+    /// Whether it follows Firecrawl's conventions for errors and unknown fields.
+    var isScrapeAPI: Bool { pattern.hasPrefix(ScrapeRoutes.prefix) }
 
     /// The names in the pattern.
     var places: [String] {

@@ -17,6 +17,11 @@ indirect enum APISchema: Sendable {
     case array(APISchema)
     /// Names, types, and whether they are always there.
     case object([Member])
+    /// An object whose other members are ignored, and whose optional members may be null.
+    case openObject([Member])
+    /// Any of these.
+    case either([APISchema])
+    case null
     /// Names that are not known before, all of one type.
     case map(APISchema)
     /// A text, a number, true or false.
@@ -91,18 +96,29 @@ indirect enum APISchema: Sendable {
             writer.field("type", "object")
             writer.key("additionalProperties")
             value.write(to: &writer)
-        case .object(let members):
-            writer.field("type", "object")
-            writer.field("additionalProperties", false)
-            writer.key("properties")
-            writer.beginObject()
-            for member in members {
-                writer.key(member.name)
-                member.schema.write(to: &writer)
-            }
-            writer.endObject()
-            let required = members.filter(\.isRequired).map(\.name)
-            if !required.isEmpty { writer.field("required", required) }
+        case .object(let members): Self.write(members, isOpen: false, to: &writer)
+        case .openObject(let members): Self.write(members, isOpen: true, to: &writer)
+        case .either(let schemas):
+            writer.key("anyOf")
+            writer.beginArray()
+            for schema in schemas { schema.write(to: &writer) }
+            writer.endArray()
+        case .null: writer.field("type", "null")
         }
+    }
+
+    private static func write(_ members: [Member], isOpen: Bool, to writer: inout JSONWriter) {
+        writer.field("type", "object")
+        writer.field("additionalProperties", isOpen)
+        writer.key("properties")
+        writer.beginObject()
+        for member in members {
+            writer.key(member.name)
+            (isOpen && !member.isRequired ? .either([member.schema, .null]) : member.schema).write(
+                to: &writer)
+        }
+        writer.endObject()
+        let required = members.filter(\.isRequired).map(\.name)
+        if !required.isEmpty { writer.field("required", required) }
     }
 }

@@ -41,6 +41,7 @@ final class APIServer: Sendable {
 
     private let router: APIRouter
     let meter: APIMeter
+    let disconnects = APIDisconnects()
     private let admission: APIAdmission
     private let settings: Mutex<APIConfiguration>
     private let audit: AuditLog
@@ -75,7 +76,8 @@ final class APIServer: Sendable {
         // The long way says what is wrong with a route.
         guard head.method == .GET, !fields.contains(name: "origin"), !fields.contains(name: "content-length"),
             !fields.contains(name: "transfer-encoding"),
-            let route = try? router.route(Self.split(head.uri).path, .get).0, !route.isProbe
+            let route = try? router.route(Self.split(head.uri).path, .get).0, !route.isProbe,
+            !route.isScrapeAPI
         else { return nil }
         let credentials = APIAdmission.Credentials(
             address: address, authorization: fields.first(name: "authorization"),
@@ -111,7 +113,8 @@ final class APIServer: Sendable {
         } catch {
             let found = self.fault(for: error, request)
             fault = found
-            answer = found.answer
+            answer =
+                request.head.path?.hasPrefix(ScrapeRoutes.prefix) == true ? found.scrapeAnswer : found.answer
             if let limit = Self.limits[found.code] { meter.enforced(limit) }
         }
         log.trace("API request: \(request.method) \(exchange.route?.pattern ?? "none") \(answer.status)")
@@ -171,6 +174,12 @@ final class APIServer: Sendable {
         }
         if case .object(let members)? = route.body {
             call.body = try APIBody(try await exchange.upload.read(writer), known: members.map(\.name))
+        }
+        if route.isScrapeAPI {
+            let scheme = configuration.tlsCert == nil ? "http" : "https"
+            call.origin = request.head.authority.map { "\(scheme)://\($0)" }
+            if route.body != nil { call.upload = try await exchange.upload.read(writer) }
+            call.disconnect = disconnects.of(channel)
         }
         guard route.access == .write else { return try await route.handle(call) }
         let entry = AuditLog.Entry(caller: call.caller.name, request: request)

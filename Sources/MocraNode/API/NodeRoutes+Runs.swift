@@ -15,6 +15,9 @@ extension NodeRoutes {
         var forecast: String?
 
         func encode(to encoder: any Encoder) throws {
+            var record = record
+            // Its headers and actions may have secrets.
+            record.scrapeJob = nil
             try record.encode(to: encoder)
             var container = encoder.container(keyedBy: Keys.self)
             try container.encodeIfPresent(paused, forKey: .paused)

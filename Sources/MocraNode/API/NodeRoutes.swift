@@ -34,6 +34,7 @@ struct NodeRoutes: Sendable {
     var local: [APIRoute] {
         publicRoutes + runRoutes + letterRoutes + controlRoutes + frontierRoutes + settingsRoutes
             + clusterRoutes + cacheRoutes + observationRoutes + DashboardPage.routes
+            + (office.setup.configuration.api.scrape ? ScrapeRoutes(self).all : [])
     }
 
     func all() -> [APIRoute] {

@@ -108,7 +108,8 @@ struct ClusterControl: RunDispatcher {
     private func sharded(_ new: RunRecord) -> RunRecord {
         var record = new
         let count = client.replica.read { $0.shards?.shards.count } ?? office.setup.configuration.raft.shards
-        if count > 0 { record.shards = count }
+        // A job's results are read from the disk of one node.
+        if count > 0, new.scrapeJob == nil { record.shards = count }
         return record
     }
 

@@ -19,6 +19,7 @@ struct ClusterPeers: Sendable {
         var place: [String: String]
         var query: [String: String]
         var body: Data?
+        var origin: String?
     }
 
     private static let readTimeoutMs = 5_000
@@ -51,7 +52,7 @@ struct ClusterPeers: Sendable {
     ) async throws -> [Reply] {
         let request = Request(
             method: method.rawValue, pattern: pattern, place: call.place, query: call.query,
-            body: call.body.map { Data($0.bytes) })
+            body: call.body.map { Data($0.bytes) }, origin: call.origin)
         let payload = Array(try JSONEncoder().encode(request))
         let timeoutMs = timeoutMs ?? (method == .get ? Self.readTimeoutMs : Self.writeTimeoutMs)
         let status = client.raft.status
@@ -85,7 +86,7 @@ struct ClusterPeers: Sendable {
             })
         else { throw APIFault(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
         var call = APICall(place: request.place, query: request.query, caller: APICaller(name: "cluster"))
-        call.isFromPeer = true
+        (call.isFromPeer, call.origin) = (true, request.origin)
         if case .object(let members)? = route.body {
             call.body = try APIBody(Array(request.body ?? Data()), known: members.map(\.name))
         }

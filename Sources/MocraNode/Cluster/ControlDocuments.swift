@@ -24,6 +24,7 @@ extension ControlRun {
         if record.shards != nil { isSharded = true }
         idempotencyKey = record.idempotencyKey
         if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
+        if let job = record.scrapeJob { seedDomains = job.domains }
         let configuration = office.settings.resolve(setup.configuration, .init(record)).configuration
         politenessDelayMs = Int64(configuration.politeness.delayMs)
         if let limit = configuration.limits.accounts.first(where: { $0.matches(record.account) }) {

@@ -20,6 +20,7 @@ public struct NodeModule: Sendable {
     private(set) var fieldTypes: [DeclaredFieldType] = []
     /// A declared module runs no code of its own that could block a loop.
     private(set) var isDeclared = false
+    private(set) var isScrapeAPI = false
     let traits: ModuleTraits
     let register: @Sendable (Engine) throws(EngineError) -> Void
 
@@ -62,6 +63,13 @@ public struct NodeModule: Sendable {
 }
 
 extension NodeModule {
+    /// Stands for the jobs of the scrape API, each of which has a module of its own.
+    static var scrapeAPI: NodeModule {
+        var module = NodeModule(ScrapeModule(ScrapeRequest(kind: .batch)))
+        (module.isDeclared, module.isScrapeAPI) = (true, true)
+        return module
+    }
+
     /// Nil for a module without `cron`.
     func schedule() throws(NodeError) -> CronExpression? {
         guard let cron else { return nil }

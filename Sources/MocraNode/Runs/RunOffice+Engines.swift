@@ -51,20 +51,25 @@ extension RunOffice {
         return configuration
     }
 
-    /// - Parameter sinks: Nil opens the run's own.
-    func engine(for record: RunRecord, sinks: [any Sink]? = nil) throws -> Engine {
+    /// - Parameters:
+    ///   - sinks: Nil opens the run's own.
+    ///   - scrape: The module of a scrape or a map, which runs in memory.
+    func engine(for record: RunRecord, sinks: [any Sink]? = nil, scrape: ScrapeModule? = nil) throws -> Engine
+    {
         table.note(record.id, settings: settings.resolve(setup.configuration, .init(record)).entries)
         var configuration = configuration(of: record).withoutClusterSettings
         // As for a crawl: what the environment names counts for a service too.
         if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
         configuration.node.dataDirectory = files.directory(of: record.id)
         configuration.channel.backend = .rocksdb
+        var scrape = try scrape ?? record.scrapeJob?.module(in: configuration.node.dataDirectory)
+        scrape?.restrict(&configuration)
         let engine = try Engine(configuration: configuration)
         for name in record.modules {
             guard let module = modulesByName[name] else {
                 throw NodeError.noModule(name, nearest: nil)
             }
-            try module.register(engine)
+            if let scrape { try engine.register(scrape) } else { try module.register(engine) }
         }
         try use(middleware, in: engine)
         if let most = table.limits.limit(of: record.account)?.itemBytesMax {
@@ -117,6 +122,7 @@ extension RunOffice {
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
+        if record.scrapeJob != nil { return [("scrape-api", try ConfiguredSink.standard.open(context))] }
         return try setup.usedSinks.enumerated().compactMap { index, used in
             guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
                 return nil

@@ -3,6 +3,10 @@ import MocraEngine
 extension RunOffice {
     /// Refuses a task that its modules cannot take. A module that only other nodes have is checked there.
     func checkTask(of record: RunRecord) throws(NodeError) {
+        if record.scrapeJob == nil, record.modules.contains(where: { modulesByName[$0]?.isScrapeAPI == true })
+        {
+            throw .state("the runs of module \(ScrapeModule.name) start through the routes under /v2")
+        }
         guard let task = record.task else { return }
         do throws(EngineError) {
             let engine = try Engine(configuration: setup.configuration.withoutClusterSettings)

@@ -16,6 +16,7 @@ extension RunOffice {
         var traceparent: String?
         /// Replaces the modules' own seed URLs or first step.
         var task: TaskInput?
+        var scrapeJob: ScrapeJob?
     }
 }
 
@@ -47,5 +48,6 @@ extension RunRecord {
         idempotencyKey = order.idempotencyKey
         traceparent = order.traceparent
         task = order.task
+        scrapeJob = order.scrapeJob
     }
 }

@@ -68,6 +68,8 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     /// The grant under which this node executes the run. Nil with `node` set: the run moved elsewhere.
     var epoch: FencingToken?
     var task: TaskInput?
+    /// Set for a job of the scrape API.
+    var scrapeJob: ScrapeJob?
 
     var identifier: RunIdentifier? { UUIDv7(id).map { RunIdentifier(high: $0.high, low: $0.low) } }
 

@@ -51,6 +51,7 @@ package enum NodeValidation {
         if layers.source(of: "channel_config.backend") != .builtIn, configuration.channel.backend == .memory {
             throw NodeError.configuration("a node always persists its runs: remove channel_config.backend")
         }
+        let modules = modules + (configuration.api.scrape ? [.scrapeAPI] : [])
         let twice = modules.indices.first { index in
             modules[..<index].contains { $0.name == modules[index].name }
         }

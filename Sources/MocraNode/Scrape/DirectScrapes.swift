@@ -1,0 +1,166 @@
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// Scrapes and maps, for which the caller waits. Each is an in-memory run on the node's shared loops, with
+/// its shared politeness and robots.txt files.
+final class DirectScrapes: Sendable {
+    private final class DocumentSink: Sink {
+        let lines = Mutex<[UInt8]>([])
+
+        func write(_ items: ItemBatch) async throws(SinkError) { lines.withLock { $0 = items.lines } }
+        func close() async throws(SinkError) {}
+    }
+
+    private static let scrapeMs = 60_000
+    private static let mapMs = 30_000
+
+    private let office: RunOffice
+    private let inFlight = Mutex<(all: Int, maps: Int)>((0, 0))
+
+    init(_ office: RunOffice) { self.office = office }
+
+    func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
+        try enter(isMap: false)
+        defer { leave(isMap: false) }
+        let (module, sink) = (ScrapeModule(admitted.request), DocumentSink())
+        let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
+        let run = try await office.prepare(admitted.order, module, sinks: [sink])
+        let summary = try await execute(run, call, until: LoopInstant.now().advanced(byMs: timeoutMs))
+        if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
+        let line = sink.lines.withLock { $0 }.dropLast()
+        guard !line.isEmpty else { throw Self.cause(of: summary, timeoutMs: timeoutMs) }
+        return .scrapeAPI { writer in
+            writer.key("data")
+            writer.raw(line.span)
+        }
+    }
+
+    /// Reads the first page and the sitemaps. If those list nothing, it follows links until its time is up.
+    func map(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
+        try enter(isMap: true)
+        defer { leave(isMap: true) }
+        var request = admitted.request
+        let (map, wanted, timeoutMs) = (SiteMap(request), request.sitemap, request.timeoutMs ?? Self.mapMs)
+        let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
+        func pass(_ sitemap: ScrapeRequest.SitemapUse, _ record: RunRecord?) async throws -> (
+            RunRecord, RunSummary
+        ) {
+            request.sitemap = sitemap
+            var module = ScrapeModule(request)
+            module.map = map
+            let run = try await office.prepare(admitted.order, as: record, module, sinks: [])
+            return (run.record, try await execute(run, call, until: deadline))
+        }
+        var (record, summary) = try await pass(wanted == .skip ? .skip : .only, nil)
+        guard map.hasSeed || map.hasSitemap else {
+            summary.progress.notices.removeAll { $0.url.hasSuffix("/robots.txt") }
+            throw Self.cause(of: summary, timeoutMs: timeoutMs)
+        }
+        if wanted == .include, summary.outcome == .completed, !map.hasSitemap {
+            (record, summary) = try await pass(.skip, record)
+        }
+        var warnings = summary.warnings.filter { $0.severity == .limit }.map(\.description)
+        if map.isOverSizeLimit { warnings.append("the list is incomplete: it has reached its size limit") }
+        if !map.isFull, summary.outcome != .completed {
+            let reason = summary.outcome == .cancelled ? "the timeout has passed" : "\(summary.outcome)"
+            warnings.append("the list may be incomplete: \(reason)")
+        }
+        return .scrapeAPI { writer in
+            writer.key("links")
+            map.writeLinks(to: &writer)
+            if !warnings.isEmpty { writer.field("warning", warnings.joined(separator: "; ")) }
+        }
+    }
+
+    private func execute(_ run: RunOffice.DirectRun, _ call: APICall, until deadline: LoopInstant)
+        async throws
+        -> RunSummary
+    {
+        let engine = run.engine
+        let timer = Task {
+            let leftMs = max(0, LoopInstant.now().milliseconds(to: deadline))
+            if (try? await Task.sleep(for: .milliseconds(leftMs))) != nil { engine.cancel() }
+        }
+        call.disconnect?.notify { engine.cancel() }
+        defer {
+            timer.cancel()
+            call.disconnect?.notify(nil)
+        }
+        let summary: RunSummary
+        do {
+            summary = try await engine.run(run.options)
+        } catch .fetcher(let error) {
+            throw APIFault(503, "unavailable", error.message, retryAfterS: 10)
+        }
+        // Only the metrics and the audit log see this status.
+        if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }
+        return summary
+    }
+
+    /// Why a run gave nothing.
+    private static func cause(of summary: RunSummary, timeoutMs: Int) -> APIFault {
+        guard let notice = summary.notices.last(where: { !$0.url.isEmpty }) else {
+            guard summary.outcome != .cancelled else {
+                return APIFault(408, "SCRAPE_TIMEOUT", "the timeout of \(timeoutMs) ms has passed")
+            }
+            let skipped = summary.skips.first { $0.value > 0 }?.key.explanation
+            let reason = summary.warnings.first?.cause ?? skipped ?? "the run ended as \(summary.outcome)"
+            return APIFault(422, "no_page", "the URL gave no page: \(reason)")
+        }
+        let message = "\(notice.url): \(notice.kind): \(notice.message)"
+        return switch ErrorKind(rawValue: notice.kind) {
+        case .robots, .blocked: APIFault(403, notice.kind, message)
+        case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow:
+            APIFault(408, "SCRAPE_TIMEOUT", message)
+        case .dns: APIFault(422, "SCRAPE_DNS_RESOLUTION_ERROR", message)
+        case .tls: APIFault(422, "SCRAPE_SSL_ERROR", message)
+        default: APIFault(422, notice.kind, message)
+        }
+    }
+
+    /// Half of the API's concurrency stays free for its other routes.
+    private func enter(isMap: Bool) throws(APIFault) {
+        let configuration = office.setup.configuration
+        let (allMax, mapsMax) = (
+            max(1, configuration.api.maxConcurrency / 2), configuration.crawler.taskConcurrency
+        )
+        let refusal = inFlight.withLock { count -> String? in
+            if count.all >= allMax { return "\(allMax) scrapes are in flight (half of api.max_concurrency)" }
+            if isMap, count.maps >= mapsMax {
+                return "\(mapsMax) maps are in flight (crawler.task_concurrency)"
+            }
+            count = (count.all + 1, count.maps + (isMap ? 1 : 0))
+            return nil
+        }
+        if let refusal { throw APIFault(429, "busy", refusal, retryAfterS: 1) }
+    }
+
+    private func leave(isMap: Bool) { inFlight.withLock { $0 = ($0.all - 1, $0.maps - (isMap ? 1 : 0)) } }
+}
+
+extension RunOffice {
+    /// A run that is neither queued nor stored.
+    fileprivate struct DirectRun: Sendable {
+        let record: RunRecord
+        let engine: Engine
+        let options: RunOptions
+    }
+
+    /// - Parameter earlier: The record of the same request's previous run, so that it counts only once.
+    fileprivate func prepare(
+        _ order: Order, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
+    )
+        throws -> DirectRun
+    {
+        let record = try earlier ?? makeRecord(for: order, knownModules: modulesByName.keys)
+        if let scope = table.pause(of: record) {
+            throw APIFault(503, "paused", "\(scope) is paused", hint: "see mocra resume", retryAfterS: 10)
+        }
+        var options = options(for: record)
+        // No other node could take it over, so it needs no lease.
+        (options.lease, options.home) = (nil, module.request.urls.first)
+        return DirectRun(
+            record: record, engine: try engine(for: record, sinks: sinks, scrape: module), options: options)
+    }
+}

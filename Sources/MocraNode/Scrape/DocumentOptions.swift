@@ -1,0 +1,115 @@
+import MocraEngine
+import MocraFastPath
+
+/// How a page is fetched, and what its document contains: Firecrawl's scrape options.
+struct DocumentOptions: Sendable {
+    enum Format: String, Sendable, CaseIterable {
+        case markdown, html, rawHtml, links, screenshot
+    }
+
+    static let listMax = 100
+
+    private static let unsupported = [
+        "mobile", "location", "skipTlsVerification", "useMock", "lockdown", "checkPromptInjection",
+        "redactPII",
+        "threatProtection", "profile", "domainTools",
+    ]
+    /// They concern the connection, which the node owns.
+    private static let reservedHeaders: Set = [
+        "host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "te",
+        "proxy-authorization",
+    ]
+
+    private(set) var formats: Set<Format> = [.markdown]
+    private(set) var isMainContentOnly = true
+    private(set) var tags = TagFilter()
+    private(set) var headers: [HeaderField] = []
+    private(set) var actions = PageActions()
+    /// Nil leaves it to `download_config.render`.
+    private(set) var render: RenderOptions?
+
+    init() {}
+
+    init(_ fields: RequestFields) throws(APIFault) {
+        try fields.refuse(Self.unsupported)
+        if let proxy = try fields.text("proxy"), proxy != "basic", proxy != "auto" {
+            throw fields.unsupported("proxy \"\(proxy)\"")
+        }
+        try Self.checkParsers(fields)
+        let named = try Self.formats(fields)
+        if !named.isEmpty { formats = named }
+        isMainContentOnly = try fields.flag("onlyMainContent") ?? true
+        actions = try PageActions(fields)
+        headers = try Self.headers(fields)
+        tags = TagFilter(
+            included: try Self.selector("includeTags", fields),
+            excluded: try Self.selector("excludeTags", fields))
+        let takesScreenshot = formats.contains(.screenshot) || actions.takesScreenshot
+        if takesScreenshot || !actions.steps.isEmpty {
+            render = RenderOptions(actions: actions.steps, takesScreenshot: takesScreenshot)
+        }
+    }
+
+    /// A format is a name, or an object with a `type`.
+    private static func formats(_ fields: RequestFields) throws(APIFault) -> Set<Format> {
+        var formats: Set<Format> = []
+        for (index, element) in try fields.elements("formats", max: listMax).enumerated() {
+            var name = element.text
+            if element.kind != .string {
+                let object = try RequestFields(element, named: fields.name("formats[\(index)]"))
+                name = try object.requiredText("type")
+                try object.refuse(["viewport", "quality"])
+            }
+            guard let format = Format(rawValue: name) else {
+                let known = Format.allCases.map(\.rawValue).joined(separator: ", ")
+                throw fields.unsupported("formats: \"\(name)\"", hint: "accepted: \(known)")
+            }
+            formats.insert(format)
+        }
+        return formats
+    }
+
+    /// A PDF always gives its plain text.
+    private static func checkParsers(_ fields: RequestFields) throws(APIFault) {
+        for element in try fields.elements("parsers", max: listMax) {
+            let name = (element["type"] ?? element).text
+            guard name == "pdf" else { throw fields.unsupported("parsers: \"\(name)\"") }
+            guard element.kind == .object else { continue }
+            let parser = try RequestFields(element, named: fields.name("parsers"))
+            try parser.refuse(["maxPages", "pages", "blocks", "pageMarkers"])
+            if parser["mode"]?.text == "ocr" { throw parser.unsupported("mode \"ocr\"") }
+        }
+    }
+
+    private static func headers(_ fields: RequestFields) throws(APIFault) -> [HeaderField] {
+        guard let object = fields["headers"] else { return [] }
+        guard object.kind == .object, object.elements.allSatisfy({ $0.kind == .string }) else {
+            throw fields.invalid("headers", accepted: "an object of strings")
+        }
+        let pairs = zip(object.names, object.elements.map(\.text))
+        guard object.count <= listMax, pairs.reduce(0, { $0 + $1.0.utf8.count + $1.1.utf8.count }) <= 32 << 10
+        else { throw fields.unusable("headers", "accepted: at most \(listMax) headers and 32 KiB") }
+        var headers: [HeaderField] = []
+        for (name, value) in pairs {
+            guard let field = try? HeaderField(line: "\(name): \(value)"), field.name == name else {
+                throw fields.unusable("headers", "\"\(name)\" has an invalid name or value")
+            }
+            guard !reservedHeaders.contains(name.lowercased()) else {
+                throw fields.unusable("headers", "\"\(name)\" cannot be set")
+            }
+            headers.append(field)
+        }
+        return headers
+    }
+
+    private static func selector(_ member: String, _ fields: RequestFields) throws(APIFault) -> HTMLSelector?
+    {
+        let texts = try fields.texts(member, max: listMax)
+        guard !texts.isEmpty else { return nil }
+        do {
+            return try HTMLSelector(texts.joined(separator: ", "))
+        } catch {
+            throw fields.unusable(member, "\(error)")
+        }
+    }
+}

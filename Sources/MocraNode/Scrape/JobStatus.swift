@@ -1,0 +1,67 @@
+import MocraEngine
+import MocraFastPath
+
+/// A run's record, as Firecrawl reports a job.
+struct JobStatus {
+    static let names = ["scraping", "completed", "failed", "cancelled"]
+
+    let id: String
+    let limit: Int
+    private var record: RunRecord
+    private var warnings: [String] = []
+    private let expiresAt: WallClockInstant
+
+    init(_ stored: RunRecord, _ node: NodeRoutes) {
+        (id, limit, record) = (stored.id, stored.scrapeJob?.limit ?? .max, stored)
+        if !record.state.isOver, let run = node.pulse.last.runs[id], run.progress.elapsedMs > 0 {
+            record.figures = RunFigures(run.progress)
+            if let reason = run.waitsFor { warnings.append(reason) }
+        }
+        if let reason = record.reason {
+            warnings.append(record.state == .limited ? "limited by \(reason)" : reason)
+        }
+        // Many sites have neither robots.txt nor a sitemap, and a crawl looks for both by default.
+        warnings += record.figures.notices.filter { $0.hasPrefix("http") && !$0.contains("/robots.txt: ") }
+        warnings += (record.figures.warnings ?? []).filter { $0.code != "sitemap_missing" }.map(\.description)
+        let createdMs = UUIDv7(id).map { Int64(clamping: $0.milliseconds) } ?? 0
+        expiresAt = WallClockInstant(
+            milliseconds: createdMs + Int64(node.office.setup.configuration.store.runsKeptMs))
+    }
+
+    var isRunning: Bool { name == "scraping" }
+
+    /// Why the job has failed without any document.
+    var error: String? {
+        guard name == "failed", record.figures.items == 0 else { return nil }
+        return warnings.first ?? "no page could be fetched"
+    }
+
+    /// The run's figures can lag behind its file.
+    mutating func note(documents: Int) {
+        if isRunning { record.figures.items = max(record.figures.items, documents) }
+    }
+
+    private var name: String {
+        if record.isCancelled == true { return "cancelled" }
+        let errorLimits = [RunOutcome.Limit.taskMaxErrors, .moduleMaxErrors].map(\.rawValue)
+        return switch record.state {
+        case .queued, .running, .suspended: "scraping"
+        case .cancelled: "cancelled"
+        case .failed: "failed"
+        case .limited where errorLimits.contains(record.reason ?? ""): "failed"
+        case .completed, .limited, .stopped: record.figures.items == 0 ? "failed" : "completed"
+        }
+    }
+
+    func write(to writer: inout JSONWriter) {
+        let (completed, ledger) = (min(record.figures.items, limit), record.figures.ledger)
+        let expected = record.scrapeJob?.kind == .batch ? limit : completed + ledger.queued + ledger.leased
+        writer.field("status", name)
+        writer.field("completed", completed)
+        writer.field("total", isRunning ? min(expected, limit) : completed)
+        writer.field("creditsUsed", 0)
+        writer.field("expiresAt", expiresAt.description)
+        if let error { writer.field("error", error) }
+        if !warnings.isEmpty { writer.field("warning", warnings.joined(separator: "\n")) }
+    }
+}

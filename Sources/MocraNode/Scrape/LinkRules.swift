@@ -1,0 +1,119 @@
+import MocraEngine
+import MocraFastPath
+
+/// Which links a crawl or a map accepts. The node's own filters apply as well.
+struct LinkRules: Sendable {
+    static let patternsMax = 100
+    /// How long the caller's patterns may search the links of one page, on a loop that other runs share.
+    private static let searchMsMax = 5_000
+
+    private var staysBelowRoot = true
+    private var allowsSubdomains = false
+    private var allowsExternal = false
+    private var dropsQueries = false
+    private var matchesFullURL = false
+    private var included: [TextPattern] = []
+    private var excluded: [TextPattern] = []
+
+    init() {}
+
+    init(map fields: RequestFields) throws(APIFault) {
+        allowsSubdomains = try fields.flag("includeSubdomains") ?? true
+        dropsQueries = try fields.flag("ignoreQueryParameters") ?? true
+    }
+
+    init(crawl fields: RequestFields) throws(APIFault) {
+        staysBelowRoot = try fields.flag("crawlEntireDomain") != true
+        allowsSubdomains = try fields.flag("allowSubdomains") ?? false
+        allowsExternal = try fields.flag("allowExternalLinks") ?? false
+        dropsQueries = try fields.flag("ignoreQueryParameters") ?? false
+        matchesFullURL = try fields.flag("regexOnFullURL") ?? false
+        included = try Self.patterns("includePaths", fields)
+        excluded = try Self.patterns("excludePaths", fields)
+    }
+
+    private static func patterns(_ member: String, _ fields: RequestFields) throws(APIFault) -> [TextPattern]
+    {
+        try fields.texts(member, max: patternsMax).map { text throws(APIFault) in
+            do {
+                return try TextPattern(text)
+            } catch {
+                throw fields.unusable(member, "\(error)")
+            }
+        }
+    }
+
+    /// The hosts to which links, redirects and scripts may lead.
+    func scope(of seed: WebURL) -> CrawlScope {
+        if allowsExternal { return .any }
+        let subdomains = allowsSubdomains ? try? HostPattern("*.\(Self.site(of: seed))") : nil
+        return CrawlScope(seeds: [seed], allowing: subdomains.map { [$0] } ?? [])
+    }
+
+    /// Whether `scope` alone decides.
+    func acceptsWholeScope(from root: WebURL) -> Bool {
+        included.isEmpty && excluded.isEmpty && !dropsQueries && !allowsExternal && directory(of: root) == "/"
+    }
+
+    /// Whether a URL is part of the site that begins at `root`. The links of other pages are not followed.
+    func isWithin(_ root: WebURL, _ url: WebURL) -> Bool {
+        isWithin(site: Self.site(of: root), directory(of: root), url)
+    }
+
+    /// The requests that the rules accept. The others are counted in `output`.
+    func select(_ requests: [Request], root: WebURL, _ output: inout NodeOutput) -> [Request] {
+        let (site, directory) = (Self.site(of: root), directory(of: root))
+        let (faults, deadline) = (ExtractionFaults(), LoopInstant.now().advanced(byMs: Self.searchMsMax))
+        var accepted: [Request] = []
+        for var request in requests {
+            let isExternal = allowsExternal && Self.site(of: request.url) != site
+            guard isExternal || isWithin(site: site, directory, request.url) else { continue }
+            if dropsQueries, request.url.query != nil,
+                let bare = try? WebURL(request.url.origin + request.url.path)
+            {
+                request.url = bare
+            }
+            guard let isWanted = matchesPatterns(request.url, faults, until: deadline) else {
+                output.warn(
+                    CrawlWarning(
+                        code: "pattern_limit", severity: .limit, example: request.url.href,
+                        cause: "links were left out because a path pattern took too long",
+                        remedy: "simplify includePaths and excludePaths"))
+                break
+            }
+            if isWanted { accepted.append(request) }
+        }
+        output.skip(requests.count - accepted.count, for: .filter)
+        return accepted
+    }
+
+    /// Nil if the search took too long.
+    private func matchesPatterns(_ url: WebURL, _ faults: ExtractionFaults, until deadline: LoopInstant)
+        -> Bool?
+    {
+        if included.isEmpty, excluded.isEmpty { return true }
+        let text = matchesFullURL ? Array(url.canonicalized().href.utf8) : Array(url.path.utf8)
+        func matches(_ pattern: TextPattern) -> Bool {
+            faults.fault == nil && !TextMatches(pattern, in: [text], faults: faults).isEmpty
+        }
+        let isWanted =
+            (included.isEmpty || included.contains(where: matches)) && !excluded.contains(where: matches)
+        return faults.fault == nil && LoopInstant.now() < deadline ? isWanted : nil
+    }
+
+    private func isWithin(site: Substring, _ directory: String, _ url: WebURL) -> Bool {
+        guard Self.site(of: url) == site else { return allowsSubdomains && url.host.hasSuffix(".\(site)") }
+        return url.path.utf8.starts(with: directory.utf8) || url.path == directory.dropLast()
+    }
+
+    /// The path below which a crawl stays, with its final slash. A last segment with a dot is a file.
+    private func directory(of root: WebURL) -> String {
+        guard staysBelowRoot, let slash = root.path.lastIndex(of: "/") else { return "/" }
+        let name = root.path[slash...].dropFirst()
+        return name.isEmpty || name.contains(".") ? String(root.path[...slash]) : root.path + "/"
+    }
+
+    private static func site(of url: WebURL) -> Substring {
+        url.host.hasPrefix("www.") ? url.host.dropFirst(4) : url.host
+    }
+}

@@ -1,0 +1,130 @@
+import MocraEngine
+import MocraFastPath
+
+/// A page in the form of Firecrawl's `Document`.
+struct ScrapeDocument: JSONRepresentable {
+    /// A page of results must fit into one message between cluster members.
+    static let bytesMax = 15 << 20
+
+    private let json: [UInt8]
+    /// Why the document has only metadata.
+    let fault: APIFault?
+
+    init(_ response: borrowing Response, _ options: DocumentOptions) {
+        var writer = JSONWriter(capacity: response.bodyBytes / 2)
+        do {
+            try Self.write(response, options, to: &writer)
+            fault = nil
+        } catch {
+            writer = JSONWriter()
+            writer.beginObject()
+            Self.writeMetadata(of: response, nil, error: error.message, to: &writer)
+            writer.field("warning", error.message)
+            writer.endObject()
+            fault = error
+        }
+        json = writer.bytes
+    }
+
+    func writeJSON(to writer: inout JSONWriter) { writer.raw(json.span) }
+
+    /// Whether the response is text of any kind, or a PDF.
+    static func canRead(_ response: borrowing Response) -> Bool {
+        if response.hasContent { return true }
+        return response.contentType?.isText == true
+    }
+
+    private static func write(
+        _ response: borrowing Response, _ options: DocumentOptions, to writer: inout JSONWriter
+    ) throws(APIFault) {
+        if response.isTruncated || response.isBodySkipped {
+            throw APIFault(
+                422, "too_large",
+                "the page is too large (download_config.max_response_size), or its end did not arrive")
+        }
+        var (metadata, warnings) = (PageMetadata?.none, [String]())
+        writer.beginObject()
+        for (name, format) in [(DocumentOptions.Format.markdown, ContentFormat.markdown), (.html, .html)]
+        where options.formats.contains(name) {
+            let content = try content(of: response, as: format, options)
+            writer.field(name.rawValue, content.body)
+            metadata = content.metadata
+            if content.isTruncated { warnings.append("the end of the \(format) is missing: it is too long") }
+        }
+        if response.isHTML, options.formats.isDisjoint(with: [.markdown, .html]) {
+            metadata = response.document.content(as: .text, wholePage: false).metadata
+        }
+        if options.formats.contains(.rawHtml) {
+            let isText = response.isHTML || response.contentType?.isText == true
+            writer.field(
+                "rawHtml", isText ? response.text() : try content(of: response, as: .html, options).body)
+        }
+        if options.formats.contains(.links) {
+            var seen: Set<String> = []
+            writer.field("links", response.links().map(\.url.href).filter { seen.insert($0).inserted })
+        }
+        if let rendering = response.rendering {
+            let screenshot = rendering.screenshot.map { "data:image/png;base64," + Base64.encode($0) }
+            if options.formats.contains(.screenshot) { writer.field("screenshot", screenshot) }
+            options.actions.writeResults(of: rendering, screenshot: screenshot, to: &writer)
+            if !rendering.isSettled { warnings.append("the page was still changing") }
+        } else if options.render != nil {
+            warnings.append("only successful HTML pages get waits, actions and screenshots")
+        }
+        let error = response.isSuccess ? nil : "the server returned status \(response.status)"
+        writeMetadata(of: response, metadata, error: error, to: &writer)
+        if !warnings.isEmpty { writer.field("warning", warnings.joined(separator: "; ")) }
+        writer.endObject()
+        guard writer.bytes.count <= bytesMax else {
+            throw APIFault(
+                422, "too_large", "the document is too large: its formats exceed \(bytesMax >> 20) MiB")
+        }
+    }
+
+    private static func content(
+        of response: borrowing Response, as format: ContentFormat, _ options: DocumentOptions
+    )
+        throws(APIFault) -> PageContent
+    {
+        guard response.isHTML else {
+            if !response.hasContent, canRead(response) || response.bodyBytes == 0 {
+                return PageContent(plainText: response.text(), as: format)
+            }
+            do {
+                return try response.loadedContent(format, wholePage: true)
+            } catch {
+                throw APIFault(422, error.code, error.description)
+            }
+        }
+        let isWhole = !options.isMainContentOnly || options.tags.includes
+        var content = response.document.content(as: format, wholePage: isWhole, tags: options.tags)
+        if content.body.isEmpty, !isWhole {
+            content = response.document.content(as: format, wholePage: true, tags: options.tags)
+        }
+        if let fault = response.takeExtractionFault() { throw APIFault(422, "selector", "\(fault)") }
+        return content
+    }
+
+    private static func writeMetadata(
+        of response: borrowing Response, _ metadata: PageMetadata?, error: String?,
+        to writer: inout JSONWriter
+    ) {
+        let members = [
+            ("title", response.title), ("description", metadata?.description),
+            ("language", metadata?.language),
+            ("author", metadata?.author), ("publishedTime", metadata?.published),
+            ("ogImage", metadata?.image),
+            ("ogSiteName", metadata?.siteName), ("canonical", metadata?.canonical),
+            ("contentType", response.header("content-type")), ("error", error),
+        ]
+        writer.key("metadata")
+        writer.beginObject()
+        writer.field("sourceURL", (response.redirectChain.first ?? response.url).href)
+        writer.field("url", response.url.href)
+        writer.field("statusCode", response.status)
+        for case (let name, let value?) in members {
+            writer.field(name, String(decoding: value.utf8.prefix(8_192), as: UTF8.self))
+        }
+        writer.endObject()
+    }
+}

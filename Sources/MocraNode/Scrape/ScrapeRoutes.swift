@@ -1,0 +1,120 @@
+import HTTPTypes
+import MocraEngine
+
+/// Firecrawl's v2 routes, which `api.scrape` enables.
+struct ScrapeRoutes: Sendable {
+    static let prefix = "/v2/"
+
+    private let node: NodeRoutes
+
+    init(_ node: NodeRoutes) { self.node = node }
+
+    private static let unusable = (422, "A URL, selector, pattern, header or action is invalid.")
+    private static let disabled = (409, "The account or the module is disabled.")
+    private static let fetchFaults = [
+        (403, "The key lacks permission, or robots.txt or the address policy forbids the URL."),
+        (408, "The page or the request's body did not arrive in time."), disabled,
+        (422, "An option is invalid, or the page is unreachable, too large or unreadable."),
+    ]
+
+    var all: [APIRoute] {
+        let direct = DirectScrapes(node.office)
+        return [
+            APIRoute(
+                method: .post, pattern: "/v2/scrape", access: .write, text: "Fetch one page as a document.",
+                body: ScrapeSchemas.scrape, others: Self.fetchFaults, answers: (200, ScrapeSchemas.scraped),
+                handle: { call in try await direct.scrape(try await admit(.scrape, call), call) }),
+            APIRoute(
+                method: .post, pattern: "/v2/map", access: .write, text: "List the URLs of a site.",
+                body: ScrapeSchemas.map, others: Self.fetchFaults, answers: (200, ScrapeSchemas.mapped),
+                handle: { call in try await direct.map(try await admit(.map, call), call) }),
+        ] + jobRoutes(.crawl, "/v2/crawl", "crawl", ScrapeSchemas.crawl)
+            + jobRoutes(.batch, "/v2/batch/scrape", "batch scrape", ScrapeSchemas.batch)
+    }
+
+    private func jobRoutes(_ kind: ScrapeRequest.Kind, _ path: String, _ noun: String, _ body: APISchema)
+        -> [APIRoute]
+    {
+        let jobs = ScrapeJobs(node: node, kind: kind, path: path)
+        let missing = (404, "Job not found.")
+        return [
+            APIRoute(
+                method: .post, pattern: path, access: .write, text: "Start a \(noun).",
+                headers: [.init("x-idempotency-key", .string, "A repeated key returns the same job.")],
+                body: body, others: [Self.disabled, Self.unusable], answers: (200, ScrapeSchemas.started),
+                handle: { call in try await jobs.start(try await admit(kind, call), call) }),
+            APIRoute(
+                method: .get, pattern: path + "/{id}", access: .read,
+                text: "Get the status of a \(noun), and a page of its documents.",
+                parameters: [
+                    .init("cursor", .pattern(JobResults.Cursor.pattern), "As in the `next` URL."),
+                    .init(
+                        "limit", .integer(1...1_000), "Maximum documents (default: 8 MiB of them)."),
+                ], others: [missing, (409, "The cursor is outdated.")], answers: (200, ScrapeSchemas.status),
+                handle: jobs.status),
+            APIRoute(
+                method: .get, pattern: path + "/{id}/errors", access: .read,
+                text: "List the URLs of a \(noun) that have no document.", others: [missing],
+                answers: (200, ScrapeSchemas.errors), handle: jobs.errors),
+            APIRoute(
+                method: .delete, pattern: path + "/{id}", access: .write, text: "Cancel a \(noun).",
+                others: [missing, (409, "The job has already ended.")],
+                answers: (200, ScrapeSchemas.cancelled),
+                handle: jobs.cancel),
+        ]
+    }
+
+    /// A request that the node can take, with the order for its run.
+    struct Admitted: Sendable {
+        let request: ScrapeRequest
+        let order: RunOffice.Order
+    }
+
+    private func admit(_ kind: ScrapeRequest.Kind, _ call: APICall) async throws -> Admitted {
+        guard let json = String(validating: call.upload, as: UTF8.self) else {
+            throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
+        }
+        let request = try ScrapeRequest(kind, json: json)
+        if request.document.render != nil {
+            let renderer = node.office.setup.downloaders[RenderJob.rendererName] as? any PageRenderer
+            if let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
+                throw APIFault(
+                    422, "no_browser", "waitFor, actions and screenshots need a browser: \(reason)")
+            }
+        }
+        if node.health.isStopping { throw NodeError.stopping }
+        if let reason = await node.health.refusal(of: [ScrapeModule.name]) {
+            throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
+        }
+        // The key is the account, so that a caller cannot choose its own limits.
+        var order = RunOffice.Order(modules: [ScrapeModule.name], account: call.caller.name)
+        order.scrapeJob = ScrapeJob(request, json: json)
+        return Admitted(request: request, order: order)
+    }
+}
+
+extension APIFault {
+    /// `{"success": false, "error", "code", "details"}`
+    var scrapeAnswer: APIAnswer {
+        let isUnknown = code == "no_route"
+        return .scrapeAPI(status: status, success: false) { writer in
+            writer.field("error", isUnknown ? "this route is not supported, or api.scrape is false" : message)
+            writer.field("code", code)
+            if !hint.isEmpty { writer.field("details", hint) }
+        }
+    }
+}
+
+extension APIAnswer {
+    /// An object with `success`, and the members that `write` adds.
+    static func scrapeAPI(status: Int = 200, success: Bool = true, _ write: (inout JSONWriter) -> Void)
+        -> APIAnswer
+    {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.field("success", success)
+        write(&writer)
+        writer.endObject()
+        return APIAnswer(status: status, content: .bytes(writer.bytes))
+    }
+}
