@@ -65,9 +65,13 @@ def test_kills(lab: Lab) -> None:
     site = Site(lab, {"/api": api, "/robots.txt": Reply(status=404)})
     site.fallback = page(SCRIPT)
 
+    def started() -> int:
+        return len({seen.path for seen in site.seen("/api")})
+
     def wait_for_page() -> None:
-        before = len(site.seen("/api"))
-        wait_until("a page", lambda: len(site.seen("/api")) > before, timeout=120, interval=0.02)
+        # A retry does not count, or every kill could hit one page until it is dead-lettered.
+        before = started()
+        wait_until("a new page", lambda: started() > before, timeout=120, interval=0.02)
         time.sleep(chance.uniform(0, 0.4))
 
     arguments = [module(lab, site.url + "/0", STEP), "--state=state", "-o", "items.jsonl", *FAST]
