@@ -3,11 +3,13 @@
 import json
 import os
 import random
+import signal
 import socket
 import subprocess
 import threading
 import time
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from support import (
@@ -24,10 +26,12 @@ from support import (
     links,
     main,
     paths,
+    record_headers,
     redirect,
     refusal,
     scrape,
     start_node,
+    untrusted,
     wait_until,
 )
 
@@ -54,9 +58,9 @@ def test_scrapes(lab: Lab) -> None:
     site = Site(lab, {"/a": page, "/old": redirect("/a"), "/data": Reply('{"a": 1}', "application/json")})
     node = start_node(lab)
     formats = ["markdown", {"type": "html"}, "rawHtml", "links"]
-    document = scrape(
-        node, site.url + "/old", formats=formats, unknown={"key": 1}, mobile=False, waitFor=None
-    )
+    ignored = {"unknown": {"key": 1}, "mobile": False, "waitFor": None, "skipTlsVerification": True}
+    document = scrape(node, site.url + "/old", formats=formats, **ignored)
+    assert node.metric("mocra_fetch_requests_total") == 2
     assert document["markdown"] + "\n" == lab.mocra("scrape", site.url + "/a", "--allow-private").stdout
     assert "<h1>About otters</h1>" in document["html"] and "Imprint" not in document["html"]
     assert document["rawHtml"] == page.body
@@ -100,13 +104,15 @@ def test_each_failure_has_its_cause(lab: Lab) -> None:
         ({"url": url, "timeout": "soon"}, 400, "timeout"),
         ({"url": url, "formats": ["summary"]}, 400, '"summary" is not supported'),
         ({"url": url, "actions": [{"type": "pdf"}]}, 400, '"pdf" is not supported'),
-        ({"url": url, "skipTlsVerification": True}, 400, "skipTlsVerification is not supported"),
+        ({"url": url, "mobile": True}, 400, "mobile is not supported"),
         ({"url": url, "includeTags": ["a["]}, 422, "includeTags"),
         ({"url": url, "headers": {"X": "a\r\nY: b"}}, 422, "headers"),
         ({"url": url, "headers": {"Host": "other"}}, 422, "cannot be set"),
     ]:
         refusal(node, "/v2/scrape", body, status, cause)
     assert "/docs/secret" not in site.paths
+    insecure = {"url": untrusted(lab), "skipTlsVerification": True}
+    assert "skipTlsVerification" in refusal(node, "/v2/scrape", insecure, 422, "certificate")["details"]
     refusal(node, "/v2/map", {"url": unreachable}, 422, "connect")
     refusal(node, "/v2/crawl", {"url": url, "ignoreRobotsTxt": True}, 400, "ignoreRobotsTxt is not supported")
     refusal(node, "/v2/crawl", {"url": url, "includePaths": ["("]}, 422, "includePaths")
@@ -119,11 +125,30 @@ def test_each_failure_has_its_cause(lab: Lab) -> None:
     started = node.post("/v2/batch/scrape", {"urls": urls})
     assert started["invalidURLs"] == ["ftp://files"]
     path = started["url"].removeprefix(node.api)
-    documents = {each["metadata"]["url"]: each["metadata"] for each in finished(node, path)["data"]}
+    job = finished(node, path)
+    assert "2 of 4 URLs have no document" in job["warning"]
+    documents = {each["metadata"]["url"]: each["metadata"] for each in job["data"]}
     assert documents.keys() == {urls[0], urls[2]} and "too large" in documents[urls[0]]["error"]
     errors = node.get(path + "/errors")
     assert errors["robotsBlocked"] == [urls[1]]
     assert [(error["url"], error["code"]) for error in errors["errors"]] == [(unreachable, "connect")]
+    (node.data / "runs" / started["id"] / "items.jsonl").unlink()
+    assert node.request("GET", path).status == 410
+
+
+def test_headers_stay_on_the_site(lab: Lab) -> None:
+    other = Site(lab, {"/": links(), "/moved": links()}, host="127.0.0.2")
+    pages = {"/": links("/a", "/out", other.url), "/a": links(), "/out": redirect(other.url + "/moved")}
+    site, node = Site(lab, pages), start_node(lab)
+    seen, other_seen = record_headers(site), record_headers(other)
+    options = {"headers": {"X-Session": "1", "Cookie": "a=b", "Accept-Language": "fr"}}
+    scrape(node, site.url + "/out", **options)
+    body = {"url": site.url, "allowExternalLinks": True, "scrapeOptions": options}
+    assert len(finished(node, "/v2/crawl/" + node.post("/v2/crawl", body)["id"])["data"]) == 4
+    for path in pages:
+        assert seen[path] >= options["headers"].keys()
+    for path in other.pages:
+        assert other_seen[path] & options["headers"].keys() == {"Accept-Language"}
 
 
 def test_crawls_and_maps(lab: Lab) -> None:
@@ -138,6 +163,7 @@ def test_crawls_and_maps(lab: Lab) -> None:
         path = "/v2/crawl/" + node.post("/v2/crawl", {"url": url, **options})["id"]
         job = finished(node, path, "?limit=3")
         assert (job["status"], job["completed"], job["total"]) == ("completed", *[len(job["data"])] * 2), job
+        assert "warning" not in job, job
         return paths(site, job["data"])
 
     def mapped(**options: Any) -> list[str]:
@@ -160,6 +186,9 @@ def test_crawls_and_maps(lab: Lab) -> None:
     assert mapped() == ["/docs/", "/docs/a", "/docs/b", "/docs/listed", "/docs/secret"]
     assert mapped(sitemap="only") == crawl(sitemap="only") == ["/docs/", "/docs/listed"]
     assert crawl(sitemap="skip") == everything
+
+    site.pages |= {"/docs/3.1": redirect("/docs/3.1/"), "/docs/3.1/": links("a", "../a")}
+    assert crawl(url=url + "3.1") == ["/docs/3.1/", "/docs/3.1/a"]
 
 
 def test_a_job_survives_a_kill(lab: Lab) -> None:
@@ -197,7 +226,7 @@ def test_limits_and_disconnects(lab: Lab) -> None:
         busy = node.request("POST", "/v2/scrape", {"url": site.url})
         assert (busy.status, busy.headers["Retry-After"], busy.body["success"]) == (429, "1", False)
     wait_until("a free slot", lambda: scrape(node, site.url), timeout=20)
-    assert '"status":499' in (node.data / "audit.jsonl").read_text()
+    wait_until("the audit entry", lambda: '"status":499' in (node.data / "audit.jsonl").read_text())
 
     # Separate scrapes share the host's delay.
     started = time.monotonic()
@@ -215,16 +244,51 @@ def test_limits_and_disconnects(lab: Lab) -> None:
     refusal(limited, "/v2/crawl", {"url": site.url, "account": "other"}, 429, "key-")
 
 
+def test_scrapes_share_the_limits_of_accounts_and_addresses(lab: Lab) -> None:
+    slow, release = held(lab)
+    site = Site(lab, {"/slow": slow, "/": links()})
+    accounts = [{"match": "key-*", "max_runs": 1}]
+    node = start_node(lab, {"limits": {"accounts": accounts}, "politeness": {"per_address_delay_ms": 300}})
+    first = ThreadPoolExecutor().submit(scrape, node, site.url + "/slow")
+    wait_until("the fetch", lambda: "/slow" in site.paths)
+    refusal(node, "/v2/map", {"url": site.url}, 429, "max_runs")
+    release.set()
+    assert first.result()["markdown"] == "Released"
+    started = time.monotonic()
+    for _ in range(3):
+        scrape(node, site.url)
+    assert time.monotonic() - started >= 0.6 and site.paths.count("/robots.txt") == 1
+
+
+def test_a_stopping_node_answers_its_scrapes(lab: Lab) -> None:
+    slow, release = held(lab)
+    site, other = Site(lab, {"/slow": slow}), Site(lab, {"/": held(lab)[0]}, host="127.0.0.2")
+    node, callers = start_node(lab), ThreadPoolExecutor()
+    finishing = callers.submit(scrape, node, site.url + "/slow")
+    aborted = callers.submit(refusal, node, "/v2/scrape", {"url": other.url}, 503, "stopping")
+    wait_until("the fetches", lambda: "/slow" in site.paths and "/" in other.paths)
+    node.signal(signal.SIGTERM)
+    wait_until("the stop", lambda: "the node is stopping" in node.log)
+    refusal(node, "/v2/scrape", {"url": site.url}, 503, "stopping")
+    release.set()
+    assert finishing.result()["markdown"] == "Released"
+    node.signal(signal.SIGTERM)
+    assert aborted.result()["code"] == "stopping"
+    node.wait_exit()
+
+
 def test_any_member_serves_a_job(lab: Lab) -> None:
     site = Site(lab, chain(5) | {"/robots.txt": Reply("User-agent: *\nDisallow: /4", "text/plain")})
     nodes = lab.cluster(2, ENABLED).nodes
-    path = (
-        "/v2/crawl/" + nodes[0].post("/v2/crawl", {"url": site.url + "/0", "crawlEntireDomain": True})["id"]
-    )
+    body = {"url": site.url + "/0", "crawlEntireDomain": True, "scrapeOptions": {"headers": {"A": "secret"}}}
+    # An election can interrupt the request.
+    job = wait_until("a job", lambda: nodes[0].call("POST", "/v2/crawl", body, {"x-idempotency-key": "1"}))
+    path = "/v2/crawl/" + job["id"]
     for node in nodes:
         assert paths(site, finished(node, path, "?limit=3")["data"]) == ["/0", "/1", "/2", "/3"]
         assert node.get(path + "/errors")["robotsBlocked"] == [site.url + "/4"]
         assert node.request("GET", path + "?cursor=1-5").body["code"] == "cursor"
+        assert "secret" not in json.dumps(node.runs())
         assert scrape(node, site.url + "/1")["metadata"]["statusCode"] == 200
 
 
@@ -261,6 +325,7 @@ def test_serve(lab: Lab) -> None:
 
 def test_mcp(lab: Lab) -> None:
     site = Site(lab, chain(3) | {"/long": Reply("ü" * 1000 + "!", "text/plain; charset=utf-8")})
+    site.pages["/robots.txt"] = ROBOTS
     (temporary := lab.directory / "tmp").mkdir()
     pipe, environment = subprocess.PIPE, os.environ | {"TMPDIR": str(temporary)}
     server = subprocess.Popen([lab.binary, "mcp", *FAST], stdin=pipe, stdout=pipe, text=True, env=environment)
@@ -295,10 +360,31 @@ def test_mcp(lab: Lab) -> None:
     assert call("map", url=site.url)[0].startswith("URLs found: 4\n")
     [text] = call("crawl", url=site.url, limit=3)
     assert text.count("URL: ") == 3 and text.endswith("Crawl completed. Pages: 3"), text
+    site.pages["/docs/"] = links("secret")
+    [text] = call("crawl", url=site.url + "/docs/")
+    assert text.endswith(f"Pages: 1\nNot fetched: {site.url}/docs/secret: forbidden by robots.txt"), text
     assert call("scrape", url=5) == ["error: url: accepted: a string"]
     assert call("scrape", url="ftp://files")[0].startswith("error: url: ")
     server.stdin.close()
     assert server.wait(60) == 0 and list(temporary.iterdir()) == []
+
+
+def test_a_cancelled_mcp_call_cancels_its_crawl(lab: Lab) -> None:
+    site, node = Site(lab, {"/": links("/slow"), "/slow": held(lab)[0]}), start_node(lab)
+    (keys := lab.directory / "keys").touch(0o600)
+    keys.write_text(KEY)
+    command = [lab.binary, "mcp", "--api", node.api, "--key-file", keys]
+    server = lab.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, text=True))
+    lab.callback(server.kill)
+
+    def send(method: str, params: Any, **fields: Any) -> None:
+        message = {"jsonrpc": "2.0", "method": method, "params": params, **fields}
+        print(json.dumps(message), file=server.stdin, flush=True)
+
+    send("tools/call", {"name": "crawl", "arguments": {"url": site.url}}, id=1)
+    wait_until("a status request", lambda: 'route="/v2/crawl/{id}"' in node.get("/metrics"))
+    send("notifications/cancelled", {"requestId": 1})
+    node.wait_for_run(node.runs()[0]["id"], "cancelled")
 
 
 if __name__ == "__main__":

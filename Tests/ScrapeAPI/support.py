@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import ssl
 import subprocess
 import sys
 from pathlib import Path
@@ -10,7 +11,7 @@ from typing import Any
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("Cluster", "Content")]
 
 from harness import KEY, Config, Lab, Node, Skip, main, merged, wait_until  # noqa: E402
-from sites import Reply, Site, article, links, redirect  # noqa: E402
+from sites import Handler, Reply, Site, article, links, redirect  # noqa: E402
 
 __all__ = [
     "KEY",
@@ -65,6 +66,35 @@ def paths(site: Site, documents: list[Config]) -> list[str]:
 def chain(count: int) -> dict[str, Reply]:
     """Pages /0 to /count-1, each of which links to the next."""
     return {f"/{n}": links(f"/{min(n + 1, count - 1)}") for n in range(count)}
+
+
+def record_headers(site: Site) -> dict[str, set[str]]:
+    """The header names of all later requests, by path."""
+    names: dict[str, set[str]] = {}
+
+    class Recorder(Handler):
+        def do_GET(self) -> None:
+            names.setdefault(self.path, set()).update(self.headers.keys())
+            super().do_GET()
+
+    site.RequestHandlerClass = Recorder
+    return names
+
+
+def untrusted(lab: Lab) -> str:
+    """The URL of a site whose certificate is from an unknown authority."""
+    lab.mocra("cluster", "certs", "--dir", lab.directory / "tls", "--cluster", "test", "site")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(lab.directory / "tls/site.pem", lab.directory / "tls/site.key")
+    site = Site(lab, {"/": links()})
+    accept = site.get_request
+
+    def accept_tls() -> tuple[Any, Any]:
+        connection, address = accept()
+        return context.wrap_socket(connection, server_side=True), address
+
+    site.get_request, site.handle_error = accept_tls, lambda *_: None
+    return site.url.replace("http:", "https:")
 
 
 class Served:

@@ -72,6 +72,7 @@ extension RunOffice {
             if let scrape { try engine.register(scrape) } else { try module.register(engine) }
         }
         try use(middleware, in: engine)
+        if let headers = scrape.flatMap({ CallerHeaders($0.request) }) { try engine.use(headers) }
         if let most = table.limits.limit(of: record.account)?.itemBytesMax {
             try engine.use(ItemSizeLimit(bytesMax: most))
         }
@@ -122,7 +123,7 @@ extension RunOffice {
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
-        if record.scrapeJob != nil { return [("scrape-api", try ConfiguredSink.standard.open(context))] }
+        if record.scrapeJob != nil { return [(ScrapeModule.name, try ConfiguredSink.standard.open(context))] }
         return try setup.usedSinks.enumerated().compactMap { index, used in
             guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
                 return nil

@@ -33,6 +33,7 @@ actor RunOffice: RunDispatcher {
     let orders: HostOrders
     let settings: NodeSettings
     let gates: NodeGates
+    let scrapes = ScrapeSlots()
     /// By name.
     let middleware: [String: any Middleware]
     /// Nil where nobody wants traces.
@@ -544,9 +545,10 @@ actor RunOffice: RunDispatcher {
         let limit = Task {
             // Cancelled when all ended in time.
             guard (try? await Task.sleep(for: .milliseconds(Self.drainMs))) != nil else { return }
-            for engine in engines.values { engine.cancel() }
+            breakOff()
         }
         for task in tasks.values { await task.value }
+        await scrapes.drain()
         limit.cancel()
         await records.flush()
         await cache.close()
@@ -557,6 +559,7 @@ actor RunOffice: RunDispatcher {
     func breakOff() {
         isStopping = true
         for engine in engines.values { engine.cancel() }
+        scrapes.abort()
     }
 
     // MARK: Records

@@ -16,17 +16,16 @@ final class DirectScrapes: Sendable {
     private static let mapMs = 30_000
 
     private let office: RunOffice
-    private let inFlight = Mutex<(all: Int, maps: Int)>((0, 0))
 
     init(_ office: RunOffice) { self.office = office }
 
     func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
-        try enter(isMap: false)
-        defer { leave(isMap: false) }
+        let slot = try acquireSlot(for: admitted)
+        defer { office.scrapes.release(slot) }
         let (module, sink) = (ScrapeModule(admitted.request), DocumentSink())
         let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
         let run = try await office.prepare(admitted.order, module, sinks: [sink])
-        let summary = try await execute(run, call, until: LoopInstant.now().advanced(byMs: timeoutMs))
+        let summary = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
         let line = sink.lines.withLock { $0 }.dropLast()
         guard !line.isEmpty else { throw Self.cause(of: summary, timeoutMs: timeoutMs) }
@@ -38,8 +37,8 @@ final class DirectScrapes: Sendable {
 
     /// Reads the first page and the sitemaps. If those list nothing, it follows links until its time is up.
     func map(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
-        try enter(isMap: true)
-        defer { leave(isMap: true) }
+        let slot = try acquireSlot(for: admitted)
+        defer { office.scrapes.release(slot) }
         var request = admitted.request
         let (map, wanted, timeoutMs) = (SiteMap(request), request.sitemap, request.timeoutMs ?? Self.mapMs)
         let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
@@ -50,7 +49,7 @@ final class DirectScrapes: Sendable {
             var module = ScrapeModule(request)
             module.map = map
             let run = try await office.prepare(admitted.order, as: record, module, sinks: [])
-            return (run.record, try await execute(run, call, until: deadline))
+            return (run.record, try await execute(run, in: slot, call, until: deadline))
         }
         var (record, summary) = try await pass(wanted == .skip ? .skip : .only, nil)
         guard map.hasSeed || map.hasSitemap else {
@@ -73,11 +72,16 @@ final class DirectScrapes: Sendable {
         }
     }
 
-    private func execute(_ run: RunOffice.DirectRun, _ call: APICall, until deadline: LoopInstant)
-        async throws
-        -> RunSummary
-    {
+    private func acquireSlot(for admitted: ScrapeRoutes.Admitted) throws(APIFault) -> Int {
+        try office.scrapes.acquire(
+            isMap: admitted.request.kind == .map, account: admitted.order.account, office.setup.configuration)
+    }
+
+    private func execute(
+        _ run: RunOffice.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
+    ) async throws -> RunSummary {
         let engine = run.engine
+        office.scrapes.attach(engine, to: slot)
         let timer = Task {
             let leftMs = max(0, LoopInstant.now().milliseconds(to: deadline))
             if (try? await Task.sleep(for: .milliseconds(leftMs))) != nil { engine.cancel() }
@@ -93,6 +97,8 @@ final class DirectScrapes: Sendable {
         } catch .fetcher(let error) {
             throw APIFault(503, "unavailable", error.message, retryAfterS: 10)
         }
+        office.pulse.count(summary.progress, module: ScrapeModule.name)
+        if summary.outcome == .cancelled, office.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }
         return summary
@@ -114,29 +120,10 @@ final class DirectScrapes: Sendable {
         case .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow:
             APIFault(408, "SCRAPE_TIMEOUT", message)
         case .dns: APIFault(422, "SCRAPE_DNS_RESOLUTION_ERROR", message)
-        case .tls: APIFault(422, "SCRAPE_SSL_ERROR", message)
+        case .tls: APIFault(422, "SCRAPE_SSL_ERROR", message, hint: "skipTlsVerification is not supported")
         default: APIFault(422, notice.kind, message)
         }
     }
-
-    /// Half of the API's concurrency stays free for its other routes.
-    private func enter(isMap: Bool) throws(APIFault) {
-        let configuration = office.setup.configuration
-        let (allMax, mapsMax) = (
-            max(1, configuration.api.maxConcurrency / 2), configuration.crawler.taskConcurrency
-        )
-        let refusal = inFlight.withLock { count -> String? in
-            if count.all >= allMax { return "\(allMax) scrapes are in flight (half of api.max_concurrency)" }
-            if isMap, count.maps >= mapsMax {
-                return "\(mapsMax) maps are in flight (crawler.task_concurrency)"
-            }
-            count = (count.all + 1, count.maps + (isMap ? 1 : 0))
-            return nil
-        }
-        if let refusal { throw APIFault(429, "busy", refusal, retryAfterS: 1) }
-    }
-
-    private func leave(isMap: Bool) { inFlight.withLock { $0 = ($0.all - 1, $0.maps - (isMap ? 1 : 0)) } }
 }
 
 extension RunOffice {

@@ -9,10 +9,10 @@ struct DocumentOptions: Sendable {
 
     static let listMax = 100
 
+    /// Some releases of the Python client always send `skipTlsVerification`, so only a TLS error names it.
     private static let unsupported = [
-        "mobile", "location", "skipTlsVerification", "useMock", "lockdown", "checkPromptInjection",
-        "redactPII",
-        "threatProtection", "profile", "domainTools",
+        "mobile", "location", "useMock", "lockdown", "checkPromptInjection", "redactPII", "threatProtection",
+        "profile", "domainTools",
     ]
     /// They concern the connection, which the node owns.
     private static let reservedHeaders: Set = [

@@ -5,6 +5,9 @@ import MocraFastPath
 struct JobStatus {
     static let names = ["scraping", "completed", "failed", "cancelled"]
 
+    /// Any crawl looks for a sitemap by default, and meets links to other sites.
+    private static let expectedWarnings = ["sitemap_missing", "out_of_scope"]
+
     let id: String
     let limit: Int
     private var record: RunRecord
@@ -20,15 +23,23 @@ struct JobStatus {
         if let reason = record.reason {
             warnings.append(record.state == .limited ? "limited by \(reason)" : reason)
         }
-        // Many sites have neither robots.txt nor a sitemap, and a crawl looks for both by default.
+        // Many sites have no robots.txt.
         warnings += record.figures.notices.filter { $0.hasPrefix("http") && !$0.contains("/robots.txt: ") }
-        warnings += (record.figures.warnings ?? []).filter { $0.code != "sitemap_missing" }.map(\.description)
+        warnings += (record.figures.warnings ?? []).filter { !Self.expectedWarnings.contains($0.code) }.map(
+            \.description)
         let createdMs = UUIDv7(id).map { Int64(clamping: $0.milliseconds) } ?? 0
         expiresAt = WallClockInstant(
             milliseconds: createdMs + Int64(node.office.setup.configuration.store.runsKeptMs))
+        if record.scrapeJob?.kind == .batch, isCompleted, record.figures.items < limit {
+            warnings.append(
+                "\(limit - record.figures.items) of \(limit) URLs have no document of their own: they have"
+                    + " failed (see /errors), passed a limit, or lead to the same page as another")
+        }
     }
 
     var isRunning: Bool { name == "scraping" }
+    /// A completed job has at least one document.
+    var isCompleted: Bool { name == "completed" }
 
     /// Why the job has failed without any document.
     var error: String? {

@@ -8,7 +8,7 @@ struct LinkRules: Sendable {
     private static let searchMsMax = 5_000
 
     private var staysBelowRoot = true
-    private var allowsSubdomains = false
+    private(set) var allowsSubdomains = false
     private var allowsExternal = false
     private var dropsQueries = false
     private var matchesFullURL = false
@@ -106,14 +106,15 @@ struct LinkRules: Sendable {
         return url.path.utf8.starts(with: directory.utf8) || url.path == directory.dropLast()
     }
 
-    /// The path below which a crawl stays, with its final slash. A last segment with a dot is a file.
+    /// The path below which a crawl stays, with its final slash. `a.html` is a file; `3.11` is not.
     private func directory(of root: WebURL) -> String {
         guard staysBelowRoot, let slash = root.path.lastIndex(of: "/") else { return "/" }
         let name = root.path[slash...].dropFirst()
-        return name.isEmpty || name.contains(".") ? String(root.path[...slash]) : root.path + "/"
+        let isFile = name.contains(".") && name.split(separator: ".").last?.first?.isLetter == true
+        return name.isEmpty || isFile ? String(root.path[...slash]) : root.path + "/"
     }
 
-    private static func site(of url: WebURL) -> Substring {
+    static func site(of url: WebURL) -> Substring {
         url.host.hasPrefix("www.") ? url.host.dropFirst(4) : url.host
     }
 }

@@ -72,6 +72,9 @@ struct ScrapeJobs: Sendable {
                 return fault.scrapeAnswer
             }
         }
+        if status.isCompleted, cursor.documents == 0 {
+            return APIFault(410, "results_lost", "the job's documents are no longer stored").scrapeAnswer
+        }
         status.note(documents: cursor.documents)
         let hasNext =
             cursor.documents < status.limit && (page.hasMore || status.isRunning && !page.documents.isEmpty)

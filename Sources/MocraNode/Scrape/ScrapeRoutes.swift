@@ -50,7 +50,8 @@ struct ScrapeRoutes: Sendable {
                     .init("cursor", .pattern(JobResults.Cursor.pattern), "As in the `next` URL."),
                     .init(
                         "limit", .integer(1...1_000), "Maximum documents (default: 8 MiB of them)."),
-                ], others: [missing, (409, "The cursor is outdated.")], answers: (200, ScrapeSchemas.status),
+                ], others: [missing, (409, "The cursor is outdated."), (410, "The documents are lost.")],
+                answers: (200, ScrapeSchemas.status),
                 handle: jobs.status),
             APIRoute(
                 method: .get, pattern: path + "/{id}/errors", access: .read,

@@ -151,6 +151,12 @@ final class NodePulse: Sendable {
         }
     }
 
+    /// Adds a finished in-memory run, which was not watched.
+    func count(_ progress: RunProgress, module: String) {
+        let run = Run(modules: module, sinkNames: [])
+        state.withLock { $0.totals.add(progress, of: run, counted: run.progress) }
+    }
+
     func sink(_ name: String, of run: String, isFailing: Bool) {
         state.withLock { state in
             for key in state.runs.keys.filter({ Self.run(ofKey: $0) == run }) {

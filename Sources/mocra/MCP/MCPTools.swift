@@ -13,6 +13,7 @@ final class MCPTools: Sendable {
     }
 
     private static let cursorsMax = 32
+    private static let failuresMax = 20
     /// How long a call waits for a crawl's pages. Clients often give up after a minute.
     private static let waitMs = 30_000
 
@@ -33,7 +34,15 @@ final class MCPTools: Sendable {
             case .crawl: try await crawl(values)
             case .readMore: try recall(values["cursor"] as? String ?? "")
             }
-        try await fill(&rest, to: size)
+        do {
+            try await fill(&rest, to: size)
+        } catch {
+            // Without a cursor, nobody can read the new job. A new task, because this one may be cancelled.
+            if tool.kind == .crawl, let path = rest.job?.path {
+                await Task { [node] in _ = try? await node.answer(path, method: "DELETE") }.value
+            }
+            throw error
+        }
         var part = rest.text.prefix(size)
         if part.count < rest.text.count {
             // It ends after a line if that loses little, and never inside a character.
@@ -92,11 +101,22 @@ final class MCPTools: Sendable {
                 let count = page["completed"]?.int ?? 0
                 rest.text += "Crawl \(status == "scraping" ? "completed" : status). Pages: \(count)".utf8
                 if let warning = page["warning"] { rest.text += "\nWarning: \(warning.text)".utf8 }
+                rest.text += Self.failures(in: try await ask(path + "/errors", nil)).utf8
                 rest.job = nil
             } else {
                 try await Task.sleep(for: .milliseconds(250))
             }
         }
+    }
+
+    private static func failures(in answer: JSONNode) -> String {
+        let failed = (answer["errors"]?.elements ?? []).map { error in
+            ["url", "error"].compactMap { error[$0]?.text }.joined(separator: ": ")
+        }
+        let all =
+            failed + (answer["robotsBlocked"]?.elements ?? []).map { "\($0.text): forbidden by robots.txt" }
+        let more = all.count > failuresMax ? "\nFurther URLs not fetched: \(all.count - failuresMax)" : ""
+        return all.prefix(failuresMax).map { "\nNot fetched: \($0)" }.joined() + more
     }
 
     private static func text(of document: JSONNode?, _ format: String) -> String {
