@@ -15,9 +15,9 @@ struct BroadBench {
     /// Further arguments for `mocra crawl`.
     var arguments: [String] = []
 
-    func workload(_ name: String, targets: [CrawlMetric: String] = [:]) throws -> CrawlWorkload {
+    func workload(_ name: String) throws -> CrawlWorkload {
         try BroadOrigin.requireLua()
-        return CrawlWorkload(name: name, clients: options.builds { try measure($0) }, targets: targets)
+        return CrawlWorkload(name: name, clients: options.builds { try measure($0) })
     }
 
     private var seedCount: Int { min(seeds, web.hosts) }

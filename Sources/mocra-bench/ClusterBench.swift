@@ -34,7 +34,7 @@ struct ClusterBench {
             clients: [
                 client("3 nodes", nodes: 3) { try await measureRate($0) },
                 client("standalone", nodes: 1, isStandalone: true) { try await measureRate($0) },
-            ], targets: [.cpuUsPerPage: "≤ 1.5 ×"])
+            ])
     }
 
     var scaling: CrawlWorkload {
@@ -42,14 +42,13 @@ struct ClusterBench {
             name: "cluster-scaling",
             clients: [(name: "4 nodes", nodes: 4), ("1 node", 1)].map { name, nodes in
                 client(name, nodes: nodes) { try await measureRate($0, share: Self.nodeShare) }
-            }, targets: [.pagesPerSecond: "≥ 3.2 ×"])
+            })
     }
 
-    /// Five voters keep a majority without two. The targets are for the default lease and delay.
+    /// Five voters keep a majority without two.
     var failover: CrawlWorkload {
         CrawlWorkload(
-            name: "cluster-failover", clients: [client("5 nodes", nodes: 5) { try await measurePauses($0) }],
-            targets: [.failoverSeconds: "≤ 20", .handoverSeconds: "≤ 3"])
+            name: "cluster-failover", clients: [client("5 nodes", nodes: 5) { try await measurePauses($0) }])
     }
 
     private func client(

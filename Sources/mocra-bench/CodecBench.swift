@@ -150,7 +150,6 @@ struct CodecResult {
             let own = RoundFigures(nanoseconds[row] ?? [])
             var line = row.title + String(repeating: " ", count: 20 - row.title.count)
             line += "\(own.text(0)) ns"
-            if let target = row.target { line += ", target \(FetchResult.round(target, 0))" }
             if isCounted { line += "; \(RoundFigures(allocations[row] ?? []).median(2)) allocations" }
             if let ratio = ratio(row) { line += "; \(ratio.text(2)) of msgpack-c" }
             lines.append(line)

@@ -37,15 +37,13 @@ struct CrawlReport {
 
     var text: String {
         let clients = Self.distinct(results.flatMap { $0.workload.clients.map(\.name) })
-        let hasTargets = results.contains { !$0.workload.targets.isEmpty }
-        var rows = [["Workload", "Measure"] + clients + (hasTargets ? ["Target"] : [])]
+        var rows = [["Workload", "Measure"] + clients]
         for result in results {
             var name = result.workload.name
             for metric in CrawlMetric.allCases {
                 let cells = clients.map { Self.cell(result, metric, client: $0) }
                 guard cells.contains(where: { !$0.isEmpty }) else { continue }
-                let target = hasTargets ? [result.workload.targets[metric] ?? ""] : []
-                rows.append([name, metric.rawValue] + cells + target)
+                rows.append([name, metric.rawValue] + cells)
                 name = ""
             }
         }

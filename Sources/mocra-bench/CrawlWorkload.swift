@@ -53,9 +53,8 @@ struct CrawlWorkload {
 
     var name: String
     var clients: [Client]
-    var targets: [CrawlMetric: String] = [:]
     var notes: [String] = []
-    /// For a long workload whose targets are not ratios.
+    /// For a workload that takes too long to repeat.
     var isSingleRound = false
 
     /// A turn that throws becomes a failure, so that a long session still prints its other figures.

@@ -26,7 +26,7 @@ struct OverheadCommand: AsyncParsableCommand {
         print(
             json
                 ? "{\"refusal_ratio\":\(refusal),\"idle_share\":\(idle)}"
-                : "refusal: \(refusal) × (target ≤ 30)\nidle: \(idle) of a core (target ≤ 0.33)")
+                : "refusal: \(refusal) ×\nidle: \(idle) of a core")
     }
 
     /// A message that a full queue of two lanes must refuse.

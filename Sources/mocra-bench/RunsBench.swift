@@ -18,10 +18,9 @@ struct RunsBench {
     /// Keeps all runs waiting for their politeness delay, and measures only memory.
     var holdsRuns = false
 
-    func workload(targets: [CrawlMetric: String] = [:]) -> CrawlWorkload {
+    func workload() -> CrawlWorkload {
         CrawlWorkload(
-            name: holdsRuns ? "runs-concurrent" : "runs", clients: options.builds { try await measure($0) },
-            targets: targets)
+            name: holdsRuns ? "runs-concurrent" : "runs", clients: options.builds { try await measure($0) })
     }
 
     /// Each run has a module of its own, because version 0.1.0 takes no seed URLs with a dispatch.

@@ -45,7 +45,7 @@ final class SiteBench {
         }
     }
 
-    func workload(isPersistent: Bool, targets: [CrawlMetric: String] = [:]) -> CrawlWorkload {
+    func workload(isPersistent: Bool) -> CrawlWorkload {
         let builds = options.builds { [self] mocra in
             try measure(mustBeComplete: true, codes: [0]) { seed, _ in
                 [
@@ -54,8 +54,7 @@ final class SiteBench {
                 ] + (isPersistent ? [] : ["--no-state"])
             }
         }
-        var workload = CrawlWorkload(
-            name: isPersistent ? "site-persistent" : "site-memory", clients: builds, targets: targets)
+        var workload = CrawlWorkload(name: isPersistent ? "site-persistent" : "site-memory", clients: builds)
         if !site.without.contains(.wget2) { addWget2(to: &workload) }
         if !site.without.contains(.scrapy) { addScrapy(to: &workload) }
         if workload.clients.count == builds.count {

@@ -52,11 +52,11 @@ struct BenchCodecTests {
         #expect(try #require(found.msgpackCDecodeNs) > 0)
     }
 
-    @Test("The text names each way, its target and the rounds")
+    @Test("The text names each way and the rounds")
     func printsText() async throws {
         let result = try await bench(["--turns", "100", "--rounds", "2"])
         expectEnded(result, ExitCode.done)
-        for words in ["encode ", "decode, borrowed", "target 90", "JSON decode", "2 rounds of 100"] {
+        for words in ["encode ", "decode, borrowed", "JSON decode", "2 rounds of 100"] {
             #expect(result.standardOutput.contains(words), "\(result.standardOutput)")
         }
     }
