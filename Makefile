@@ -12,7 +12,7 @@ help:
 	@echo '                            address thread (or both: sanitizers) consumers'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
-	@echo 'make docs                   API documentation of the fast path, in .build/docs'
+	@echo 'make docs                   API reference of the libraries, in .build/docs'
 	@echo 'make lint                   formatters, linters and repository rules'
 	@echo 'make format                 apply the formatters'
 	@echo 'make sanitize               tests under ASan, UBSan and TSan'
