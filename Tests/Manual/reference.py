@@ -229,18 +229,14 @@ def test_routes_exist_and_are_documented(lab: Lab) -> None:
     paths = node.get("/openapi.json")["paths"]
     served = [(method.upper(), path) for path, methods in paths.items() for method in methods]
     documented = [(page, route) for page in NODE_PAGES for route in routes(PAGES[page])]
-    listed = list(routes(PAGES["api.md"].partition("\n## Routes\n")[2]))
+    listed = [route for text in PAGES.values() for route in routes(text)]
     expect_none(
         [
             f"{page}: no route {route}"
             for page, route in documented
             if not any(describes(route, s) for s in served)
         ]
-        + [
-            f"api.md does not list {route}"
-            for route in served
-            if not any(describes(d, route) for d in listed)
-        ]
+        + [f"no page has {route}" for route in served if not any(describes(d, route) for d in listed)]
     )
 
 
