@@ -129,7 +129,8 @@ struct BadInputTests {
         let fetch = try await Mocra.run(["fetch", url, "--allow-private", "--ca-file", bad.caPath])
         expectEnded(fetch, ExitCode.failed)
         expectOneClearLine(fetch, mentions: [mention])
-        #expect(fetch.standardOutput == "")
+        // A body is streamed, so its start may be written before the failure arrives.
+        if !["/short", "/bomb"].contains(name) { #expect(fetch.standardOutput == "") }
     }
 
     @Test(
