@@ -13,10 +13,10 @@ from harness import Lab, main, merged, site_module
 BACKLOG, BATCH = 300_000, 2_000
 
 
-def publish(client: NATSClient, message: bytes, count: int) -> None:
+def publish(client: NATSClient, subject: str, message: bytes, count: int) -> None:
     for _ in range(count // BATCH):
         for _ in range(BATCH):
-            client.send(f"{NATS.name}.task", message)
+            client.send(subject, message)
         for _ in range(BATCH):
             assert b'"seq"' in client.receive()
 
@@ -25,18 +25,18 @@ def test_flood_of_duplicate_tasks(lab: Lab) -> None:
     broker, origin = NATS(lab), lab.origin()
     config = merged(broker.config, {"modules": [site_module("pages", origin.url(1))]})
     [node] = lab.cluster(1, config).nodes
-    message = task("pages", idempotency_key="flood")
+    subject, message = f"{broker.name}.task", task("pages", idempotency_key="flood")
     node.wait_for_run(node.dispatch("pages", idempotency_key="flood"))
     published = acknowledged = 0
     deadline = time.monotonic() + lab.options.seconds
     with NATSClient(broker.port) as client:
-        stream = client.stream(f"{NATS.name}.task")
+        stream = client.stream(subject)
         while time.monotonic() < deadline:
             assert node.is_running, f"the node exited with {node.process.returncode}"
             [consumer] = client.request(f"$JS.API.CONSUMER.LIST.{stream}", b"")["consumers"]
             acknowledged = consumer["ack_floor"]["stream_seq"]
             count = min(BACKLOG - (published - acknowledged), 10 * BATCH) // BATCH * BATCH
-            publish(client, message, count)
+            publish(client, subject, message, count)
             published += count
             if not count:
                 time.sleep(0.2)
