@@ -288,8 +288,9 @@ package struct TableReader {
     package func finish() {
         for entry in entries where !known.contains(entry.key) {
             let nearest = EditDistance.nearest(to: entry.key, among: known)
-            let hint =
-                nearest.map { "; did you mean \($0)?" } ?? ", accepted: \(known.joined(separator: ", "))"
+            var listed: Set<String> = []
+            let accepted = known.filter { listed.insert($0).inserted }.joined(separator: ", ")
+            let hint = nearest.map { "; did you mean \($0)?" } ?? ", accepted: \(accepted)"
             faults.add(path(of: entry.key), at: entry.value.place, "no such key" + hint)
         }
     }
