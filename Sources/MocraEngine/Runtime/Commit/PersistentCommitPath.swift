@@ -55,6 +55,7 @@ final class PersistentCommitPath: CommitPath {
             return context.coordinator.end(.failed(.store(error)))
         }
         lane.workers.pageEnded(committedAt: commit.endedAt)
+        if entry.holdsSession { await awaitDeliveries(on: lane) }
         if !page.output.items.isEmpty {
             context.telemetry.events.tell(.items(lane.eventPage(page.id), count: page.output.items.count))
         }
@@ -122,6 +123,15 @@ final class PersistentCommitPath: CommitPath {
                     done: page.candidate, .http4xx, page.record, tries: page.tries, &batch)
             }
             frontier.count(RunCounters(), &batch)
+        }
+    }
+
+    /// Returns once the lane has the URLs of its finished commits, so that a page's continuation is queued
+    /// before the page releases the session. A commit that ends before its worker suspends overtakes them.
+    private func awaitDeliveries(on lane: isolated CrawlLane) async {
+        await Awaiter<Void>.wait { awaiter in
+            // Only a post from another thread queues behind those of the store thread.
+            Task.detached { lane.post { _ in awaiter.resume(()) } }
         }
     }
 
