@@ -228,11 +228,12 @@ def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> 
 def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
     shop = Shop(lab)
     cluster = start_cluster(lab, shop)
+    # Each of the six shards counts its own logins, and any may get the next one after a crash.
     # With preProcess, the node that ends the run also calls the hook once.
-    for call, state, crashes in [
-        ("login", "failed", 3),
-        ("postProcess", "completed", 1),
-        ("preProcess", "failed", 4),
+    for call, state, least, most in [
+        ("login", "failed", 3, 3 * 6),
+        ("postProcess", "completed", 1, 1),
+        ("preProcess", "failed", 4, 4),
     ]:
         for node in cluster.nodes:
             assert node.stop() == 0
@@ -242,7 +243,7 @@ def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
         wait_balanced(cluster)
         shop.reset()
         run = cluster.nodes[0].dispatch("crashing")
-        assert count_crashes(cluster.nodes, run, state, crashes) == crashes, call
+        assert least <= count_crashes(cluster.nodes, run, state, most) <= most, call
         ended = cluster.nodes[0].run(run)
         assert call in ended.get("reason", "") + "".join(ended["figures"]["notices"]), ended
 
