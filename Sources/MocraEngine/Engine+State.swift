@@ -147,13 +147,16 @@ extension Engine {
         let names = SinkNames(beside: store, below: options.dataRoot)
         let opening = try RunOpening(
             store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
-            separatesWork: options.part?.separatesWork ?? true)
+            separatesWork: options.part?.separatesWork ?? true,
+            storesHostLogs: options.part?.storesHostLogs ?? true)
         let frontier = FrontierStore(
             opening, maxDepth: configuration.frontier.maxDepth,
             ordersByDepth: configuration.frontier.strategy == .breadth)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
         frontier.maxURLLength = configuration.frontier.maxURLLength
+        let budgetBytes = configuration.frontier.memoryBudgetMb << 20
+        frontier.seen.bytesMax = max(2 << 20, budgetBytes / 2 / (options.part?.node.sharers ?? 1))
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
@@ -168,7 +171,7 @@ extension Engine {
                     } then: { _ in
                     }
                 }
-                frontier.remote = RemoteShards(map: part.shards, outbox: outbox)
+                frontier.outbox.remote = RemoteShards(map: part.shards, outbox: outbox)
             }
             try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
@@ -311,7 +314,9 @@ extension Engine {
                 context.coordinator.addStartOrigins(
                     try state.frontier.origins(module: index), module: index)
             }
-            if let domains = context.politeness.domains { try state.frontier.restore(domains) }
+            if let domains = context.politeness.domains {
+                try FrontierReader(state.frontier).restore(domains)
+            }
             var items: [(sequence: UInt64, items: ItemBatch)] = []
             try opening.forEachItem { items.append(($0, $1)) }
             context.durable?.outbox.restore(items)
@@ -327,10 +332,12 @@ extension Engine {
             context.coordinator.addOutstanding(queued + tasks.count)
             if context.coordinator.isByteBudgetUsed, queued + tasks.count > 0 { return stop(.maxBytes) }
             // A shard pauses meanwhile, and its rows come from a journal with checksums.
-            if queued <= Self.rowsCounted, context.part == nil { try state.frontier.checkRowCount(queued) }
+            if queued <= Self.rowsCounted, context.part == nil {
+                try FrontierReader(state.frontier).checkRowCount(queued)
+            }
             if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
             for (place, task) in tasks { try restore(place, task, state, to: lanes, context) }
-            if let part = context.part, let outbox = state.frontier.remote?.outbox {
+            if let part = context.part, let outbox = state.frontier.outbox.remote?.outbox {
                 part.resumed(context, outbox, bytesMax: configuration.frontier.maxBytes)
             } else {
                 context.coordinator.removeOutstanding(1)

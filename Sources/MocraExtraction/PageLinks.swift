@@ -80,24 +80,30 @@ package struct PageLinks: Sendable, RandomAccessCollection {
     /// The URL of a link. That of a plain reference comes without its fragment.
     package func target(at index: Int) -> WebURL { url(entries[index].target, withFragment: false) }
 
-    /// The fingerprint of a plain reference's URL under the default canonicalization; nil for other links.
-    /// Such a URL has the host of `base`.
-    ///
-    /// - Parameter scratch: Memory to reuse between calls.
-    package func plainFingerprint(at index: Int, _ scratch: inout [UInt8]) -> URLFingerprint? {
-        guard case .plain(let plain, let offset, _) = entries[index].target else { return nil }
-        let (prefixCount, restCount) = (Int(plain.prefixCount), Int(plain.end - plain.start))
-        let count = prefixCount + restCount
-        if scratch.count < count { scratch = [UInt8](repeating: 0, count: Swift.max(count, 256)) }
-        let prefix = plainBase.bytes.span.extracting(first: prefixCount)
-        let rest = arena.span.extracting(droppingFirst: Int(offset) + Int(plain.start))
-        unsafe scratch.withUnsafeMutableBytes { target in
-            unsafe prefix.withUnsafeBytes { unsafe target.copyMemory(from: $0) }
-            unsafe rest.extracting(first: restCount).withUnsafeBytes {
-                unsafe UnsafeMutableRawBufferPointer(rebasing: target[prefixCount...]).copyMemory(from: $0)
+    /// The URLs of the plain references under the default canonicalization, one after the other, and where
+    /// each link's ends. Other links take no bytes. These URLs have the host of `base`.
+    package func plainURLs() -> (bytes: [UInt8], ends: [UInt32]) {
+        var total = 0
+        let ends = entries.map { entry in
+            if case .plain(let plain, _, _) = entry.target, total < 1 << 30 {
+                total += Int(plain.prefixCount) + Int(plain.end - plain.start)
+            }
+            return UInt32(total)
+        }
+        let bytes = unsafe [UInt8](unsafeUninitializedCapacity: total) { buffer, count in
+            func append(_ part: Span<UInt8>) {
+                let target = unsafe UnsafeMutableRawBufferPointer(
+                    UnsafeMutableBufferPointer(rebasing: buffer[count...]))
+                unsafe part.withUnsafeBytes { unsafe target.copyMemory(from: $0) }
+                count += part.count
+            }
+            for entry in entries where count < total {
+                guard case .plain(let plain, let offset, _) = entry.target else { continue }
+                append(plainBase.bytes.span.extracting(first: Int(plain.prefixCount)))
+                append(arena.span.extracting(Int(offset) + Int(plain.start)..<Int(offset) + Int(plain.end)))
             }
         }
-        return URLFingerprint(scratch.span.extracting(first: count))
+        return (bytes, ends)
     }
 
     private func parse(_ range: Range<Int>) throws(URLError) -> WebURL {

@@ -58,10 +58,17 @@ package struct SeedIndex: Sendable, Equatable {
     /// Whether a canonical URL is a seed. Complexity: O(1) for a root, otherwise O(log n).
     package func contains(_ url: WebURL) -> Bool {
         let href = url.href
-        let origin = origin(of: href.utf8.span)
-        if origin.length + 1 == href.utf8.count { return origins[slot(of: origin)] & Self.rootBit != 0 }
+        return contains(href: href.utf8.span)
+    }
+
+    package func contains(href: Span<UInt8>) -> Bool {
+        if href.count > 0, href[href.count - 1] == UInt8(ascii: "/"), case let origin = origin(of: href),
+            origin.length + 1 == href.count
+        {
+            return origins[slot(of: origin)] & Self.rootBit != 0
+        }
         guard !pages.isEmpty else { return false }
-        let hash = hash(href.utf8.span)
+        let hash = hash(href)
         var (low, high) = (0, pages.count)
         while low < high {
             let middle = (low + high) / 2

@@ -28,6 +28,8 @@ package struct RowError: Error, Sendable, Equatable, CustomStringConvertible {
 
     @inlinable package mutating func removeAll() { bytes.removeAll(keepingCapacity: true) }
 
+    @inlinable package mutating func removeLast(_ count: Int) { bytes.removeLast(count) }
+
     @inlinable package mutating func byte(_ value: UInt8) { bytes.append(value) }
 
     @inlinable package mutating func number(_ value: UInt64) {

@@ -103,7 +103,8 @@ package struct StoreBatch: Sendable {
     }
 
     /// As `forEach`, by table and then about by key; the changes of one key stay in order. A store that keeps
-    /// its keys sorted finds each place beside the one before it.
+    /// its keys sorted finds each place beside the one before it. A change is left out if the next one
+    /// replaces it, as happens to the counters that every page writes.
     ///
     /// - Parameter places: Memory for the order, kept from batch to batch.
     func forEachByKey<E: Error>(
@@ -130,8 +131,27 @@ package struct StoreBatch: Sendable {
             }
         }
         places.sort()
-        for place in places {
-            _ = try change(at: Int(truncatingIfNeeded: place & (1 << 40 - 1)), visit)
+        for index in places.indices {
+            let start = Int(truncatingIfNeeded: places[index] & (1 << 40 - 1))
+            if index + 1 < places.count, places[index] >> 40 == places[index + 1] >> 40,
+                isReplaced(start, by: Int(truncatingIfNeeded: places[index + 1] & (1 << 40 - 1)))
+            {
+                continue
+            }
+            _ = try change(at: start, visit)
+        }
+    }
+
+    /// Whether two changes of one table are puts or deletes of the same key.
+    private func isReplaced(_ first: Int, by second: Int) -> Bool {
+        guard bytes[first] != Kind.deleteRange.rawValue, bytes[second] != Kind.deleteRange.rawValue,
+            bytes[first + 4..<first + 8] == bytes[second + 4..<second + 8]
+        else { return false }
+        let count = Int(
+            unsafe bytes.span.bytes.unsafeLoadUnaligned(fromByteOffset: first + 4, as: UInt32.self))
+        // From the end, where neighbouring keys differ.
+        return (Self.headerBytes..<Self.headerBytes + count).reversed().allSatisfy {
+            bytes[first + $0] == bytes[second + $0]
         }
     }
 

@@ -10,7 +10,7 @@
 /// The row is the first thing that is written into a new directory, and is on the disk before anything else.
 package enum StoreFormat {
     /// What this version writes.
-    package static let current = 3
+    package static let current = 4
     /// The oldest format that this version reads. Opening such a store for writing raises only its version
     /// row, so that an earlier version refuses the rows that are added from then on.
     static let oldest = 2

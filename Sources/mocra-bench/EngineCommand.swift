@@ -31,6 +31,8 @@ struct EngineCommand: AsyncParsableCommand {
     var backend = Backend.memory
     @Option(help: "Page size: 1k or 32k.")
     var size = EngineWeb.PageSize.small
+    @Option(help: "With 32k: give each page this many links, all of them new.")
+    var newLinks: Int?
     @Option(help: "Approximate page count (default: 400000 for 1k; limited by --seconds for 32k).")
     var pages: Int?
     @Option(help: "Stop starting fetches after this time (default: none; 10 for 32k without --pages).")
@@ -54,6 +56,9 @@ struct EngineCommand: AsyncParsableCommand {
         if let pages, !(1...50_000_000).contains(pages) {
             throw ValidationError("--pages is \(pages); expected 1 to 50000000.")
         }
+        if let newLinks, !(1...1_000).contains(newLinks) || size != .large {
+            throw ValidationError("--new-links is \(newLinks); expected 1 to 1000, with --size 32k.")
+        }
         if let seconds, !(seconds > 0 && seconds <= 3_600) {
             throw ValidationError("--seconds is \(seconds); expected a number above 0, up to 3600.")
         }
@@ -66,7 +71,7 @@ struct EngineCommand: AsyncParsableCommand {
 
     func run() async throws {
         if serve { return try serveOnly() }
-        let web = try port == nil ? EngineWeb(core: serverCore) : nil
+        let web = try port == nil ? EngineWeb(core: serverCore, newLinks: newLinks) : nil
         defer { withExtendedLifetime(web) {} }
         try ProcessFacts.pin(to: core ?? min(1, ProcessFacts.coreCount - 1))
         let isOpen = size == .large && pages == nil
@@ -79,7 +84,7 @@ struct EngineCommand: AsyncParsableCommand {
     }
 
     private func serveOnly() throws {
-        let web = try EngineWeb(core: serverCore)
+        let web = try EngineWeb(core: serverCore, newLinks: newLinks)
         let shape = EngineWeb.shape(pages: pages ?? Self.pagesOfSmall)
         print(
             "{\"port\":\(web.port),\"depth\":\(shape.depth),\"hosts\":\(shape.hosts)"

@@ -26,9 +26,14 @@ final class EngineWeb {
     var port: UInt16 { server.port }
 
     /// Starts nginx on `core`.
-    init(core: Int) throws {
+    ///
+    /// - Parameter newLinks: Gives the large pages this many links instead, all of them new.
+    init(core: Int, newLinks: Int? = nil) throws {
         let pages = PageSize.allCases.map {
-            (name: "\($0.rawValue).html", text: Self.page($0, isLeaf: false))
+            (
+                name: "\($0.rawValue).html",
+                text: Self.page($0, isLeaf: false, newLinks: $0 == .large ? newLinks : nil)
+            )
         }
         server = try NginxProcess(
             core: core, files: pages + [("leaf.html", Self.page(.small, isLeaf: true))], Self.configuration)
@@ -56,9 +61,10 @@ final class EngineWeb {
     }
 
     /// A page of exactly its size.
-    static func page(_ size: PageSize, isLeaf: Bool) -> String {
+    static func page(_ size: PageSize, isLeaf: Bool, newLinks: Int? = nil) -> String {
         var text = "<!DOCTYPE html><html><head><title>A page of a known size</title></head><body>\n"
-        for link in 0..<size.links {
+        for link in 0..<(newLinks ?? 0) { text += "<a href=\"\(link)/\">\(link)</a>\n" }
+        for link in 0..<(newLinks == nil ? size.links : 0) {
             // Up one level for each ten: the ten beside it, then those beside its parent, and so on.
             let levels = link / branches + (isLeaf ? 1 : 0)
             let target = String(repeating: "../", count: levels) + "\(link % branches)/"

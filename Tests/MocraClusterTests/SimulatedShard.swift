@@ -52,13 +52,13 @@ final class SimulatedShard {
         outbox = try ShardOutbox(run: "run", map, steps: 0, sequenceBase: 0, store: store) {
             try? store.write($0, durably: true)
         }
-        frontier.remote = RemoteShards(map: map, outbox: outbox)
+        frontier.outbox.remote = RemoteShards(map: map, outbox: outbox)
     }
 
     var isIdle: Bool { frontier.counts.ledger.queued == 0 && outbox.inTransit == 0 }
 
     func seed() throws {
-        guard frontier.remote?.map.isHome == true, try frontier.store.value(.tasks, [0]) == nil else {
+        guard frontier.outbox.remote?.map.isHome == true, try frontier.store.value(.tasks, [0]) == nil else {
             return
         }
         try commit { batch in
@@ -69,7 +69,7 @@ final class SimulatedShard {
 
     func crawlPage() throws {
         var next: FrontierStore.Candidate?
-        try frontier.scanRows(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { key, value in
+        try frontier.table.scan(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { key, value in
             next = try? frontier.candidate(FrontierRow(value), key)
             return false
         }
@@ -95,6 +95,6 @@ final class SimulatedShard {
         try change(&batch)
         frontier.count(RunCounters(), &batch)
         try frontier.store.write(batch, durably: true)
-        frontier.batchWasWritten()
+        frontier.outbox.batchWasWritten()
     }
 }

@@ -44,16 +44,17 @@ struct EngineRetentionTests {
         var hasMore = true
         while hasMore {
             var batch = StoreBatch()
-            hasMore = try frontier.cutLog(before: moment, &batch)
+            hasMore = try frontier.crawlLog.cut(before: moment, &batch)
             try store.write(batch, durably: true)
             left.append(try rows(store).count)
             if left.count == 1 { frontier = try self.frontier(store) }
         }
         #expect(left == [700, 200, 101])
         #expect(try rows(store) == Array(1_100...1_200))
-        #expect(try frontier.readLogCut().count == 1_099 && frontier.readLogCut().through == 1_099)
+        #expect(
+            try frontier.crawlLog.readCut().count == 1_099 && frontier.crawlLog.readCut().through == 1_099)
         var nothing = StoreBatch()
-        #expect(try !frontier.cutLog(before: moment, &nothing) && nothing.isEmpty)
+        #expect(try !frontier.crawlLog.cut(before: moment, &nothing) && nothing.isEmpty)
     }
 
     @Test func `rows of a clock that was ahead do not keep those behind them`() throws {

@@ -45,7 +45,8 @@ import Testing
                     payload: PendingRequest(
                         request: row.request, moduleIndex: 0, nodeIndex: 0, parent: row.parent))
                 let key =
-                    table.join(candidate, parentLog: row.parentLog, host: host)
+                    table.join(
+                        candidate, parentLog: row.parentLog, host: host, { UInt64(keys.count + 1) }, &batch)
                     ?? table.add(
                         row, like: candidate, host: host, depth: row.depth, number: UInt64(keys.count + 1),
                         &batch)

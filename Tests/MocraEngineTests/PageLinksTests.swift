@@ -29,10 +29,12 @@ import Testing
         let expected = try? WebURL(utf8: text.span, base: base)
         let name: Comment = "\(String(decoding: text, as: UTF8.self)) on \(base)"
         #expect(links.map(\.url) == (expected.map { [$0] } ?? []), name)
-        var scratch: [UInt8] = []
-        guard let expected, let fingerprint = links.plainFingerprint(at: 0, &scratch) else { return false }
+        let plain = links.plainURLs().bytes
+        guard let expected, !plain.isEmpty else { return false }
         let canonical = expected.withoutCredentials.canonicalized()
-        #expect(fingerprint == canonical.fingerprint && expected.host == base.host, name)
+        #expect(
+            (try? WebURL(utf8: plain.span)) == canonical && plain == Array(canonical.href.utf8)
+                && expected.host == base.host, name)
         #expect(links.target(at: 0).withoutCredentials.canonicalized() == canonical, name)
         return true
     }

@@ -47,7 +47,7 @@ import Testing
             frontier.count(RunCounters(), &batch)
             try frontier.store.write(batch, durably: false)
             batch.removeAll()
-            frontier.batchWasWritten()
+            frontier.outbox.batchWasWritten()
         }
     }
 
@@ -88,7 +88,8 @@ import Testing
             #expect(try store.rows(.queue).isEmpty && PartitionRows(store).keys.isEmpty)
             let key = frontier.layout.hostKey(host(inLane: 1)[...])
             var rows: [FrontierRow] = []
-            try frontier.scanRows(from: FrontierKey(host: key, order: 0, depth: 0, sequence: 0)) { at, row in
+            try frontier.table.scan(from: FrontierKey(host: key, order: 0, depth: 0, sequence: 0)) {
+                at, row in
                 if at.host == key, let row = try? FrontierRow(row) { rows.append(row) }
                 return true
             }
@@ -121,7 +122,7 @@ import Testing
         let writer = StoreWriter(store, syncMode: .async)
         try await TransferRecovery(frontier: frontier).run(writer)
         await writer.stop()
-        try frontier.checkRowCount(1)
+        try FrontierReader(frontier).checkRowCount(1)
         #expect(frontier.counts.ledger.queued == 1 && frontier.counts.ledger.isBalanced)
     }
 

@@ -6,7 +6,7 @@ import Testing
 @Suite struct RunRebuildTests {
     private let store = MemoryStore()
     private let ledger: LedgerCounts
-    private let queued: [FrontierStore.Queued]
+    private let queued: [QueuedURL]
 
     /// 40 URLs, of which 4 are out of scope, 6 done and 30 queued.
     init() async throws {

@@ -12,8 +12,10 @@ package enum CommandVersion {
     package static let initial: UInt8 = 1
     /// Introduced nodes' faults, journal repairs, and the placement of shards by module version.
     package static let faults: UInt8 = 2
+    /// Introduced the hosts' logs of seen URLs in shard journals, for runs that are submitted from then on.
+    package static let hostLogs: UInt8 = 3
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 2
+    package static let supported: UInt8 = 3
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {

@@ -20,7 +20,7 @@ final class RequestSubject<Payload: Sendable>: Sendable {
 
 /// A URL that was found.
 struct FrontierCandidate<Payload: Sendable>: Sendable {
-    private(set) var subject: RequestSubject<Payload>
+    var subject: RequestSubject<Payload>
     /// What it is known by in the seen-set; nil to fetch it even if it was seen.
     var identity: URLFingerprint?
     var depth: Int

@@ -26,8 +26,6 @@ struct SeenCache: Sendable {
     private var entries = [Entry](repeating: Entry(), count: 32 * ways)
     private let entriesMax: Int
     private var used = 0
-    /// Keeps the optimiser from removing the loads of `prefetch`.
-    private var prefetched: UInt64 = 0
 
     init(bytesMax: Int) {
         entriesMax = bytesMax / MemoryLayout<Entry>.stride
@@ -52,19 +50,6 @@ struct SeenCache: Sendable {
         if old.isEmpty { used += 1 }
         guard isKnown else { return nil }
         return old.depthCode > Self.depthMax ? .max : Int(old.depthCode) - 1
-    }
-
-    /// Loads the sets of these fingerprints into the processor's cache. Their misses overlap here, while
-    /// `record` would wait for each in turn.
-    @inline(never)
-    mutating func prefetch(_ identities: [URLFingerprint?]) {
-        guard entries.count > 1 << 15 else { return }
-        var sum: UInt64 = 0
-        for case let identity? in identities {
-            let start = Self.start(of: identity.low, in: entries.count)
-            sum &+= entries[start].high &+ entries[start + 4].high &+ entries[start + Self.ways - 1].high
-        }
-        prefetched = sum
     }
 
     /// Each set splits into two, which keep its order.

@@ -73,7 +73,7 @@ final class CrashWatch: Sendable {
                 batch.delete(.meta, key)
                 let bytes = Array(key.suffix(LeaseBoard.markBytes))
                 guard !counted.contains(bytes), let mark = LeaseMark(bytes) else { continue }
-                try frontier.countDeath(of: mark, at: now, &batch)
+                try DeadLetterWriter(frontier).countDeath(of: mark, at: now, &batch)
             }
             batch.put(.meta, Self.historyKey, history.row)
             frontier.count(RunCounters(), &batch)

@@ -57,8 +57,8 @@ package struct DeferredURLs {
             // An operator may have added the URL again since.
             guard var seen = try frontier.seenRow(identity, of: row.request), seen.fate == .filtered(.trap)
             else { return }
-            seen.fate = .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
-            frontier.putSeen(identity, of: row.request, seen, &batch)
+            seen.fate = SeenRow.Fate(queuedAt: key)
+            try frontier.putSeen(identity, of: row.request, seen, &batch)
         }
         try frontier.put(row, at: key, &batch)
         frontier.counts.ledger.filtered -= 1

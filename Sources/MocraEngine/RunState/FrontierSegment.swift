@@ -16,44 +16,57 @@ struct FrontierSegment {
     private static let format: UInt8 = 2
     private static let ownRow: UInt8 = 128
 
-    private let template: [UInt8]
+    /// The format, the template and the members so far.
+    private var row: RowWriter
+    private let template: Range<Int>
     private let templateURL: String
-    private var members = RowWriter(capacity: 64)
+    /// Whether the template is the row of member 0.
+    private var isFirst: Bool = true
     private(set) var count = 0
 
     // MARK: Building
 
     /// Begins with the URL of `first`, whose other fields hold for all members.
-    init(_ first: FrontierRow) {
-        var writer = RowWriter(capacity: 192)
-        first.write(to: &writer)
-        (template, templateURL) = (writer.bytes, first.request.url.href)
+    ///
+    /// - Parameter scratch: Memory to reuse between calls.
+    init(_ first: FrontierRow, _ scratch: inout RowWriter) {
         guard let identity = first.identity else { preconditionFailure("a template without a fingerprint") }
-        append(first.request.url, identity)
+        scratch.removeAll()
+        first.write(to: &scratch)
+        row = RowWriter(capacity: 960)
+        row.byte(Self.format)
+        row.blob(scratch.bytes)
+        (template, templateURL) = (
+            row.bytes.count - scratch.bytes.count..<row.bytes.count, first.request.url.href
+        )
+        let url = templateURL.utf8
+        append(url.span, identity)
     }
 
-    mutating func append(_ url: WebURL, _ identity: URLFingerprint) {
+    /// Begins the next segment with the same template.
+    mutating func removeMembers() {
+        row.removeLast(row.bytes.count - template.upperBound)
+        (count, isFirst) = (0, false)
+    }
+
+    mutating func append(_ url: Span<UInt8>, _ identity: URLFingerprint) {
         precondition(count < Self.membersMax, "a frontier segment is full")
-        let (text, known) = (url.href.utf8, templateURL.utf8)
-        let (bytes, knownBytes) = (text.span, known.span)
+        let known = templateURL.utf8
+        let knownBytes = known.span
         var shared = 0
-        while shared < min(bytes.count, knownBytes.count), bytes[shared] == knownBytes[shared] { shared += 1 }
-        members.byte(UInt8(count))
-        members.number(shared)
-        members.number(bytes.count - shared)
-        unsafe members.append(bytes.extracting(droppingFirst: shared).bytes)
+        while shared < min(url.count, knownBytes.count), url[shared] == knownBytes[shared] { shared += 1 }
+        row.byte(UInt8(count))
+        row.number(shared)
+        row.number(url.count - shared)
+        unsafe row.append(url.extracting(droppingFirst: shared).bytes)
         let words: [2 of UInt64] = [identity.high.bigEndian, identity.low.bigEndian]
-        unsafe members.append(words.span.bytes)
+        unsafe row.append(words.span.bytes)
         count += 1
     }
 
-    var value: [UInt8] {
-        guard count > 1 else { return template }
-        var writer = RowWriter(capacity: template.count + members.bytes.count + 4)
-        writer.byte(Self.format)
-        writer.blob(template)
-        unsafe writer.append(members.bytes.span.bytes)
-        return writer.bytes
+    func withValue(_ body: (RawSpan) -> Void) {
+        let bytes = row.bytes
+        unsafe body(bytes.span.bytes.extracting(count == 1 && isFirst ? template : bytes.indices))
     }
 
     // MARK: Stored values

@@ -1,23 +1,11 @@
 import MocraFastPath
 
-/// Sends work to the partition that owns it, and applies what other partitions send.
+/// Applies what other partitions and shards have sent through their `LinkOutbox`.
+///
+/// ```
+/// meta row "applied/" sender: the sequence of a shard's last row that was applied (8 bytes)
+/// ```
 extension FrontierStore {
-    /// Call it after each batch is written.
-    func batchWasWritten() {
-        router.releaseClaims()
-        if remote?.unwrittenKeys.isEmpty == false { remote?.unwrittenKeys = [:] }
-        guard let rows = remote?.unwritten, !rows.isEmpty else { return }
-        remote?.outbox.committed(rows)
-        remote?.unwritten = []
-    }
-
-    /// The `TransferRow` for another partition or shard.
-    func row(of content: Transfer.Content, parentLog: UInt64) -> [UInt8] {
-        TransferRow.value(content, parentLog: parentLog) {
-            frontierRow($0, RequestTries(), notBefore: $0.payload.request.notBefore)
-        }
-    }
-
     /// A link of a `TransferRow` as a candidate.
     ///
     /// Errors: for a step that is not registered.
@@ -41,13 +29,43 @@ extension FrontierStore {
         }
     }
 
-    /// Applies a page's step inputs, or transfers them to partition 0 of the run's home shard.
+    /// Applies the messages of a shard that have not been applied yet. A sender always begins with its first
+    /// unacknowledged row, so none is left out.
+    func receive(
+        _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int, _ batch: inout StoreBatch
+    ) throws(StoreError) -> Admission {
+        let key = Array("applied/\(sender)".utf8)
+        var last = if let known = appliedSequences[sender] { known } else { try appliedSequence(key) }
+        var total = Admission()
+        for (sequence, message) in messages where sequence > last {
+            last = sequence
+            switch message {
+            case .origins(let origins, let module): putOrigins(origins, module: module, &batch)
+            case .work(let links, let steps, let parentLog, let areKeysChecked):
+                let admission = try admit(links, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)
+                total.queued += admission.queued
+                total.newCount += admission.newCount
+                try accept(steps, parentLog: parentLog, &batch, &total)
+            }
+        }
+        appliedSequences[sender] = last
+        batch.put(.meta, key, LogRow.key(last))
+        count(RunCounters(), &batch)
+        return total
+    }
+
+    private func appliedSequence(_ key: [UInt8]) throws(StoreError) -> UInt64 {
+        try store.value(.meta, key)?.reduce(0) { $0 << 8 | UInt64($1) } ?? 0
+    }
+
+    /// Applies a page's step inputs, or sends them to the partition that owns their rows.
     func accept(
         _ steps: StepInputs, parentLog: UInt64, _ batch: inout StoreBatch, _ admission: inout Admission
     ) throws(StoreError) {
-        guard !steps.isEmpty, !sendHome(steps, parentLog: parentLog, &batch) else { return }
-        guard router.partition == 0 else {
-            return transfer(.steps(steps), to: 0, parentLog: parentLog, &batch, &admission)
+        guard !steps.isEmpty else { return }
+        if let transfers = outbox.route(steps, parentLog: parentLog, &counts, &batch) {
+            admission.transfers += transfers
+            return
         }
         let start = try workflow.change(&batch) { rows throws(StoreError) in
             let start = try rows.take(steps.parts, steps.followers)
@@ -60,41 +78,5 @@ extension FrontierStore {
         if start.late > 0 { counts.counters.skips[.late, default: 0] += start.late }
         admission.started += start.tasks.map { ($0, putTask($0, parentLog: parentLog, &batch)) }
         admission.held += steps.held
-    }
-
-    /// Writes a row of the transfer outbox. Without a receiver it stays there until the next start.
-    private func transfer(
-        _ content: Transfer.Content, to receiver: Int?, parentLog: UInt64, _ batch: inout StoreBatch,
-        _ admission: inout Admission
-    ) {
-        let sequence = sequences.nextFrontier(&counts)
-        batch.put(.queue, TransferRow.key(sequence), row(of: content, parentLog: parentLog))
-        guard let receiver else { return }
-        admission.transfers.append(
-            Transfer(receiver: receiver, sequence: sequence, parentLog: parentLog, content: content))
-    }
-
-    /// Transfers the URLs that this partition cannot admit, and leaves the others with their keys.
-    func route(
-        _ found: inout [Found], _ keys: inout [Keys], parentLog: UInt64, _ batch: inout StoreBatch,
-        _ admission: inout Admission
-    ) {
-        // The last list is for absent shards.
-        var outgoing = [[Found]](repeating: [], count: router.count + 1)
-        var localCount = 0
-        for index in keys.indices {
-            switch router.route(host: keys[index].host, seen: keys[index].seen) {
-            case .partition(let receiver): outgoing[receiver].append(found[index])
-            case .parked: outgoing[router.count].append(found[index])
-            case .local:
-                if localCount < index { (found[localCount], keys[localCount]) = (found[index], keys[index]) }
-                localCount += 1
-            }
-        }
-        keys.removeLast(keys.count - localCount)
-        for (receiver, links) in outgoing.enumerated() where !links.isEmpty {
-            let receiver = receiver < router.count ? receiver : nil
-            transfer(.links(links), to: receiver, parentLog: parentLog, &batch, &admission)
-        }
     }
 }

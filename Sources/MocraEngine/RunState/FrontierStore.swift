@@ -14,10 +14,13 @@ final class FrontierStore: @unchecked Sendable {
     /// A URL that was found, with the reason why its lane refuses it, if it does.
     typealias Found = (candidate: Candidate, refusal: SkipReason?)
 
+    /// The same for all of a page's plain links.
+    typealias FoundLinks = (links: PlainLinks, refusal: SkipReason?)
+
     /// What became of found URLs.
     struct Admission: Sendable {
         /// New in the frontier, or under a smaller depth from now on, with their places.
-        var queued: [Queued] = []
+        var queued: [QueuedURL] = []
         /// Of them, those that were not in the frontier before.
         var newCount = 0
         /// Starts that were refused, for whoever named them.
@@ -28,8 +31,17 @@ final class FrontierStore: @unchecked Sendable {
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
         var transfers: [Transfer] = []
-        /// When it was written, transfers included.
+        /// When it was written.
         var endedAt: LoopInstant?
+
+        /// The URLs that are new, or that another partition may find to be.
+        var discovered: [WebURL] {
+            var urls = queued.filter { !$0.isMoved }.map(\.candidate.url)
+            for case .links(let links) in transfers.map(\.content) {
+                urls += links.filter { $0.refusal == nil }.map(\.candidate.url)
+            }
+            return urls
+        }
     }
 
     /// How a queued URL ends.
@@ -60,20 +72,17 @@ final class FrontierStore: @unchecked Sendable {
     let sequences: RowSequences
     /// The run's counters when this partition's own began; zero for partition 0, whose own include them.
     private(set) var earlierCounts = StoredCounts()
-    var router: LinkRouter
-    /// Set before the first change if this is one shard of a run.
-    var remote: RemoteShards?
+    let outbox: LinkOutbox
+    let crawlLog: CrawlLog
+    let seen: SeenTable
+    /// The sequence of the last row applied from each other shard, as far as it has been read.
+    var appliedSequences: [Int: UInt64] = [:]
     private var countsKey = StoredCounts.key
     /// Goes into the batch that first writes the counters.
     private var merge: StoreBatch?
     private let opening: RunOpening
-    private var seen: SeenTable
     private(set) var table: FrontierTable
-    /// The last log rows of URLs that wait for another try, where this process has written them.
-    private var lastLogs: [FrontierKey: UInt64] = [:]
     private var row = RowWriter(capacity: 512)
-    /// How far this process has cut the log; nil: it has not looked yet.
-    var logCut: LogCut?
 
     convenience init(_ opening: RunOpening, maxDepth: Int?, ordersByDepth: Bool = true) {
         self.init(
@@ -94,8 +103,9 @@ final class FrontierStore: @unchecked Sendable {
         (layout, absent) = (opening.layout, opening.absent)
         workflow = StoredWorkflow(opening.store)
         counts = StoredCounts()
-        router = LinkRouter(opening.layout, absent: opening.absent)
-        seen = SeenTable(opening.store, opening.layout)
+        outbox = LinkOutbox(opening, sequences)
+        crawlLog = CrawlLog(opening.store)
+        seen = SeenTable(opening.store, opening.layout, storesLogs: opening.storesHostLogs)
         table = FrontierTable(opening.store, opening.layout)
     }
 
@@ -103,8 +113,10 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Returns `count` partitions, of which this becomes the first. No change may be in progress.
     func split(into count: Int) -> [FrontierStore] {
+        let router = outbox.router
         precondition(router.count == 1 && merge == nil, "a run is split once, after `RunOpening.prepare`")
-        let (whole, wholeRouter) = (counts, router)
+        let (whole, seenBytes) = (counts, seen.bytesMax / count)
+        if count > 1 { seen.dropLogs() }
         return (0..<count).map { index in
             let part =
                 index == 0
@@ -113,7 +125,7 @@ final class FrontierStore: @unchecked Sendable {
                     opening, maxDepth: maxDepth, ordersByDepth: ordersByDepth, letters: letters,
                     sequences: sequences)
             (part.trace, part.maxURLLength, part.settingsVersions) = (trace, maxURLLength, settingsVersions)
-            part.router = wholeRouter.assigned(to: index, of: count)
+            (part.outbox.router, part.seen.bytesMax) = (router.assigned(to: index, of: count), seenBytes)
             part.countsKey = PartitionRows.countsKey(index)
             if index > 0 { part.earlierCounts = whole }
             part.counts.outOfScope = whole.outOfScope.filter {
@@ -125,88 +137,80 @@ final class FrontierStore: @unchecked Sendable {
 
     // MARK: Finding URLs
 
-    /// Takes found URLs in; so many beside them are `known`. `refusal` of a candidate is its lane's: scope,
-    /// depth, length, the end of a budget.
+    /// Admits found URLs, or sends them to their owners.
     ///
-    /// Complexity: one batched read of the seen set.
+    /// - Parameters:
+    ///   - plain: More links of the same page, whose host this partition owns.
+    ///   - known: The duplicates that the lane has dropped.
     func admit(
-        _ found: [Found], known: Int = 0, areKeysChecked: Bool = false, parentLog: UInt64,
-        _ batch: inout StoreBatch
+        _ found: [Found], plain: FoundLinks? = nil, known: Int = 0, areKeysChecked: Bool = false,
+        parentLog: UInt64, _ batch: inout StoreBatch
     ) throws(StoreError) -> Admission {
         counts.ledger.duplicates += known
         var admission = Admission()
-        guard !found.isEmpty else { return admission }
+        guard !found.isEmpty || plain != nil else { return admission }
         defer { flush(&batch) }
-        var (candidates, keys) = (found, found.map { Keys($0.candidate, layout) })
-        try routeToShards(&candidates, &keys, areKeysChecked: areKeysChecked, parentLog: parentLog, &batch)
-        if !router.ownsEverything { route(&candidates, &keys, parentLog: parentLog, &batch, &admission) }
-        seen.forgetWrittenRows(batch)
-        var written = try seen.writtenRows(keys.compactMap(\.seen)).makeIterator()
-        admission.queued.reserveCapacity(keys.count)
-        for index in keys.indices {
-            let link = Link(
-                candidate: candidates[index].candidate, refusal: candidates[index].refusal,
-                parentLog: parentLog, keys: keys[index])
-            var known: SeenRow?
-            if let key = link.keys.seen, let row = written.next() { known = seen.unwrittenRow(key) ?? row }
-            if let known {
-                try admit(link, known, &batch, &admission)
-            } else {
-                admitNew(link, &batch, &admission)
+        var links = found.indices.map { FoundLink(found[$0], position: $0, layout) }
+        admission.transfers = try outbox.route(
+            &links, areKeysChecked: areKeysChecked, parentLog: parentLog, &counts, &batch)
+        for link in links { if let key = link.seen { try seen.expect(key) } }
+        let host = plain.map { layout.hostKey(of: $0.links.template.url) } ?? 0
+        var selected: ArraySlice<UInt32> = []
+        if let (links, refusal) = plain {
+            selected = try seen.select(links, host: host, wanted: improvable(by: refusal))[...]
+            counts.ledger.duplicates += links.links.count - selected.count
+            admission.queued.reserveCapacity(refusal == nil ? selected.count : 0)
+        }
+        try seen.prefetch(batch)
+        /// Keeps the order of the page.
+        func admitPlainLinks(through position: Int) throws(StoreError) {
+            guard let plain, !selected.isEmpty else { return }
+            let all = plain.links.links
+            let next = selected.prefix { all[Int($0)].position <= position }
+            try admit(plain, next, host: host, parentLog: parentLog, &batch, &admission)
+            selected = selected.dropFirst(next.count)
+        }
+        for link in links {
+            try admitPlainLinks(through: link.position)
+            let wanted = improvable(by: link.refusal)
+            switch try link.seen.map({ key throws(StoreError) in try seen.lookUp(key, wanted: wanted) }) {
+            case (true, let row?)? where improves(on: row, depth: link.candidate.depth, link.refusal):
+                try readmit(link, row, parentLog: parentLog, &batch, &admission)
+            case (true, _)?: counts.ledger.duplicates += 1
+            default: try admitNew(link, parentLog: parentLog, &batch, &admission)
             }
         }
+        try admitPlainLinks(through: .max)
         return admission
     }
 
-    /// Takes a URL in once more that was dealt with, as another one that was found. False: it waits still.
+    /// Admits a URL that has been settled as if it were new. False if it is still queued.
     func admitAgain(
         _ candidate: Candidate, _ refusal: SkipReason?, _ batch: inout StoreBatch,
         _ admission: inout Admission
     ) throws(StoreError) -> Bool {
-        let link = Link(candidate: candidate, refusal: refusal, parentLog: 0, keys: Keys(candidate, layout))
-        guard let key = link.keys.seen else {
-            preconditionFailure("a URL without an identity is no known one")
-        }
+        let link = FoundLink((candidate, refusal), layout)
+        guard let key = link.seen else { preconditionFailure("a URL without an identity is no known one") }
         try absent.requirePresent(hostKey: key.host, in: store.path)
-        if case .queued? = try seen.row(key)?.fate { return false }
-        admitNew(link, &batch, &admission)
-        flush(&batch)
+        defer { flush(&batch) }
+        if case .queued? = try seen.lookUp(key, wanted: .queued).row?.fate { return false }
+        try admitNew(link, parentLog: 0, &batch, &admission)
         return true
     }
 
     /// Queues a row of this partition without looking at the seen set. The caller counts it.
     @discardableResult
-    func enqueue(_ row: FrontierRow, _ batch: inout StoreBatch) -> FrontierKey {
+    func enqueue(_ row: FrontierRow, _ batch: inout StoreBatch) throws(StoreError) -> FrontierKey {
         let key = table.add(
             row, like: nil, host: layout.hostKey(of: row.request.url), depth: ordersByDepth ? row.depth : nil,
             number: sequences.nextFrontier(&counts), &batch)
         table.flush(&batch)
         guard let identity = row.identity else { return key }
-        let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
-        putSeen(
+        let fate = SeenRow.Fate(queuedAt: key)
+        try putSeen(
             identity, of: row.request,
             SeenRow(fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: row.lastLog), &batch)
         return key
-    }
-
-    struct Keys {
-        let host: UInt64
-        let seen: SeenTable.Key?
-
-        init(_ candidate: borrowing Candidate, _ layout: KeyLayout) {
-            let subject = candidate.subject
-            let host = layout.hostKey(of: subject.url)
-            self.host = host
-            seen = candidate.identity.map { SeenTable.Key($0, of: subject.payload.request, host: host) }
-        }
-    }
-
-    /// A candidate during its admission.
-    private struct Link {
-        let candidate: Candidate
-        let refusal: SkipReason?
-        let parentLog: UInt64
-        let keys: Keys
     }
 
     private func flush(_ batch: inout StoreBatch) {
@@ -214,98 +218,160 @@ final class FrontierStore: @unchecked Sendable {
         seen.flush(&batch)
     }
 
-    private func admitNew(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
+    /// The fates that a link may change. For the others, it is a duplicate.
+    private func improvable(by refusal: SkipReason?) -> SeenRow.States {
+        refusal != nil ? [] : maxDepth == nil ? .filtered : [.filtered, .queued]
+    }
+
+    /// Whether a link makes a refused URL acceptable, or is a shorter way to a queued one.
+    private func improves(on known: SeenRow, depth: Int, _ refusal: SkipReason?) -> Bool {
+        switch known.fate {
+        case .filtered(.depth), .filtered(.filter), .filtered(.scope): refusal == nil
+        case .queued: refusal == nil && maxDepth != nil && depth < known.depth
+        case .done, .filtered, .dead: false
+        }
+    }
+
+    /// Allocates nothing for a duplicate, a refused link or one that joins the host's open segment.
+    private func admit(
+        _ plain: FoundLinks, _ indices: ArraySlice<UInt32>, host: UInt64, parentLog: UInt64,
+        _ batch: inout StoreBatch,
+        _ admission: inout Admission
+    ) throws(StoreError) {
+        let (links, refusal) = plain
+        let (depth, wanted) = (links.template.depth, improvable(by: refusal))
+        for index in indices.lazy.map(Int.init) {
+            let key = SeenTable.Key(links.links[index].identity, host: host)
+            let known = try seen.lookUp(key, wanted: wanted)
+            if let row = known.row, improves(on: row, depth: depth, refusal) {
+                let link = FoundLink((links.candidate(at: index), nil), layout)
+                try readmit(link, row, parentLog: parentLog, &batch, &admission)
+            } else if known.isKnown {
+                counts.ledger.duplicates += 1
+            } else if let refusal {
+                counts.ledger.discovered += 1
+                try refuse(links.template, refusal, key, parentLog: parentLog, &batch)
+            } else {
+                let number = { self.sequences.nextFrontier(&self.counts) }
+                guard let at = table.join(links, index, parentLog: parentLog, host: host, number, &batch)
+                else {
+                    let link = FoundLink((links.candidate(at: index), nil), layout)
+                    try admitNew(link, parentLog: parentLog, &batch, &admission)
+                    continue
+                }
+                admission.newCount += 1
+                counts.ledger.discovered += 1
+                counts.ledger.queued += 1
+                try seen.put(
+                    key, SeenRow(fate: .init(queuedAt: at), depth: depth, parentLog: parentLog), &batch)
+                let place = StoredPlace(key: at, parentLog: parentLog, lastLog: 0, deaths: 0)
+                admission.queued.append(QueuedURL(links, index, at: place))
+            }
+        }
+    }
+
+    private func admitNew(
+        _ link: FoundLink, parentLog: UInt64, _ batch: inout StoreBatch, _ admission: inout Admission
+    ) throws(StoreError) {
         counts.ledger.discovered += 1
-        guard let reason = link.refusal else { return enqueue(link, &batch, &admission) }
+        guard let reason = link.refusal else {
+            return try enqueue(link, parentLog: parentLog, &batch, &admission)
+        }
         let candidate = link.candidate
-        counts.skip(reason)
-        if reason == .scope { counts.outOfScope.count(candidate.url.host, &batch) }
         if reason == .trap {
             warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: maxURLLength), &batch)
         }
         if candidate.payload.isStart { admission.refusedStarts.append((candidate, reason)) }
-        guard let key = link.keys.seen else { return }
-        seen.stage(
-            key, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: link.parentLog), batch)
+        try refuse(candidate, reason, link.seen, parentLog: parentLog, &batch)
     }
 
-    private func admit(
-        _ link: Link, _ known: SeenRow, _ batch: inout StoreBatch, _ admission: inout Admission
+    private func refuse(
+        _ candidate: borrowing Candidate, _ reason: SkipReason, _ key: SeenTable.Key?, parentLog: UInt64,
+        _ batch: inout StoreBatch
+    ) throws(StoreError) {
+        counts.skip(reason)
+        if reason == .scope { counts.outOfScope.count(candidate.url.host, &batch) }
+        guard let key else { return }
+        try seen.put(
+            key, SeenRow(fate: .filtered(reason), depth: candidate.depth, parentLog: parentLog), &batch)
+    }
+
+    /// Applies a link that `improves` on what is known.
+    private func readmit(
+        _ link: FoundLink, _ known: SeenRow, parentLog: UInt64, _ batch: inout StoreBatch,
+        _ admission: inout Admission
     ) throws(StoreError) {
         switch known.fate {
-        case .filtered(let reason) where link.refusal == nil && [.depth, .filter, .scope].contains(reason):
+        case .filtered(let reason):
             counts.ledger.filtered -= 1
             counts.skips[reason, default: 0] -= 1
             if reason == .scope { counts.outOfScope.remove(link.candidate.url.host, &batch) }
-            enqueue(link, &batch, &admission)
-        case .queued(let order, let keyDepth, let sequence)
-        where link.refusal == nil && maxDepth != nil && link.candidate.depth < known.depth:
+            try enqueue(link, parentLog: parentLog, &batch, &admission)
+        case .queued(let order, let keyDepth, let sequence):
             counts.ledger.duplicates += 1
-            let key = FrontierKey(host: link.keys.host, order: order, depth: keyDepth, sequence: sequence)
-            try shorten(link, at: key, &batch, &admission)
-        case .queued, .done, .filtered, .dead:
-            counts.ledger.duplicates += 1
+            let key = FrontierKey(host: link.host, order: order, depth: keyDepth, sequence: sequence)
+            try shorten(link, at: key, parentLog: parentLog, &batch, &admission)
+        case .done, .dead: preconditionFailure("a settled URL was admitted again")
         }
     }
 
-    private func enqueue(_ link: Link, _ batch: inout StoreBatch, _ admission: inout Admission) {
+    private func enqueue(
+        _ link: FoundLink, parentLog: UInt64, _ batch: inout StoreBatch, _ admission: inout Admission
+    ) throws(StoreError) {
         counts.ledger.queued += 1
         admission.newCount += 1
-        let subject = link.candidate.subject
-        let key =
-            table.join(link.candidate, parentLog: link.parentLog, host: link.keys.host) ?? add(link, &batch)
-        markQueued(link, at: key, &batch)
-        let place = StoredPlace(key: key, parentLog: link.parentLog, lastLog: 0, deaths: 0)
-        admission.queued.append(
-            Queued(link.candidate, at: place, notBefore: subject.payload.request.notBefore))
-    }
-
-    private func add(_ link: Link, _ batch: inout StoreBatch) -> FrontierKey {
-        let candidate = link.candidate
-        var row = frontierRow(candidate, RequestTries(), notBefore: candidate.payload.request.notBefore)
-        (row.parentLog, row.lastLog, row.deaths) = (link.parentLog, 0, 0)
-        return table.add(
-            row, like: candidate, host: link.keys.host, depth: ordersByDepth ? candidate.depth : nil,
-            number: sequences.nextFrontier(&counts), &batch)
+        let (candidate, notBefore) = (link.candidate, link.candidate.subject.payload.request.notBefore)
+        let number = { self.sequences.nextFrontier(&self.counts) }
+        let key: FrontierKey
+        if let joined = table.join(candidate, parentLog: parentLog, host: link.host, number, &batch) {
+            key = joined
+        } else {
+            var row = frontierRow(candidate, RequestTries(), notBefore: notBefore)
+            (row.parentLog, row.lastLog, row.deaths) = (parentLog, 0, 0)
+            key = table.add(
+                row, like: candidate, host: link.host, depth: ordersByDepth ? candidate.depth : nil,
+                number: number(), &batch)
+        }
+        try markQueued(link, at: key, parentLog: parentLog, &batch)
+        let place = StoredPlace(key: key, parentLog: parentLog, lastLog: 0, deaths: 0)
+        admission.queued.append(QueuedURL(candidate, at: place, notBefore: notBefore))
     }
 
     /// A shorter way to a queued URL was found. Its attempts count on.
     private func shorten(
-        _ link: Link, at key: FrontierKey, _ batch: inout StoreBatch, _ admission: inout Admission
+        _ link: FoundLink, at key: FrontierKey, parentLog: UInt64, _ batch: inout StoreBatch,
+        _ admission: inout Admission
     ) throws(StoreError) {
         table.flush(&batch)
         // Under an idempotency key, the queued request may be for another host.
         guard let before = try table.row(key), before.identity == link.candidate.identity else { return }
         var candidate = link.candidate
         candidate.payload.place = StoredPlace(
-            key: key, parentLog: link.parentLog, lastLog: before.lastLog, deaths: before.deaths)
+            key: key, parentLog: parentLog, lastLog: before.lastLog, deaths: before.deaths)
         let notBefore = before.notBefore ?? candidate.payload.request.notBefore
         try table.set(key, frontierRow(candidate, before.tries, notBefore: notBefore), &batch)
-        markQueued(link, at: key, &batch)
+        try markQueued(link, at: key, parentLog: parentLog, &batch)
         admission.queued.append(
-            Queued(candidate: candidate, tries: before.tries, notBefore: notBefore, isMoved: true))
+            QueuedURL(candidate: candidate, tries: before.tries, notBefore: notBefore, isMoved: true))
     }
 
-    private func markQueued(_ link: Link, at key: FrontierKey, _ batch: inout StoreBatch) {
-        guard let seenKey = link.keys.seen else { return }
-        let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
-        seen.stage(
-            seenKey, SeenRow(fate: fate, depth: link.candidate.depth, parentLog: link.parentLog), batch)
+    private func markQueued(
+        _ link: FoundLink, at key: FrontierKey, parentLog: UInt64, _ batch: inout StoreBatch
+    )
+        throws(StoreError)
+    {
+        guard let seenKey = link.seen else { return }
+        let row = SeenRow(fate: .init(queuedAt: key), depth: link.candidate.depth, parentLog: parentLog)
+        try seen.put(seenKey, row, &batch)
     }
 
     // MARK: What becomes of queued URLs
 
     /// Writes down a fetch of a queued URL, and says the number of its row.
     func log(_ entry: LogRow, of place: StoredPlace, _ batch: inout StoreBatch) -> UInt64 {
-        var entry = entry
-        entry.parentLog = place.parentLog
-        entry.previousLog = lastLogs[place.key] ?? place.lastLog
-        let sequence = sequences.nextLog(&counts)
-        if entry.end == .retried { lastLogs[place.key] = sequence }
-        row.removeAll()
-        entry.write(to: &row)
-        batch.put(.log, LogRow.key(sequence), row.bytes)
-        return sequence
+        let number = sequences.nextLog(&counts)
+        crawlLog.add(entry, number: number, of: place, &batch)
+        return number
     }
 
     /// A queued URL is dealt with.
@@ -314,7 +380,7 @@ final class FrontierStore: @unchecked Sendable {
         _ settlement: Settlement, log: UInt64, _ batch: inout StoreBatch
     ) throws(StoreError) {
         try table.set(place.key, nil, &batch)
-        lastLogs[place.key] = nil
+        crawlLog.settled(place)
         counts.ledger.queued -= 1
         let fate: SeenRow.Fate
         switch settlement {
@@ -329,7 +395,7 @@ final class FrontierStore: @unchecked Sendable {
             fate = .dead(kind)
         }
         guard let identity else { return }
-        seen.put(
+        try seen.put(
             SeenTable.Key(identity, of: request, host: place.key.host),
             SeenRow(fate: fate, depth: depth, parentLog: place.parentLog, lastLog: log), &batch)
     }
@@ -373,8 +439,9 @@ final class FrontierStore: @unchecked Sendable {
     /// A page was answered for good.
     func count(page record: FetchRecord) { counts.counters.count(record) }
 
-    /// Adds what lanes counted, and writes all counts down. Last in every change.
+    /// Adds what lanes counted, and writes the counters and the seen set's changes. Last in every change.
     func count(_ delta: RunCounters, _ batch: inout StoreBatch) {
+        seen.flush(&batch)
         if let merge = merge.take() { batch.append(contentsOf: merge) }
         var delta = delta
         if !delta.warnings.isEmpty {
@@ -390,12 +457,9 @@ final class FrontierStore: @unchecked Sendable {
     /// Adds a warning to its total.
     func warn(_ warning: CrawlWarning, _ batch: inout StoreBatch) {
         guard let total = counts.counters.warnings.add(warning) else { return }
-        let key = WarningRow.key(total) + PartitionRows.suffix(router.partition)
+        let key = WarningRow.key(total) + PartitionRows.suffix(outbox.router.partition)
         batch.put(.meta, key, WarningRow.value(total))
     }
-
-    /// The log row of a queued URL's last try; 0: it had none.
-    func lastLog(_ place: StoredPlace) -> UInt64 { lastLogs[place.key] ?? place.lastLog }
 
     // MARK: Reading
 
@@ -406,6 +470,16 @@ final class FrontierStore: @unchecked Sendable {
 
     /// A queued URL as it was last written; nil where there is none.
     func queuedRow(_ key: FrontierKey) throws(StoreError) -> FrontierRow? { try table.row(key) }
+
+    /// An input that waits; nil where there is none.
+    func task(_ sequence: UInt64) throws(StoreError) -> StoredTask? {
+        guard let value = try store.value(.tasks, StoredTask.key(sequence)) else { return nil }
+        do throws(RowError) {
+            return unsafe try StoredTask(value.span.bytes)
+        } catch {
+            throw .corrupt(path: store.path, reason: "a queued step input: \(error)")
+        }
+    }
 
     /// A queued row as the lanes have it.
     func candidate(_ row: FrontierRow, _ key: FrontierKey) throws(RowError) -> Candidate {
@@ -454,8 +528,10 @@ final class FrontierStore: @unchecked Sendable {
 
     // MARK: Helpers
 
-    func putSeen(_ identity: URLFingerprint, of request: Request, _ row: SeenRow, _ batch: inout StoreBatch) {
-        seen.put(seenKey(identity, of: request), row, &batch)
+    func putSeen(_ identity: URLFingerprint, of request: Request, _ row: SeenRow, _ batch: inout StoreBatch)
+        throws(StoreError)
+    {
+        try seen.put(seenKey(identity, of: request), row, &batch)
     }
 
     private func seenKey(_ identity: URLFingerprint, of request: Request) -> SeenTable.Key {

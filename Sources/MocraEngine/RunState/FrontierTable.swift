@@ -6,33 +6,38 @@ import MocraFastPath
 package struct FrontierTable {
     /// A segment that more URLs may join, and what they must have in common with its first.
     private final class Open {
-        let key: FrontierKey
+        var key: FrontierKey
         let first: FrontierStore.Candidate
         let parentLog: UInt64
         var segment: FrontierSegment
+        /// Links that are known to be siblings of `first`.
+        var siblings: PlainLinks?
 
-        init(_ row: FrontierRow, like first: FrontierStore.Candidate, at key: FrontierKey) {
+        init(
+            _ row: FrontierRow, like first: FrontierStore.Candidate, at key: FrontierKey,
+            _ scratch: inout RowWriter
+        ) {
             (self.key, self.first, parentLog) = (key, first, row.parentLog)
-            segment = FrontierSegment(row)
-        }
-
-        func accepts(_ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64) -> Bool {
-            segment.count < FrontierSegment.membersMax && parentLog == self.parentLog
-                && candidate.isSibling(of: first)
+            segment = FrontierSegment(row, &scratch)
         }
     }
 
     /// Written rows stay in `recent` until about this much was written, which saves a site crawl most
     /// reads. Units: bytes.
     private static let recentBytesMax = 1 << 20
+    private static let settlingBytesMax: Int = 8 << 20
 
     private let store: any Store
     private let layout: KeyLayout
     /// By host key.
     private var open: [UInt64: Open] = [:]
-    /// The last values of rows, among them all of the current batch. Empty: deleted.
-    private var recent: [FrontierKey: [UInt8]] = [:]
-    private var recentBytes = 0
+    /// The last values of rows in `recentValues`, among them all of the current batch. Empty: deleted.
+    private var recent: [FrontierKey: Range<Int>] = [:]
+    private var recentValues: RowWriter = RowWriter()
+    /// The segments that are being worked off. Each page of a host changes the same one as the page before.
+    private var settling: [FrontierKey: [UInt8]] = [:]
+    private var settlingBytes: Int = 0
+    private var scratch: RowWriter = RowWriter()
     private var generation: UInt64 = 0
 
     package init(_ store: any Store, _ layout: KeyLayout) {
@@ -42,17 +47,49 @@ package struct FrontierTable {
 
     // MARK: Writing
 
-    /// Queues a new URL in the segment that `add` began for its host, and returns its key. Nil if the URL
-    /// does not fit in there.
+    /// Queues a new URL after those that `add` began with for its host, and returns its key. Nil if it
+    /// differs from them in more than its URL.
+    ///
+    /// - Parameter number: As for `add`. Called if the segment is full.
     mutating func join(
-        _ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64, host: UInt64
+        _ candidate: borrowing FrontierStore.Candidate, parentLog: UInt64, host: UInt64,
+        _ number: () -> UInt64,
+        _ batch: inout StoreBatch
     ) -> FrontierKey? {
-        guard let identity = candidate.identity, let open = open[host],
-            open.accepts(candidate, parentLog: parentLog)
+        guard let identity = candidate.identity, let open = open[host], open.parentLog == parentLog,
+            candidate.isSibling(of: open.first)
         else { return nil }
+        let url = candidate.subject.url.href.utf8
+        return append(url.span, identity, to: open, number, &batch)
+    }
+
+    /// The same for a link that is still bytes.
+    mutating func join(
+        _ links: PlainLinks, _ index: Int, parentLog: UInt64, host: UInt64, _ number: () -> UInt64,
+        _ batch: inout StoreBatch
+    ) -> FrontierKey? {
+        guard let open = open[host], open.parentLog == parentLog else { return nil }
+        if open.siblings !== links {
+            guard links.template.isSibling(of: open.first) else { return nil }
+            open.siblings = links
+        }
+        let (link, urls) = (links.links[index], links.urls)
+        return append(
+            urls.span.extracting(Int(link.start)..<Int(link.end)), link.identity, to: open, number, &batch)
+    }
+
+    private mutating func append(
+        _ url: Span<UInt8>, _ identity: URLFingerprint, to open: Open, _ number: () -> UInt64,
+        _ batch: inout StoreBatch
+    ) -> FrontierKey {
+        if open.segment.count == FrontierSegment.membersMax {
+            write(open, &batch)
+            open.segment.removeMembers()
+            open.key.sequence = number() * UInt64(FrontierSegment.membersMax)
+        }
         var key = open.key
         key.sequence += UInt64(open.segment.count)
-        open.segment.append(candidate.subject.url, identity)
+        open.segment.append(url, identity)
         return key
     }
 
@@ -67,11 +104,11 @@ package struct FrontierTable {
         number: UInt64, _ batch: inout StoreBatch
     ) -> FrontierKey {
         // Later URLs of the host must sort after this one.
-        if let closed = open.removeValue(forKey: host) { write(closed.key, closed.segment.value, &batch) }
+        if let closed = open.removeValue(forKey: host) { write(closed, &batch) }
         let sequence = layout == .sharded ? number * UInt64(FrontierSegment.membersMax) : number
         let key = FrontierKey(host: host, priority: row.priority, depth: depth, sequence: sequence)
         if layout == .sharded, let candidate, candidate.identity != nil, candidate.payload.isBare {
-            open[host] = Open(row, like: candidate, at: key)
+            open[host] = Open(row, like: candidate, at: key, &scratch)
         } else {
             write(key, Self.bytes(of: row), &batch)
         }
@@ -81,7 +118,7 @@ package struct FrontierTable {
     /// Adds the segments that `add` began to the batch.
     mutating func flush(_ batch: inout StoreBatch) {
         guard !open.isEmpty else { return }
-        for closed in open.values { write(closed.key, closed.segment.value, &batch) }
+        for closed in open.values { write(closed, &batch) }
         open.removeAll(keepingCapacity: open.capacity < 64)
     }
 
@@ -90,13 +127,21 @@ package struct FrontierTable {
         let bytes = row.map(Self.bytes)
         guard layout == .sharded else { return write(key, bytes ?? [], &batch) }
         let (rowKey, index) = locate(key)
-        let old = try value(rowKey)
+        let cached = settling.removeValue(forKey: rowKey)
+        settlingBytes -= cached?.count ?? 0
+        let old = if let cached { cached } else { try value(rowKey) }
+        let new: [UInt8]
         do throws(RowError) {
-            write(
-                rowKey, unsafe try FrontierSegment.replacing(index, with: bytes, in: old.span.bytes), &batch)
+            new = unsafe try FrontierSegment.replacing(index, with: bytes, in: old.span.bytes)
         } catch {
             throw corrupt(error)
         }
+        write(rowKey, new, &batch)
+        guard !new.isEmpty else { return }
+        // The segments of hosts whose visits have ended stay behind.
+        if settlingBytes > Self.settlingBytesMax { (settling, settlingBytes) = ([:], 0) }
+        settling[rowKey] = new
+        settlingBytes += new.count
     }
 
     // MARK: Reading
@@ -152,21 +197,39 @@ package struct FrontierTable {
 
     private func value(_ rowKey: FrontierKey) throws(StoreError) -> [UInt8] {
         precondition(open.isEmpty, "the frontier table is read before a flush")
-        if let value = recent[rowKey] { return value }
+        if let range = recent[rowKey] { return Array(recentValues.bytes[range]) }
         return try store.value(.frontier, rowKey.bytes) ?? []
     }
 
+    private mutating func write(_ closed: Open, _ batch: inout StoreBatch) {
+        closed.segment.withValue { write(closed.key, $0, &batch) }
+    }
+
     private mutating func write(_ rowKey: FrontierKey, _ value: [UInt8], _ batch: inout StoreBatch) {
+        unsafe write(rowKey, value.span.bytes, &batch)
+    }
+
+    private mutating func write(_ rowKey: FrontierKey, _ value: RawSpan, _ batch: inout StoreBatch) {
         if batch.generation != generation {
-            if recentBytes > Self.recentBytesMax { (recent, recentBytes) = ([:], 0) }
+            if recentValues.bytes.count + recent.count * 64 > Self.recentBytesMax {
+                // A batch of seeds can leave them much larger.
+                let keeps = recentValues.bytes.count < 2 * Self.recentBytesMax
+                recent.removeAll(keepingCapacity: keeps)
+                if keeps { recentValues.removeAll() } else { recentValues = RowWriter() }
+            }
             generation = batch.generation
         }
-        recent[rowKey] = value
-        recentBytes += value.count + 64
+        let start = recentValues.bytes.count
+        recentValues.append(value)
+        recent[rowKey] = start..<recentValues.bytes.count
+        let words: [3 of UInt64] = [
+            rowKey.host.bigEndian, (UInt64(rowKey.order) << 32 | UInt64(rowKey.depth)).bigEndian,
+            rowKey.sequence.bigEndian,
+        ]
         if value.isEmpty {
-            batch.delete(.frontier, rowKey.bytes)
+            unsafe batch.delete(.frontier, words.span.bytes)
         } else {
-            batch.put(.frontier, rowKey.bytes, value)
+            unsafe batch.put(.frontier, words.span.bytes, value)
         }
     }
 

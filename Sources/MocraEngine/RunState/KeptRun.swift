@@ -99,10 +99,10 @@ package final class KeptRun: Sendable {
         try opening.absent.requirePresent(hostKey: opening.layout.hostKey(of: url), in: store.path)
         var histories: [URLHistory] = []
         for module in opening.modules.moduleNames {
-            var rows = try frontier.seenRows(of: url, module: module)
+            var rows = try URLLookup(frontier).seenRows(of: url, module: module)
             // A site crawl makes only plain requests.
             if rows.isEmpty, module != SiteModule.name,
-                let row = try frontier.latestRow(of: url, module: module)
+                let row = try URLLookup(frontier).latestRow(of: url, module: module)
             {
                 rows = [(nil, row)]
             }
@@ -142,8 +142,8 @@ package final class KeptRun: Sendable {
         let referrers = try extend(ReferrerChain(from: row.parentLog))
         var history = URLHistory(url: url, module: module, fate: fate, depth: row.depth, referrers: referrers)
         while last > 0, history.fetches.count < Self.stepsMax {
-            guard let fetch = try frontier.logRow(last) else {
-                history.rowsDropped = try frontier.readLogCut().count
+            guard let fetch = try frontier.crawlLog.row(last) else {
+                history.rowsDropped = try frontier.crawlLog.readCut().count
                 break
             }
             history.fetches.insert(fetch, at: 0)
@@ -168,10 +168,10 @@ package final class KeptRun: Sendable {
             return (try? WebURL(row.url)).map { $0.host == host } ?? false
         }
         guard let last else {
-            return try frontier.scanLog(reversed: false) { !matches($0) || visit($0) }
+            return try frontier.crawlLog.scan(reversed: false) { !matches($0) || visit($0) }
         }
         var rows: [LogRow] = []
-        try frontier.scanLog(reversed: true) { row in
+        try frontier.crawlLog.scan(reversed: true) { row in
             if matches(row) { rows.append(row) }
             return rows.count < last
         }
@@ -192,7 +192,7 @@ package final class KeptRun: Sendable {
                     reason: "dead letter \(letter.id) is for step \"\(carrier.node)\" of module"
                         + " \"\(carrier.module)\", which this crawl does not have")
             }
-            try frontier.requeue(letter, node: node, &batch)
+            try DeadLetterWriter(frontier).requeue(letter, node: node, &batch)
         }
     }
 
@@ -277,7 +277,9 @@ package final class KeptRun: Sendable {
                     if AbsentShards.isKey(name) { ledger.add(-(try AbsentShards.Entry(value).queued)) }
                 }
             },
-            .seen: { _, value in fault { () throws(RowError) in _ = try SeenRow(value) } },
+            .seen: { key, value in
+                fault { () throws(RowError) in try HostLogRows.check(key: key, value: value) }
+            },
             .frontier: { key, value in
                 do {
                     _ = try FrontierKey(key)

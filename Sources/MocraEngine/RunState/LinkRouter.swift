@@ -42,7 +42,7 @@ struct LinkRouter: Sendable {
         }
         let owner = layout.lane(ofHostKey: host, count: count)
         guard owner == partition else { return .partition(owner) }
-        guard count > 1, let seen, seen.host != host else { return .local }
+        guard count > 1, let seen, seen.isIdempotencyKey else { return .local }
         let holder = claims.holders.withLock { [partition] holders in
             if let holder = holders[seen.identity] { return holder }
             holders[seen.identity] = partition

@@ -55,7 +55,7 @@ package struct LostNodes {
     private func buryRows(from: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) -> FrontierKey? {
         var found: [(FrontierRow, FrontierKey)] = []
         var next: FrontierKey?
-        try frontier.scanRows(from: from) { key, value throws(StoreError) in
+        try frontier.table.scan(from: from) { key, value throws(StoreError) in
             guard found.count < Self.batchMax else {
                 next = key
                 return false
@@ -70,7 +70,7 @@ package struct LostNodes {
             }
             return true
         }
-        for (row, key) in found { try frontier.buryLost(row, key, &batch) }
+        for (row, key) in found { try DeadLetterWriter(frontier).buryLost(row, key, &batch) }
         return next
     }
 
@@ -88,8 +88,8 @@ package struct LostNodes {
             return true
         }
         for (sequence, task) in found {
-            let text = frontier.modules.names(task.node).map(FrontierStore.lostText) ?? ""
-            try frontier.bury(task, sequence, .config, text, at: .now(), &batch)
+            let text = frontier.modules.names(task.node).map(DeadLetterWriter.lostText) ?? ""
+            try DeadLetterWriter(frontier).bury(task, sequence, .config, text, at: .now(), &batch)
             frontier.counts.counters.errors[.config, default: 0] += 1
         }
     }

@@ -24,7 +24,7 @@ package struct ReferrerChain: Sendable, Codable {
 
     func extended(in frontier: FrontierStore) throws(StoreError) -> ReferrerChain {
         var chain = self
-        while !chain.reachesSeed, !chain.isFull, let page = try frontier.logRow(chain.nextLog) {
+        while !chain.reachesSeed, !chain.isFull, let page = try frontier.crawlLog.row(chain.nextLog) {
             chain.pages.append(page.url)
             chain.nextLog = page.parentLog
         }

@@ -54,7 +54,7 @@ enum Retention {
         let answer = Answer()
         let (moment, latest) = (moment(before: keptMs), moment(before: -clockErrorMs))
         try await writer.commit { batch throws(StoreError) in
-            let hasMore = try frontier.cutLog(before: moment, latest: latest, &batch)
+            let hasMore = try frontier.crawlLog.cut(before: moment, latest: latest, &batch)
             answer.hasMore.store(hasMore, ordering: .relaxed)
         }
         return answer.hasMore.load(ordering: .relaxed)

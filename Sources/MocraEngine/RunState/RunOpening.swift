@@ -16,6 +16,8 @@ package struct RunOpening {
     /// What `RunMarks` has stored.
     let marks: Set<String>
     package let layout: KeyLayout
+    /// Whether the seen set is kept in `HostLogRows`. A run keeps the form that it began with.
+    let storesHostLogs: Bool
     let counts: StoredCounts
     /// Merges the rows that several partitions left, once the total is written with it. Nil without any.
     let merge: StoreBatch?
@@ -39,11 +41,11 @@ package struct RunOpening {
     /// Reads what the store has, and prepares what it lacks.
     ///
     /// - Parameter names: What sinks are called from now on; nil for looking.
-    /// - Parameter separatesWork: The rule for a new run.
+    /// - Parameter separatesWork, storesHostLogs: The rules for a new run.
     /// - Errors: `corrupt` for rows that cannot be read, or whose number is not the ledger's.
     package init(
         _ store: any Store, _ registered: [CompiledModule], newRun: RunIdentifier, _ names: SinkNames? = nil,
-        separatesWork: Bool = true
+        separatesWork: Bool = true, storesHostLogs: Bool = true
     )
         throws(StoreError)
     {
@@ -60,8 +62,9 @@ package struct RunOpening {
         self.separatesWork = known == nil ? separatesWork : defaults == [2]
         marks = try RunMarks.stored(in: store)
         layout = try Self.layout(of: store) ?? .sharded
+        self.storesHostLogs = known == nil ? storesHostLogs : try Self.storesHostLogs(in: store)
         if isNew {
-            batch.put(.meta, Self.layoutKey, [1])
+            batch.put(.meta, Self.layoutKey, [storesHostLogs ? 2 : 1])
             var writer = RowWriter()
             writer.sortable(run.high)
             writer.sortable(run.low)
@@ -109,6 +112,10 @@ package struct RunOpening {
         return try store.value(.meta, layoutKey) == nil ? .flat : .sharded
     }
 
+    static func storesHostLogs(in store: any Store) throws(StoreError) -> Bool {
+        try store.value(.meta, layoutKey) == [2]
+    }
+
     /// Writes down what was missing, together with the first input of each module that begins. Before
     /// anything else is written.
     ///
@@ -116,7 +123,7 @@ package struct RunOpening {
     func prepare(
         _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool
     ) async throws(StoreError) {
-        let isStarter = frontier.remote?.map.isHome ?? true
+        let isStarter = frontier.outbox.remote?.map.isHome ?? true
         let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
             let start = registered[module].start
@@ -145,7 +152,7 @@ package struct RunOpening {
         guard remains.epoch != 0, remains.epoch != countedEpoch else { return }
         try await writer.commit { batch throws(StoreError) in
             for mark in remains.marks.compactMap(LeaseMark.init) {
-                try frontier.countDeath(of: mark, at: .now(), &batch)
+                try DeadLetterWriter(frontier).countDeath(of: mark, at: .now(), &batch)
             }
             var row = RowWriter()
             row.sortable(remains.epoch)

@@ -63,7 +63,7 @@ package struct RunRebuild {
 
     /// Counts the queued URLs and repairs their seen rows. Returns how many have a fingerprint.
     private mutating func countFrontier(_ layout: KeyLayout) throws(StoreError) -> Int {
-        var seen = SeenTable(store, layout)
+        let seen = SeenTable(store, layout, storesLogs: try RunOpening.storesHostLogs(in: store))
         var (queued, identified) = (0, 0)
         let start = FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)
         try FrontierTable(store, layout).scan(from: start) { key, value throws(StoreError) in
@@ -72,16 +72,20 @@ package struct RunRebuild {
             guard let identity = row.identity else { return true }
             identified += 1
             let seenKey = SeenTable.Key(identity, of: row.request, host: key.host)
-            let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
+            let fate = SeenRow.Fate(queuedAt: key)
             // An unreadable row is replaced like a missing one.
-            if (try? seen.row(seenKey))?.fate == fate { return true }
-            let repaired = SeenRow(
-                fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: row.lastLog)
-            seen.put(seenKey, repaired, &batch)
-            repairedSeenRows += 1
-            if batch.byteCount >= 1 << 20 { try writeBatch() }
+            let isRight = (try? seen.lookUp(seenKey, wanted: .queued))?.row?.fate == fate
+            if !isRight {
+                let repaired = SeenRow(
+                    fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: row.lastLog)
+                try seen.put(seenKey, repaired, &batch)
+                repairedSeenRows += 1
+            }
+            if identified % 256 == 0 { seen.flush(&batch) }
+            if batch.byteCount >= 1 << 20 || identified % 4_096 == 0 { try writeBatch() }
             return true
         }
+        seen.flush(&batch)
         try writeBatch()
         counts.ledger.queued = queued
         return identified
@@ -92,8 +96,7 @@ package struct RunRebuild {
         var found = LedgerCounts()
         var skips: [SkipReason: Int] = [:]
         var lastLog: UInt64 = 0
-        try store.scan(.seen, from: [], below: nil, reversed: false) { _, value throws(StoreError) in
-            let row = try decode(.seen) { () throws(RowError) in try SeenRow(value) }
+        try HostLogRows.forEachURL(in: store) { row in
             lastLog = max(lastLog, row.parentLog, row.lastLog)
             switch row.fate {
             case .queued: found.queued += 1
@@ -101,7 +104,6 @@ package struct RunRebuild {
             case .dead: found.dead += 1
             case .filtered(let reason): skips[reason, default: 0] += 1
             }
-            return true
         }
         counts.logSequence = max(counts.logSequence, lastLog)
         counts.ledger.done = max(counts.ledger.done, found.done)

@@ -17,6 +17,21 @@ struct SeenRow: Sendable, Equatable {
         case done
         case filtered(SkipReason)
         case dead(ErrorKind)
+
+        init(queuedAt key: FrontierKey) {
+            self = .queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
+        }
+    }
+
+    /// Kinds of fate, which can be told from the first byte of a row.
+    struct States: OptionSet {
+        let rawValue: UInt8
+
+        static var queued: States { States(firstByte: 1) }
+        static var filtered: States { States(firstByte: 3) }
+
+        init(rawValue: UInt8) { self.rawValue = rawValue }
+        init(firstByte: UInt8) { rawValue = 1 &<< firstByte }
     }
 
     var fate: Fate
@@ -25,6 +40,14 @@ struct SeenRow: Sendable, Equatable {
     var parentLog: UInt64
     /// The log row of its last fetch; 0: none.
     var lastLog: UInt64 = 0
+
+    /// The row of a later member of the same `FrontierSegment`.
+    func advanced(by members: Int) -> SeenRow {
+        guard case .queued(let order, let keyDepth, let sequence) = fate else { return self }
+        var row = self
+        row.fate = .queued(order: order, keyDepth: keyDepth, sequence: sequence &+ UInt64(members))
+        return row
+    }
 
     func write(to writer: inout RowWriter) {
         switch fate {

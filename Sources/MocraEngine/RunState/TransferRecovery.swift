@@ -72,6 +72,6 @@ struct TransferRecovery {
         (row.parentLog, row.lastLog, row.deaths) = (parentLog, 0, 0)
         frontier.counts.ledger.discovered += 1
         frontier.counts.ledger.queued += 1
-        frontier.enqueue(row, &batch)
+        try frontier.enqueue(row, &batch)
     }
 }

@@ -2,17 +2,11 @@ import MocraFastPath
 
 /// Tells a `CandidateBuilder` which URLs it can drop as duplicates.
 protocol SeenFilter {
-    /// Announces the fingerprints that `isKnown` is about to be asked for.
-    mutating func prefetch(_ identities: [URLFingerprint?])
-
     /// Whether the URL was found before, and `depth` is no improvement that matters.
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool
 }
 
-extension FrontierMachine: SeenFilter {
-    /// A dictionary cannot be prefetched.
-    mutating func prefetch(_ identities: [URLFingerprint?]) {}
-}
+extension FrontierMachine: SeenFilter {}
 
 /// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
 /// and without known duplicates.
@@ -22,14 +16,20 @@ struct CandidateBuilder {
     private let politeness: RunPoliteness
     private let filteredLane: Int?
     private let laneCount: Int
+    /// The longest URL that stays bytes in `PlainLinks`; 0 if none does.
+    private let plainLengthMax: Int
 
-    /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts.
+    /// - Parameter filteredLane: The lane whose hosts the seen filter knows. Nil if it knows all hosts, as
+    ///   that of a store does. The store then deduplicates a page's plain links itself.
     init(_ context: RunContext, filtersOnlyLane filteredLane: Int?) {
         modules = context.modules
         rules = context.urlRules
         politeness = context.politeness
         self.filteredLane = filteredLane
         laneCount = context.limits.laneCount
+        // URL patterns need a parsed URL.
+        let limits = context.limits.frontier
+        plainLengthMax = filteredLane == nil && limits.filter.isEmpty ? limits.maxURLLength : 0
     }
 
     /// The candidates for a page's requests and links.
@@ -84,28 +84,38 @@ struct CandidateBuilder {
         _ seen: inout some SeenFilter
     ) {
         let namespace = rules.ownership.namespace(module: source.module, node: source.node)
-        let hasFingerprints = rules.canonicalization == .default
         let isBaseFiltered = isFiltered(links.base)
         let isBaseInScope = isInScope(links.base, module: source.module)
-        var scratch: [UInt8] = []
-        let identities = links.indices.map { index -> URLFingerprint? in
-            guard hasFingerprints, let url = links.plainFingerprint(at: index, &scratch) else { return nil }
-            return Request.identity(ofGet: url, namespace: namespace)
-        }
-        seen.prefetch(identities)
+        let lengthMax = links.base.host == source.parent?.host ? plainLengthMax : 0
+        let seeds = modules[source.module].scope.seedIndex
+        let (urls, ends) = rules.canonicalization == .default ? links.plainURLs() : ([], [])
+        var plain: [PlainLinks.Link] = []
+        var first: Int?
+        var end: UInt32 = 0
         for index in links.indices {
-            guard let identity = identities[index] else {
+            guard !ends.isEmpty, ends[index] > end else {
                 let pending = pending(Request(links[index].url), node: source.node, from: source)
                 add(pending, depth: source.depth, to: &result, &seen)
                 continue
             }
-            if isBaseFiltered, seen.isKnown(identity, depth: source.depth) {
+            let start = exchange(&end, with: ends[index])
+            let url = urls.span.extracting(Int(start)..<Int(end))
+            let identity = Request.identity(ofGet: URLFingerprint(url), namespace: namespace)
+            if url.count <= lengthMax, seeds?.contains(href: url) != true {
+                if first == nil { plain.reserveCapacity(links.count - index) }
+                first = first ?? index
+                plain.append(.init(identity: identity, start: start, end: end, position: result.found.count))
+            } else if isBaseFiltered, seen.isKnown(identity, depth: source.depth) {
                 result.known += 1
             } else {
                 let pending = pending(Request(links.target(at: index)), node: source.node, from: source)
                 result.found.append(candidate(pending, identity, depth: source.depth, isBaseInScope))
             }
         }
+        guard let first else { return }
+        let pending = pending(Request(links.target(at: first)), node: source.node, from: source)
+        let template = candidate(pending, plain[0].identity, depth: source.depth, isBaseInScope)
+        result.plain = PlainLinks(template: template, urls: urls, links: plain)
     }
 
     private func add(

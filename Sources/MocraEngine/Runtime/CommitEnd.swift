@@ -22,7 +22,13 @@ final class CommitEnd: Sendable {
         awaiter?.resume(outcome)
     }
 
-    func wait() async -> Outcome {
+    /// - Parameter executor: The caller's. Without a preference, it would resume by way of the shared pool.
+    func wait(on executor: (any TaskExecutor)?) async throws(StoreError) -> FrontierStore.Admission {
+        guard let executor else { return try await wait().get() }
+        return try await withTaskExecutorPreference(executor) { await wait() }.get()
+    }
+
+    private func wait() async -> Outcome {
         await Awaiter.wait { awaiter in
             let known = state.withLock { state -> Outcome? in
                 if case .over(let outcome) = state { return outcome }

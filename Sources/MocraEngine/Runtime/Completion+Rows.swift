@@ -17,17 +17,17 @@ extension DurableRun.Completion {
             }
         case .dead(let kind):
             end = .dead
-            try frontier.addLetter(
+            try DeadLetterWriter(frontier).addLetter(
                 candidate, kind, record, tries: tries, &batch)
         }
-        let log = self.log(end, in: frontier, &batch) ?? frontier.lastLog(place)
+        let log = self.log(end, in: frontier, &batch) ?? frontier.crawlLog.lastRow(of: place)
         try frontier.settle(
             candidate.payload.request, at: place, identity: candidate.identity,
             depth: candidate.depth,
             settlement, log: log, &batch)
         if let alias, case let plain = Request(candidate.url), try frontier.seenRow(alias, of: plain) == nil {
             let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
-            frontier.putSeen(alias, of: plain, row, &batch)
+            try frontier.putSeen(alias, of: plain, row, &batch)
         }
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }

@@ -14,9 +14,11 @@ final class DurableRun: Sendable {
     /// What a lane is told of the queue rows of its hosts, in the order in which its partition did it.
     enum Delivery: Sendable {
         /// Committed as new, or under a smaller depth from now on.
-        case queued([FrontierStore.Queued])
+        case queued([QueuedURL])
+        /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
+        case transferred(FrontierStore.Admission)
         /// The response to the lane's query.
-        case result(FrontierStore.QueryResult)
+        case result(FrontierReader.QueryResult)
     }
 
     /// What a page came to, all of which is committed together.
@@ -29,6 +31,7 @@ final class DurableRun: Sendable {
         var items = ItemBatch()
         /// What it led to, with the reason where a URL is not to be taken.
         var found: [(candidate: Candidate, refusal: SkipReason?)] = []
+        var plain: FrontierStore.FoundLinks?
         /// URLs beside these that its lane knew.
         var known = 0
         /// Another identity of the page, which counts as done from now on unless it is known.
@@ -47,15 +50,14 @@ final class DurableRun: Sendable {
 
     /// What a commit made of what a page led to.
     struct Commit: Sendable {
-        /// Already delivered to their lanes.
-        var queued: [FrontierStore.Queued] = []
-        var refusedStarts: [(candidate: Candidate, reason: SkipReason)] = []
+        /// Of the page's own partition. Its queued URLs have been delivered to their lane.
+        var admission: FrontierStore.Admission
         /// The rows of `tasks`, in order.
-        var tasks: [StoredTask.Place] = []
-        /// What `parts` and `followers` started.
-        var started: [(task: StoredTask, place: StoredTask.Place)] = []
-        let endedAt: LoopInstant
+        var tasks: [StoredTask.Place]
     }
+
+    /// With more links on their way between partitions, a page waits for its transfers.
+    private static let transitMax: Int = 16_384
 
     let outbox: Outbox
     /// Nil for a store that is on no disk.
@@ -65,6 +67,7 @@ final class DurableRun: Sendable {
     private let coordinator: RunCoordinator
     /// The lanes' mailboxes, by lane.
     private let lanes = Mutex<[@Sendable (Delivery) -> Void]>([])
+    private let transit: Atomic<Int> = Atomic(0)
     /// Partitions commit in any order, and a sink's position must not pass a row that it has not got.
     private let committedItems: Mutex<ReorderBuffer<ItemBatch>>
 
@@ -100,12 +103,12 @@ final class DurableRun: Sendable {
     func allowGathering(lane: Int) { partitions.all[lane].writer.allowGathering() }
 
     /// Runs a lane's query after the changes that were submitted to its partition before.
-    func read(_ query: FrontierStore.Query, for lane: Int) {
+    func read(_ query: FrontierReader.Query, for lane: Int) {
         partitions.read(lane) { [self] frontier in
             let lanes = lanes.withLock { $0 }
             guard lane < lanes.count else { return }
             do throws(StoreError) {
-                lanes[lane](.result(try frontier.run(query, lane: lane, of: lanes.count)))
+                lanes[lane](.result(try FrontierReader(frontier).run(query, lane: lane, of: lanes.count)))
             } catch {
                 coordinator.end(.failed(.store(error)))
             }
@@ -125,36 +128,55 @@ final class DurableRun: Sendable {
 
     // MARK: Changes
 
-    /// Commits a page with everything that it led to. Returns once that is durable, and other partitions have
-    /// applied their share of it. `executor`: the caller's.
+    /// Commits a page with everything that it led to, and returns once that is durable. Other partitions apply
+    /// their share afterwards. `executor`: the caller's.
     ///
     /// Errors: `StoreError`, after which the run can only end.
     func complete(
         _ completion: Completion, on executor: (any TaskExecutor)?
     ) async throws(StoreError) -> Commit {
-        let tasks = Box<[StoredTask.Place]>()
-        let items = Box<UInt64>()
+        let page = PageCommit(completion)
         let owner = owner(of: completion.candidate)
-        let admission = try await admit(to: owner, on: executor) { frontier, batch throws(StoreError) in
-            let log = try completion.settle(in: frontier, &batch)
-            var admission = try frontier.admit(
-                completion.found, known: completion.known, parentLog: log, &batch)
-            tasks.value = completion.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
-            let steps = StepInputs(
-                parts: completion.parts, followers: completion.followers, held: completion.held)
-            try frontier.accept(steps, parentLog: log, &batch, &admission)
-            if !completion.items.isEmpty { items.value = frontier.putItems(completion.items, &batch) }
-            frontier.count(completion.delta, &batch)
-            return admission
-        } afterFirst: { [self] in
-            if let sequence = items.value {
-                committedItems.withLock { $0.add(completion.items, number: sequence, release: outbox.push) }
+        partitions.submit(to: owner) { frontier, batch throws(StoreError) in
+            try page.apply(to: frontier, &batch)
+        } then: { [self] error in
+            if let error { return page.end.tell(.failure(error)) }
+            page.admission.endedAt = .now()
+            deliver(page.admission)
+            if let sequence = page.itemRow {
+                committedItems.withLock {
+                    $0.add(page.completion.items, number: sequence, release: outbox.push)
+                }
             }
-            rewriteCookies(of: completion)
+            rewriteCookies(of: page.completion)
+            if page.admission.transfers.isEmpty {
+                page.end.tell(.success(page.admission))
+            } else {
+                carry(page, from: owner)
+            }
         }
-        return Commit(
-            queued: admission.queued, refusedStarts: admission.refusedStarts, tasks: tasks.value ?? [],
-            started: admission.started, endedAt: admission.endedAt ?? .now())
+        return Commit(admission: try await page.end.wait(on: executor), tasks: page.tasks)
+    }
+
+    /// Passes a page's transfers on. They keep the run from ending, and their results go to the page's lane.
+    private func carry(_ page: PageCommit, from owner: Int) {
+        let (admission, end) = (page.admission, page.end)
+        let count = admission.transfers.reduce(0) { $0 + $1.content.count }
+        let waits = transit.add(count, ordering: .relaxed).newValue > Self.transitMax
+        coordinator.addOutstanding(1)
+        coordinator.began()
+        if !waits { end.tell(.success(admission)) }
+        partitions.carry(admission.transfers, written: { [self] in deliver($0) }) { [self] result in
+            transit.subtract(count, ordering: .relaxed)
+            if waits { end.tell(result.map { _ in admission }) }
+            switch (result, lanes.withLock { $0.dropFirst(owner).first }) {
+            case (.failure(let error), _): coordinator.end(.failed(.store(error)))
+            case (.success(let sum), let lane?) where !sum.started.isEmpty || !sum.refusedStarts.isEmpty:
+                lane(.transferred(sum))
+            case (.success, _): coordinator.removeOutstanding(1)
+            }
+            coordinator.ended()
+        }
     }
 
     /// Commits requests of a node's input, and with the last ones that the input is dealt with. Returns the
@@ -166,7 +188,7 @@ final class DurableRun: Sendable {
         // Any partition can delete the input's row. This one needs no transfer if there is only one host.
         let first = found.first.map { owner(of: $0.candidate) } ?? 0
         return try await admit(to: first, on: executor) { frontier, batch throws(StoreError) in
-            frontier.shareOrigins(origins, module: module, &batch)
+            frontier.outbox.share(origins: origins, module: module, &frontier.counts, &batch)
             let admission = try frontier.admit(found, known: known, parentLog: task.parentLog, &batch)
             if !origins.isEmpty { frontier.putOrigins(origins, module: module, &batch) }
             if isLast { batch.delete(.tasks, StoredTask.key(task.sequence)) }
@@ -287,7 +309,7 @@ final class DurableRun: Sendable {
         var change = DeadLetterChange()
         for start in stride(from: 0, to: ids.count, by: Self.requeuedMax) {
             let part = ids[start..<min(start + Self.requeuedMax, ids.count)]
-            var results: [Int: Result<FrontierStore.Requeued?, StoreError>] = [:]
+            var results: [Int: Result<DeadLetterWriter.Requeued?, StoreError>] = [:]
             for (owner, indices) in Dictionary(grouping: part.indices, by: { owner(ofLetter: ids[$0]) }) {
                 let taken = try await requeue(indices.map { ids[$0] }, on: owner, begin)
                 for (index, result) in zip(indices, taken) { results[index] = result }
@@ -306,11 +328,11 @@ final class DurableRun: Sendable {
     private func requeue(
         _ ids: [UUIDv7], on owner: Int,
         _ begin: @escaping @Sendable ([(StoredTask, StoredTask.Place)]) -> Void
-    ) async throws(StoreError) -> [Result<FrontierStore.Requeued?, StoreError>] {
-        let taken = Box<[Result<FrontierStore.Requeued?, StoreError>]>()
+    ) async throws(StoreError) -> [Result<DeadLetterWriter.Requeued?, StoreError>] {
+        let taken = Box<[Result<DeadLetterWriter.Requeued?, StoreError>]>()
         _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
             // A letter that is damaged is no fault of the run.
-            taken.value = ids.map { frontier.take($0, &batch) }
+            taken.value = ids.map { DeadLetterWriter(frontier).take($0, &batch) }
             return FrontierStore.Admission()
         } afterFirst: { [self] in
             for case .success(let requeued?) in taken.value ?? [] {
@@ -338,7 +360,7 @@ final class DurableRun: Sendable {
     /// On the writer's thread.
     private func deliver(_ row: FrontierRow, _ key: FrontierKey) {
         do throws(RowError) {
-            let queued = FrontierStore.Queued(candidate: try frontier.candidate(row, key))
+            let queued = QueuedURL(candidate: try frontier.candidate(row, key))
             deliver(FrontierStore.Admission(queued: [queued], newCount: 1))
         } catch {
             preconditionFailure("a requeued URL of a node that is not registered: \(error)")
@@ -369,7 +391,8 @@ final class DurableRun: Sendable {
             let again = try frontier.fallBack(from: task, &batch)
             isBuried.value = again == nil
             if again == nil {
-                guard try frontier.bury(task: task.sequence, kind, text, at: .now(), &batch) else {
+                guard try DeadLetterWriter(frontier).bury(task: task.sequence, kind, text, at: .now(), &batch)
+                else {
                     preconditionFailure("an input without a row was given up")
                 }
                 frontier.counts.counters.errors[kind, default: 0] += 1
@@ -447,17 +470,10 @@ final class DurableRun: Sendable {
         partitions.admit(to: owner, change) { [self] admission in
             deliver(admission)
             if first.value != nil { first.value.take()?() }
-        } completion: { result in
-            end.tell(
-                result.map { admission in
-                    var admission = admission
-                    admission.endedAt = .now()
-                    return admission
-                })
+        } completion: {
+            end.tell($0)
         }
-        // Without a preference the caller would go on by way of the shared pool: one more thread to wake.
-        guard let executor else { return try await end.wait().get() }
-        return try await withTaskExecutorPreference(executor) { await end.wait() }.get()
+        return try await end.wait(on: executor)
     }
 
     private func submit(

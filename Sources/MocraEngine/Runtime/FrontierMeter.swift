@@ -89,11 +89,11 @@ package final class FrontierMeter: @unchecked Sendable {
         var windows = FrontierWindowMachine(
             budget: (FrontierConfiguration().memoryBudgetMb << 20) / RunContext.heldBytes)
         windows.resume()
-        if let page = try frontier.run(FrontierStore.Query(scan: windows.scan())).page {
+        if let page = try FrontierReader(frontier).run(FrontierReader.Query(scan: windows.scan())).page {
             windows.scanned(page.hosts, next: page.next)
         }
-        let query = FrontierStore.Query(readings: windows.promote(standby: 0))
-        for rows in try frontier.run(query).rows {
+        let query = FrontierReader.Query(readings: windows.promote(standby: 0))
+        for rows in try FrontierReader(frontier).run(query).rows {
             for queued in rows.queued { lane.restore(queued.candidate, tries: queued.tries) }
         }
         done()

@@ -34,6 +34,8 @@ struct RequestSource {
 /// Requests after a lane has dropped those that it knows to be duplicates.
 struct FoundRequests {
     var found: [FrontierCandidate<PendingRequest>] = []
+    /// Only a builder for a store makes these.
+    var plain: PlainLinks?
     /// How many were dropped.
     var known = 0
     var errors: [StepError] = []

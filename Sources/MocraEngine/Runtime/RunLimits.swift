@@ -27,7 +27,7 @@ struct RunLimits: Sendable {
         self.workersMax = workersMax
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
-        seenCacheBytes = memoryBytes / 8 / laneCount
+        seenCacheBytes = memoryBytes / 32 / laneCount
     }
 
     /// The memory for hosts without queued URLs.

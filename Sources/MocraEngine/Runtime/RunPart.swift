@@ -70,6 +70,8 @@ package final class RunPart: Sendable {
     package let onlyDelivers: Bool
     /// False if nodes of version 0.1.0 may own other shards. All shards must compute the same identities.
     let separatesWork: Bool
+    /// False if nodes that cannot read `HostLogRows` may own the shard later.
+    let storesHostLogs: Bool
     /// See `ShardStore.linkBase`.
     let linkBase: UInt64
     let store: any Store
@@ -78,8 +80,9 @@ package final class RunPart: Sendable {
 
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
-        separatesWork: Bool = true, linkBase: UInt64 = 0
+        separatesWork: Bool = true, storesHostLogs: Bool = true, linkBase: UInt64 = 0
     ) {
+        self.storesHostLogs = storesHostLogs
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
         (self.onlyDelivers, self.separatesWork, self.linkBase) = (onlyDelivers, separatesWork, linkBase)
     }

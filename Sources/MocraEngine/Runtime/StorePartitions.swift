@@ -17,10 +17,11 @@ final class StorePartitions: Sendable {
 
     /// One change and the transfers that follow from it.
     private final class Chain: Sendable {
-        private let state = Mutex((pending: 1, result: Result<Admission, StoreError>.success(Admission())))
+        private let state: Mutex<(pending: Int, result: Result<Admission, StoreError>)>
         let completion: @Sendable (Result<Admission, StoreError>) -> Void
 
-        init(_ completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void) {
+        init(pending: Int, _ completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void) {
+            state = Mutex((pending, .success(Admission())))
             self.completion = completion
         }
 
@@ -31,8 +32,6 @@ final class StorePartitions: Sendable {
                 switch (state.result, result) {
                 case (.success(let earlier), .success(var sum)):
                     state.pending += sum.transfers.count
-                    // Appending nothing would still copy the array.
-                    if !earlier.queued.isEmpty { sum.queued += earlier.queued }
                     sum.newCount += earlier.newCount
                     sum.refusedStarts += earlier.refusedStarts
                     sum.started += earlier.started
@@ -86,7 +85,7 @@ final class StorePartitions: Sendable {
             all[index].writer.submit { batch throws(StoreError) in
                 try self.apply(change, frontier, &batch)
             } then: { error in
-                if error == nil { frontier.batchWasWritten() }
+                if error == nil { frontier.outbox.batchWasWritten() }
                 then(error)
             }
         }
@@ -96,13 +95,21 @@ final class StorePartitions: Sendable {
     ///
     /// - Parameters:
     ///   - written: Called on each partition's thread with what that partition has written.
-    ///   - completion: Called once, with the sum.
+    ///   - completion: Called once, with the sum of what was new, refused and started.
     func admit(
         to index: Int, _ change: @escaping Change<Admission>,
         written: @escaping @Sendable (Admission) -> Void,
         completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void
     ) {
-        admit(to: index, change, written, Chain(completion))
+        admit(to: index, change, written, Chain(pending: 1, completion))
+    }
+
+    /// Commits transfers on their receivers. The callbacks are those of `admit`.
+    func carry(
+        _ transfers: [Transfer], written: @escaping @Sendable (Admission) -> Void,
+        completion: @escaping @Sendable (Result<Admission, StoreError>) -> Void
+    ) {
+        carry(transfers, written, Chain(pending: transfers.count, completion))
     }
 
     /// The run's counters as last committed.
@@ -131,14 +138,20 @@ final class StorePartitions: Sendable {
             let admission = result.value ?? Admission()
             written(admission)
             chain.add(.success(admission))
-            for transfer in admission.transfers {
-                let receive: Change<Admission> = { frontier, batch throws(StoreError) in
-                    let admission = try frontier.receive(transfer, &batch)
-                    frontier.count(RunCounters(), &batch)
-                    return admission
-                }
-                admit(to: transfer.receiver, receive, written, chain)
+            carry(admission.transfers, written, chain)
+        }
+    }
+
+    private func carry(
+        _ transfers: [Transfer], _ written: @escaping @Sendable (Admission) -> Void, _ chain: Chain
+    ) {
+        for transfer in transfers {
+            let receive: Change<Admission> = { frontier, batch throws(StoreError) in
+                let admission = try frontier.receive(transfer, &batch)
+                frontier.count(RunCounters(), &batch)
+                return admission
             }
+            admit(to: transfer.receiver, receive, written, chain)
         }
     }
 

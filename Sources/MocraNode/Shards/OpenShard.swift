@@ -153,7 +153,8 @@ actor OpenShard {
         }
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
-            onlyDelivers: part.closes, separatesWork: run.commandVersion != nil, linkBase: store.linkBase)
+            onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
+            storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs, linkBase: store.linkBase)
         let session = PartSession(record, share, context)
         let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))

@@ -11,7 +11,7 @@ struct FrontierPager {
     private let ownership: RequestOwnership
     private var windows: FrontierWindowMachine
     /// What to read next, once no query is in flight.
-    private var query = FrontierStore.Query()
+    private var query = FrontierReader.Query()
     private var isQuerying = false
     /// The key sequences of suspended modules' rows, which this process no longer counts as outstanding.
     private var setAsideRows: Set<UInt64> = []
@@ -38,19 +38,28 @@ struct FrontierPager {
     }
 
     /// A commit queued these URLs, or found a shorter path to them.
-    mutating func committed(_ rows: [FrontierStore.Queued], _ frontier: inout LaneFrontier) {
-        for row in rows {
-            if row.isMoved {
+    mutating func committed(_ rows: [QueuedURL], _ frontier: inout LaneFrontier) {
+        // Once a window is full, it takes no later key.
+        var refused: FrontierKey?
+        for index in rows.indices {
+            let key = rows[index].key
+            if rows[index].isMoved {
                 // It may be settled by now.
-                if windows.holds(row.key) { restore(row, &frontier) }
-            } else if row.isUrgent ? windows.foundUrgent(row.key) : windows.found(row.key) {
-                load(row, &frontier)
+                if windows.holds(key) { restore(rows[index], &frontier) }
+            } else if rows[index].isUrgent {
+                if windows.foundUrgent(key) { load(rows[index], &frontier) }
+            } else if let refused, refused.host == key.host, refused < key {
+                continue
+            } else if windows.found(key) {
+                load(rows[index], &frontier)
+            } else {
+                refused = key
             }
         }
     }
 
     /// The query in flight has returned.
-    mutating func loaded(_ result: FrontierStore.QueryResult, _ frontier: inout LaneFrontier) {
+    mutating func loaded(_ result: FrontierReader.QueryResult, _ frontier: inout LaneFrontier) {
         for rows in result.rows {
             let isNew = windows.read(rows.queued.map(\.key), host: rows.host, next: rows.next)
             for (row, isNew) in zip(rows.queued, isNew) where isNew { load(row, &frontier) }
@@ -119,10 +128,10 @@ struct FrontierPager {
         swap(&query.hosts, &frontier.hostsToLoad)
         isQuerying = true
         durable.read(query, for: lane)
-        query = FrontierStore.Query()
+        query = FrontierReader.Query()
     }
 
-    private mutating func load(_ row: FrontierStore.Queued, _ frontier: inout LaneFrontier) {
+    private mutating func load(_ row: QueuedURL, _ frontier: inout LaneFrontier) {
         if setAsideRows.contains(row.key.sequence) {
             read(windows.settled(row.key), &frontier)
         } else if errorWatch.isHeld(row.module) {
@@ -133,7 +142,7 @@ struct FrontierPager {
         }
     }
 
-    private mutating func restore(_ row: FrontierStore.Queued, _ frontier: inout LaneFrontier) {
+    private mutating func restore(_ row: QueuedURL, _ frontier: inout LaneFrontier) {
         var notBefore = row.notBefore?.futureLoopInstant
         // A clock that was set back must not delay a retry for longer than a server may ask.
         if row.tries != RequestTries() {

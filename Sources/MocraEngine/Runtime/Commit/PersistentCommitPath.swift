@@ -54,18 +54,18 @@ final class PersistentCommitPath: CommitPath {
             lane.frontier.putBack(page.id)
             return context.coordinator.end(.failed(.store(error)))
         }
-        lane.workers.pageEnded(committedAt: commit.endedAt)
+        lane.workers.pageEnded(committedAt: commit.admission.endedAt ?? .now())
         if entry.holdsSession { await awaitDeliveries(on: lane) }
         if !page.output.items.isEmpty {
             context.telemetry.events.tell(.items(lane.eventPage(page.id), count: page.output.items.count))
         }
-        for (candidate, reason) in commit.refusedStarts {
-            lane.statistics.note(seed: candidate, filtered: reason)
+        for (var input, place) in zip(inputs, commit.tasks) {
+            input.task = place
+            context.coordinator.addOutstanding(1)
+            lane.start(input)
         }
-        start(inputs, of: commit, on: lane)
-        if entry.repetition != nil {
-            lane.showTrapGuard(page.id, discovered: commit.queued.filter { !$0.isMoved }.map(\.url))
-        }
+        followUp(commit.admission, on: lane)
+        if entry.repetition != nil { lane.showTrapGuard(page.id, discovered: commit.admission.discovered) }
         if page.record.status == 403 { lane.deadLetter(lane.blockedHosts.committed(entry, page.record)) }
         lane.frontier.finish(page.id)
         pager.settled(entry.payload, &lane.frontier)
@@ -119,7 +119,7 @@ final class PersistentCommitPath: CommitPath {
         guard let host = pages.first?.candidate.url.host else { return }
         durable.submit(host: host) { frontier, batch throws(StoreError) in
             for page in pages {
-                try frontier.deadLetter(
+                try DeadLetterWriter(frontier).deadLetter(
                     done: page.candidate, .http4xx, page.record, tries: page.tries, &batch)
             }
             frontier.count(RunCounters(), &batch)
@@ -162,6 +162,7 @@ final class PersistentCommitPath: CommitPath {
         completion.items = page.output.items
         completion.items.source = source
         completion.found = lane.frontier.withRefusals(candidates.found)
+        completion.plain = candidates.plain.map { ($0, lane.frontier.refusal(of: $0.template)) }
         completion.known = candidates.known
         if page.redirect == nil {
             completion.alias = context.urlRules.ownership.plainIdentity(of: entry.payload)
@@ -238,6 +239,9 @@ final class PersistentCommitPath: CommitPath {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
         case .resumed: pager.resume(with: context.part?.node.robots?.recentHosts ?? [])
         case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
+        case .delivery(.transferred(let admission)):
+            followUp(admission, on: lane)
+            context.coordinator.removeOutstanding(1)
         case .delivery(.result(let result)):
             for (name, row) in result.hosts { hosts.loaded(name, row, &lane.frontier) }
             pager.loaded(result, &lane.frontier)
@@ -263,15 +267,12 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    private func start(
-        _ inputs: [StepInput], of commit: DurableRun.Commit, on lane: isolated CrawlLane
-    ) {
-        for (var input, place) in zip(inputs, commit.tasks) {
-            input.task = place
-            context.coordinator.addOutstanding(1)
-            lane.start(input)
+    /// Reports the seeds that an admission refused, and starts the step inputs that it released.
+    private func followUp(_ admission: FrontierStore.Admission, on lane: isolated CrawlLane) {
+        for (candidate, reason) in admission.refusedStarts {
+            lane.statistics.note(seed: candidate, filtered: reason)
         }
-        for (task, place) in commit.started {
+        for (task, place) in admission.started {
             context.coordinator.addOutstanding(1)
             do throws(UnreadableInput) {
                 try lane.start(task, at: place)
@@ -358,8 +359,6 @@ private struct SubmittedURLs: SeenFilter {
         hasDepthLimit = limits.frontier.maxDepth != nil
     }
 
-    mutating func prefetch(_ identities: [URLFingerprint?]) { cache.prefetch(identities) }
-
     /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
         guard let knownDepth = cache.record(identity, depth: depth) else { return false }
@@ -371,8 +370,6 @@ private struct SubmittedURLs: SeenFilter {
 /// not use `SubmittedURLs`: a page could drop a URL and commit before the list does.
 private struct ListedURLs: SeenFilter {
     private var depths: [URLFingerprint: Int] = [:]
-
-    mutating func prefetch(_ identities: [URLFingerprint?]) {}
 
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {
         if let known = depths[identity], known <= depth { return true }

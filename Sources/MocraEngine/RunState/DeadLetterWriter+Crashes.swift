@@ -3,7 +3,7 @@
 
 import MocraFastPath
 
-extension FrontierStore {
+extension DeadLetterWriter {
     func countDeath(of mark: LeaseMark, at moment: WallClockInstant, _ batch: inout StoreBatch)
         throws(StoreError)
     {
@@ -17,17 +17,17 @@ extension FrontierStore {
     func countDeath(
         of key: FrontierKey, at moment: WallClockInstant, _ batch: inout StoreBatch
     ) throws(StoreError) {
-        guard let row = try queuedRow(key) else { return }
+        guard let row = try frontier.queuedRow(key) else { return }
         var candidate: Candidate
         do throws(RowError) {
-            candidate = try self.candidate(row, key)
+            candidate = try frontier.candidate(row, key)
         } catch {
-            throw .corrupt(path: store.path, reason: "a frontier row: \(error)")
+            throw .corrupt(path: frontier.store.path, reason: "a frontier row: \(error)")
         }
         let deaths = row.deaths + 1
         candidate.payload.place?.deaths = deaths
         guard deaths >= RunOpening.deathsMax, let place = candidate.payload.place else {
-            return try update(candidate, row.tries, notBefore: row.notBefore, &batch)
+            return try frontier.update(candidate, row.tries, notBefore: row.notBefore, &batch)
         }
         var record = FetchRecord(at: moment)
         record.error = .poison
@@ -38,25 +38,25 @@ extension FrontierStore {
         entry.message = record.message
         entry.depth = row.depth
         entry.attempt = row.tries.starts
-        let log = log(entry, of: place, &batch)
-        try settle(
+        let log = frontier.log(entry, of: place, &batch)
+        try frontier.settle(
             row.request, at: place, identity: row.identity, depth: row.depth, .dead(.poison), log: log, &batch
         )
-        counts.fetched += 1
-        counts.counters.errors[.poison, default: 0] += 1
+        frontier.counts.fetched += 1
+        frontier.counts.counters.errors[.poison, default: 0] += 1
     }
 
     /// The same of an input whose node was generating.
     func countDeath(
         ofTask sequence: UInt64, at moment: WallClockInstant, _ batch: inout StoreBatch
     ) throws(StoreError) {
-        guard var task = try task(sequence) else { return }
+        guard var task = try frontier.task(sequence) else { return }
         task.deaths += 1
         guard task.deaths >= RunOpening.deathsMax else {
             return batch.put(.tasks, StoredTask.key(sequence), task.value)
         }
         let text = "the process died \(task.deaths) times while module code handled this input"
         try bury(task, sequence, .poison, text, at: moment, &batch)
-        counts.counters.errors[.poison, default: 0] += 1
+        frontier.counts.counters.errors[.poison, default: 0] += 1
     }
 }

@@ -1,52 +1,12 @@
-// Queued URLs on their way from the store into memory, some of each host at a time.
-
 import MocraFastPath
 
-extension FrontierStore {
-    /// A queued URL that a lane is to have.
-    struct Queued: Sendable {
-        private let found: Candidate
-        private let place: StoredPlace
-        private(set) var tries = RequestTries()
-        private(set) var notBefore: WallClockInstant?
-        /// It was queued before, and a shorter way to it was found.
-        private(set) var isMoved = false
-
-        /// Of a URL that was just admitted. Most of those never enter memory, so the candidate gets its place
-        /// only when a lane takes it.
-        init(_ candidate: Candidate, at place: StoredPlace, notBefore: WallClockInstant?) {
-            (found, self.place, self.notBefore) = (candidate, place, notBefore)
-        }
-
-        init(
-            candidate: Candidate, tries: RequestTries = RequestTries(), notBefore: WallClockInstant? = nil,
-            isMoved: Bool = false
-        ) {
-            guard let place = candidate.payload.place else {
-                preconditionFailure("a queued URL without a place in the store")
-            }
-            self.init(candidate, at: place, notBefore: notBefore)
-            (self.tries, self.isMoved) = (tries, isMoved)
-        }
-
-        var candidate: Candidate {
-            var candidate = found
-            // The target of a redirect arrives with the place of its source.
-            if found.subject.payload.place != place { candidate.payload.place = place }
-            return candidate
-        }
-
-        var key: FrontierKey { place.key }
-        var url: WebURL { found.url }
-        var isUrgent: Bool { found.priority > 0 && found.subject.payload.request.has(.urgent) }
-        var module: Int { found.subject.payload.moduleIndex }
-    }
-
+/// Reads a partition's queued URLs and hosts for its lane, some at a time.
+struct FrontierReader {
     /// The rows of a host that were read.
     struct Rows: Sendable {
         /// The host, as keys have it.
         var host: UInt64
-        var queued: [Queued] = []
+        var queued: [QueuedURL] = []
         /// The first row of the host behind them; nil when there is none.
         var next: FrontierKey?
     }
@@ -75,17 +35,21 @@ extension FrontierStore {
         var next: UInt64?
     }
 
+    private let frontier: FrontierStore
+
+    init(_ frontier: FrontierStore) { self.frontier = frontier }
+
     /// Answers the query of one of `laneCount` lanes. A scan returns only that lane's hosts.
     func run(_ query: Query, lane: Int = 0, of laneCount: Int = 1) throws(StoreError) -> QueryResult {
         var result = QueryResult()
         for reading in query.readings { result.rows.append(try rows(reading)) }
         for name in query.hosts {
-            let value = try store.value(.hosts, Array(name.utf8))
+            let value = try frontier.store.value(.hosts, Array(name.utf8))
             result.hosts.append(
                 (name, try value.map { value throws(StoreError) in unsafe try host(value.span.bytes) }))
         }
         if let scan = query.scan {
-            result.page = try hosts(scan) { layout.lane(ofHostKey: $0, count: laneCount) == lane }
+            result.page = try hosts(scan) { frontier.layout.lane(ofHostKey: $0, count: laneCount) == lane }
         }
         return result
     }
@@ -93,7 +57,7 @@ extension FrontierStore {
     /// Reads rows of a host, in the order in which they go.
     private func rows(_ reading: FrontierWindowMachine.Reading) throws(StoreError) -> Rows {
         var rows = Rows(host: reading.host)
-        try scanRows(from: reading.from) { key, value throws(StoreError) in
+        try frontier.table.scan(from: reading.from) { key, value throws(StoreError) in
             guard key.host == reading.host else { return false }
             guard rows.queued.count < reading.count else {
                 rows.next = key
@@ -115,7 +79,7 @@ extension FrontierStore {
         var current: UInt64?
         var (hosts, steps) = (0, 0)
         while let from = start.take() {
-            try scanRows(from: FrontierKey(host: from, order: 0, depth: 0, sequence: 0)) {
+            try frontier.table.scan(from: FrontierKey(host: from, order: 0, depth: 0, sequence: 0)) {
                 key, _ throws(StoreError) in
                 if key.host == current {
                     steps += 1
@@ -138,19 +102,21 @@ extension FrontierStore {
     /// Errors: `corrupt` unless the frontier has exactly `expected` rows.
     func checkRowCount(_ expected: Int) throws(StoreError) {
         var count = 0
-        try scanRows(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { _, _ in
+        try frontier.table.scan(from: FrontierKey(host: 0, order: 0, depth: 0, sequence: 0)) { _, _ in
             count += 1
             return true
         }
         guard count != expected else { return }
         throw .corrupt(
-            path: store.path, reason: "the ledger counts \(expected) queued URLs, the frontier holds \(count)"
+            path: frontier.store.path,
+            reason: "the ledger counts \(expected) queued URLs, the frontier holds \(count)"
         )
     }
 
     /// Charges the pages that hosts have taken in earlier processes to their domains.
     func restore(_ domains: DomainBudgets) throws(StoreError) {
-        try store.scan(.hosts, from: [], below: nil, reversed: false) { key, value throws(StoreError) in
+        try frontier.store.scan(.hosts, from: [], below: nil, reversed: false) {
+            key, value throws(StoreError) in
             let name = unsafe key.withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }
             domains.budget(ofHost: name[...]).began(try host(value).pages)
             return true
@@ -161,22 +127,17 @@ extension FrontierStore {
         do throws(RowError) {
             return try StoredHost(value)
         } catch {
-            throw .corrupt(path: store.path, reason: "table hosts: \(error)")
+            throw .corrupt(path: frontier.store.path, reason: "table hosts: \(error)")
         }
     }
 
-    func scanRows(
-        from start: FrontierKey, _ visit: (FrontierKey, RawSpan) throws(StoreError) -> Bool
-    ) throws(StoreError) {
-        try table.scan(from: start, visit)
-    }
-
-    private func queued(_ key: FrontierKey, _ value: RawSpan) throws(StoreError) -> Queued {
+    private func queued(_ key: FrontierKey, _ value: RawSpan) throws(StoreError) -> QueuedURL {
         do throws(RowError) {
             let row = try FrontierRow(value)
-            return Queued(candidate: try candidate(row, key), tries: row.tries, notBefore: row.notBefore)
+            return QueuedURL(
+                candidate: try frontier.candidate(row, key), tries: row.tries, notBefore: row.notBefore)
         } catch {
-            throw .corrupt(path: store.path, reason: "table frontier: \(error)")
+            throw .corrupt(path: frontier.store.path, reason: "table frontier: \(error)")
         }
     }
 }

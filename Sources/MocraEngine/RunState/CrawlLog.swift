@@ -1,6 +1,3 @@
-// What the crawl log has had for long enough: its oldest rows go, some at a time.
-// Must not know a clock, nor who asks.
-
 import MocraFastPath
 
 /// How far the crawl log was cut: the value of the meta row "log_cut".
@@ -33,9 +30,58 @@ struct LogCut: Sendable, Equatable {
     }
 }
 
-extension FrontierStore {
+/// Table `log` of a run: one row per fetch, which refers to the fetch before and to its parent page.
+///
+/// Isolation: the partition's store thread. Any thread may read.
+final class CrawlLog {
     /// Rows that one change drops at most: a page that is committed meanwhile waits a millisecond or two.
-    static let logRowsMax = 500
+    static let cutRowsMax: Int = 500
+
+    private let store: any Store
+    /// The last rows of URLs that wait for another try, where this process has written them.
+    private var lastRows: [FrontierKey: UInt64] = [:]
+    /// Nil until this process has cut the log.
+    private var lastCut: LogCut?
+    private var writer: RowWriter = RowWriter()
+
+    init(_ store: any Store) { self.store = store }
+
+    func add(_ entry: LogRow, number: UInt64, of place: StoredPlace, _ batch: inout StoreBatch) {
+        var entry = entry
+        (entry.parentLog, entry.previousLog) = (place.parentLog, lastRow(of: place))
+        if entry.end == .retried { lastRows[place.key] = number }
+        writer.removeAll()
+        entry.write(to: &writer)
+        batch.put(.log, LogRow.key(number), writer.bytes)
+    }
+
+    func settled(_ place: StoredPlace) {
+        if !lastRows.isEmpty { lastRows[place.key] = nil }
+    }
+
+    /// The row of a queued URL's last try; 0 if it had none.
+    func lastRow(of place: StoredPlace) -> UInt64 { lastRows[place.key] ?? place.lastLog }
+
+    /// A row of the log; nil when it is not there any more.
+    func row(_ number: UInt64) throws(StoreError) -> LogRow? {
+        guard let value = try store.value(.log, LogRow.key(number)) else { return nil }
+        do throws(RowError) {
+            return unsafe try LogRow(value.span.bytes)
+        } catch {
+            throw .corrupt(path: store.path, reason: "log row \(number): \(error)")
+        }
+    }
+
+    /// Visits the rows of the log, by the time of their fetches, until `visit` says false.
+    func scan(reversed: Bool, _ visit: (LogRow) -> Bool) throws(StoreError) {
+        try store.scan(.log, from: [], below: nil, reversed: reversed) { _, value throws(StoreError) in
+            do throws(RowError) {
+                return visit(try LogRow(value))
+            } catch {
+                throw .corrupt(path: store.path, reason: "a log row: \(error)")
+            }
+        }
+    }
 
     /// Drops the oldest rows of fetches that ended before a moment, and says whether there may be more.
     ///
@@ -44,12 +90,12 @@ extension FrontierStore {
     ///
     /// - Parameter latest: a row from after it was written while the clock was wrong, and must not keep all
     ///   that follow it.
-    func cutLog(
+    func cut(
         before moment: WallClockInstant, latest: WallClockInstant = WallClockInstant(milliseconds: .max),
         _ batch: inout StoreBatch
     ) throws(StoreError) -> Bool {
         var cut: LogCut
-        if let logCut { cut = logCut } else { cut = try readLogCut() }
+        if let lastCut { cut = lastCut } else { cut = try readCut() }
         // Where the last row is later than that as well, it is this process's clock that is behind.
         var latest = latest
         try store.scan(.log, from: [], below: nil, reversed: true) { _, value throws(StoreError) in
@@ -62,7 +108,7 @@ extension FrontierStore {
         var rows = 0
         try store.scan(.log, from: LogRow.key(cut.through + 1), below: nil, reversed: false) {
             key, value throws(StoreError) in
-            guard rows < Self.logRowsMax else { return false }
+            guard rows < Self.cutRowsMax else { return false }
             do throws(RowError) {
                 let at = try LogRow.moment(value)
                 guard at < moment || at > latest else { return false }
@@ -78,12 +124,12 @@ extension FrontierStore {
         guard rows > 0 else { return false }
         cut.count += rows
         batch.put(.meta, LogCut.key, cut.bytes)
-        logCut = cut
-        return rows == Self.logRowsMax
+        lastCut = cut
+        return rows == Self.cutRowsMax
     }
 
     /// How far the log was cut, as the disk has it.
-    func readLogCut() throws(StoreError) -> LogCut {
+    func readCut() throws(StoreError) -> LogCut {
         guard let value = try store.value(.meta, LogCut.key) else { return LogCut() }
         do throws(RowError) {
             return unsafe try LogCut(value.span.bytes)

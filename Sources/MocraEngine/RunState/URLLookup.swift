@@ -1,17 +1,21 @@
 import MocraFastPath
 
 /// Finds the rows of a URL without the run's modules, which know the namespace of each step.
-extension FrontierStore {
+struct URLLookup {
     /// The most rows of the log, and of a host's queue, that one lookup reads.
     private static var scannedRowsMax: Int { 1_000_000 }
+
+    private let frontier: FrontierStore
+
+    init(_ frontier: FrontierStore) { self.frontier = frontier }
 
     /// The seen rows of a plain request for the URL. `step` is nil in the module's own namespace.
     func seenRows(of url: WebURL, module: String) throws(StoreError) -> [(step: String?, row: SeenRow)] {
         let request = Request(url)
         var rows: [(step: String?, row: SeenRow)] = []
-        for step in [nil] + modules.steps(of: module).map(Optional.some) {
+        for step in [nil] + frontier.modules.steps(of: module).map(Optional.some) {
             let identity = request.identity(namespace: CompiledModule.namespace(of: module, step: step))
-            if let row = try seenRow(identity, of: request) { rows.append((step, row)) }
+            if let row = try frontier.seenRow(identity, of: request) { rows.append((step, row)) }
         }
         return rows
     }
@@ -20,33 +24,34 @@ extension FrontierStore {
     func identity(of request: Request, module: String, step: String) throws(StoreError) -> URLFingerprint {
         let own = request.identity(namespace: CompiledModule.namespace(of: module, step: step))
         let shared = request.identity(namespace: CompiledModule.namespace(of: module))
-        return try seenRow(own, of: request) == nil ? shared : own
+        return try frontier.seenRow(own, of: request) == nil ? shared : own
     }
 
     /// What became of the latest request for a URL, whatever its method and identity.
     ///
     /// Complexity: O(rows of the host's queue and of the log), up to a limit.
     func latestRow(of url: WebURL, module: String) throws(StoreError) -> SeenRow? {
-        let host = layout.hostKey(of: url)
+        let host = frontier.layout.hostKey(of: url)
         var found: SeenRow?
         var rowsLeft = Self.scannedRowsMax
-        try scanRows(from: FrontierKey(host: host, order: 0, depth: 0, sequence: 0)) { key, value in
+        try frontier.table.scan(from: FrontierKey(host: host, order: 0, depth: 0, sequence: 0)) {
+            key, value in
             rowsLeft -= 1
             guard key.host == host, rowsLeft > 0 else { return false }
             guard let row = try? FrontierRow(value), row.request.url == url,
-                modules.names(row.node)?.module == module
+                frontier.modules.names(row.node)?.module == module
             else { return true }
-            let fate = SeenRow.Fate.queued(order: key.order, keyDepth: key.depth, sequence: key.sequence)
+            let fate = SeenRow.Fate(queuedAt: key)
             found = SeenRow(fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: row.lastLog)
             return false
         }
         if let found { return found }
         rowsLeft = Self.scannedRowsMax
-        try store.scan(.log, from: [], below: nil, reversed: true) { key, value in
+        try frontier.store.scan(.log, from: [], below: nil, reversed: true) { key, value in
             rowsLeft -= 1
             var reader = RowReader(key)
             guard let row = try? LogRow(value), row.url == url.href, row.end == .done || row.end == .dead,
-                modules.names(row.node)?.module == module, let sequence = try? reader.sortable64()
+                frontier.modules.names(row.node)?.module == module, let sequence = try? reader.sortable64()
             else { return rowsLeft > 0 }
             let fate: SeenRow.Fate = row.end == .dead ? .dead(row.error ?? .parse) : .done
             found = SeenRow(fate: fate, depth: row.depth, parentLog: row.parentLog, lastLog: sequence)

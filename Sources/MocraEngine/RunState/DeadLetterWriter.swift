@@ -1,10 +1,15 @@
-// From a queued URL to its dead letter and back, in the batches in which the ledger moves.
-// Must not know who asks, nor how a letter is shown.
-
 import Glibc
 import MocraFastPath
 
-extension FrontierStore {
+/// Moves a partition's queued URLs and step inputs to dead letters and back, in the batch that changes the
+/// ledger.
+struct DeadLetterWriter {
+    typealias Candidate = FrontierStore.Candidate
+
+    let frontier: FrontierStore
+
+    init(_ frontier: FrontierStore) { self.frontier = frontier }
+
     /// The reason in letters of URLs that ended with their host.
     private static let untried = "host"
 
@@ -14,18 +19,22 @@ extension FrontierStore {
         _ batch: inout StoreBatch
     ) throws(StoreError) {
         let pending = candidate.payload
-        guard let names = modules.names(modules.number(module: pending.moduleIndex, node: pending.nodeIndex))
+        guard
+            let names = frontier.modules.names(
+                frontier.modules.number(module: pending.moduleIndex, node: pending.nodeIndex))
         else { preconditionFailure("a request of an unnamed step") }
         let restart = pending.request.restart
-        var work = FailedWork(restart ?? pending.request, module: names.module, node: names.node, run: run)
+        var work = FailedWork(
+            restart ?? pending.request, module: names.module, node: names.node, run: frontier.run)
         work.depth = candidate.depth
         work.parent = pending.parent
         work.redirectChain = restart == nil ? pending.redirectChain : []
-        work.trace = trace
+        work.trace = frontier.trace
         let reason =
             kind == .poison
             ? "poison" : tries.starts == 0 ? Self.untried : tries.retries > 0 ? "attempts" : "policy"
-        try addLetter(work, kind, reason, record, lastLog: pending.place.map(lastLog) ?? 0, &batch)
+        try addLetter(
+            work, kind, reason, record, lastLog: pending.place.map(frontier.crawlLog.lastRow) ?? 0, &batch)
     }
 
     /// - Parameter last: The number of the log row of its last try; 0: it had none.
@@ -44,10 +53,11 @@ extension FrontierStore {
         }
         failure.nodeID = Self.nodeID
         var letter = DeadLetter(
-            work, failure, id: identifiers.next(), requestID: identifiers.next(), nowMs: now)
-        letter.carrier.moduleVersion = modules.version(of: work.module)
-        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = settingsVersions
-        DeadLetterStore.add(try letters.row(letter), to: &batch)
+            work, failure, id: frontier.identifiers.next(), requestID: frontier.identifiers.next(), nowMs: now
+        )
+        letter.carrier.moduleVersion = frontier.modules.version(of: work.module)
+        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = frontier.settingsVersions
+        DeadLetterStore.add(try frontier.letters.row(letter), to: &batch)
     }
 
     /// Turns a URL that was settled as done into a dead letter.
@@ -56,36 +66,37 @@ extension FrontierStore {
         _ batch: inout StoreBatch
     ) throws(StoreError) {
         if let identity = candidate.identity {
-            guard var seen = try seenRow(identity, of: candidate.payload.request), seen.fate == .done else {
+            guard var seen = try frontier.seenRow(identity, of: candidate.payload.request), seen.fate == .done
+            else {
                 return
             }
             seen.fate = .dead(kind)
-            putSeen(identity, of: candidate.payload.request, seen, &batch)
+            try frontier.putSeen(identity, of: candidate.payload.request, seen, &batch)
         }
         try addLetter(candidate, kind, record, tries: tries, &batch)
-        counts.ledger.done -= 1
-        counts.ledger.dead += 1
-        counts.counters.errors[kind, default: 0] += 1
+        frontier.counts.ledger.done -= 1
+        frontier.counts.ledger.dead += 1
+        frontier.counts.counters.errors[kind, default: 0] += 1
     }
 
     /// Gives up a queued URL whose node is registered no more.
     func buryLost(_ row: FrontierRow, _ key: FrontierKey, _ batch: inout StoreBatch) throws(StoreError) {
-        guard let names = modules.names(row.node) else {
-            throw .corrupt(path: store.path, reason: "a queued URL of an unnamed step")
+        guard let names = frontier.modules.names(row.node) else {
+            throw .corrupt(path: frontier.store.path, reason: "a queued URL of an unnamed step")
         }
-        var work = FailedWork(row.request, module: names.module, node: names.node, run: run)
+        var work = FailedWork(row.request, module: names.module, node: names.node, run: frontier.run)
         work.depth = row.depth
         work.parent = row.parent
         work.redirectChain = row.redirectChain
-        work.trace = trace
+        work.trace = frontier.trace
         let failure = FetchFailure(kind: .config, message: Self.lostText(names), isRetryable: false)
         try addLetter(
             work, .config, Self.untried, FetchRecord(failure, fetchMs: 0, at: .now()), lastLog: row.lastLog,
             &batch)
-        counts.counters.errors[.config, default: 0] += 1
+        frontier.counts.counters.errors[.config, default: 0] += 1
         let place = StoredPlace(
             key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
-        try settle(
+        try frontier.settle(
             row.request, at: place, identity: row.identity, depth: row.depth, .dead(.config),
             log: row.lastLog, &batch)
     }
@@ -99,7 +110,7 @@ extension FrontierStore {
         task sequence: UInt64, _ kind: ErrorKind, _ text: String, at moment: WallClockInstant,
         _ batch: inout StoreBatch
     ) throws(StoreError) -> Bool {
-        guard let task = try task(sequence) else { return false }
+        guard let task = try frontier.task(sequence) else { return false }
         try bury(task, sequence, kind, text, at: moment, &batch)
         return true
     }
@@ -109,10 +120,10 @@ extension FrontierStore {
         at moment: WallClockInstant,
         _ batch: inout StoreBatch
     ) throws(StoreError) {
-        guard let names = modules.names(task.node) else {
-            throw .corrupt(path: store.path, reason: "an input of an unnamed step")
+        guard let names = frontier.modules.names(task.node) else {
+            throw .corrupt(path: frontier.store.path, reason: "an input of an unnamed step")
         }
-        var work = FailedInput(task.input, module: names.module, node: names.node, run: run)
+        var work = FailedInput(task.input, module: names.module, node: names.node, run: frontier.run)
         work.depth = task.depth
         work.parent = task.parent
         let nowMs = UInt64(max(0, moment.milliseconds))
@@ -120,28 +131,18 @@ extension FrontierStore {
         failure.history = [FailedAttempt(time: nowMs, error: kind.rawValue, text: text, status: 0)]
         failure.nodeID = Self.nodeID
         var letter = DeadLetter(
-            work, failure, id: identifiers.next(), taskID: identifiers.next(), nowMs: nowMs)
-        letter.carrier.moduleVersion = modules.version(of: work.module)
-        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = settingsVersions
-        DeadLetterStore.add(try letters.row(letter), to: &batch)
+            work, failure, id: frontier.identifiers.next(), taskID: frontier.identifiers.next(), nowMs: nowMs)
+        letter.carrier.moduleVersion = frontier.modules.version(of: work.module)
+        (letter.carrier.profileVersion, letter.carrier.configurationVersion) = frontier.settingsVersions
+        DeadLetterStore.add(try frontier.letters.row(letter), to: &batch)
         batch.delete(.tasks, StoredTask.key(sequence))
-    }
-
-    /// An input that waits; nil where there is none.
-    func task(_ sequence: UInt64) throws(StoreError) -> StoredTask? {
-        guard let value = try store.value(.tasks, StoredTask.key(sequence)) else { return nil }
-        do throws(RowError) {
-            return unsafe try StoredTask(value.span.bytes)
-        } catch {
-            throw .corrupt(path: store.path, reason: "a queued step input: \(error)")
-        }
     }
 
     /// The tries before, the first one first, as far as the log still has them.
     private func history(_ last: UInt64) throws(StoreError) -> [FailedAttempt] {
         var attempts: [FailedAttempt] = []
         var next = last
-        while next > 0, attempts.count < DeadLetter.historyMax, let row = try logRow(next) {
+        while next > 0, attempts.count < DeadLetter.historyMax, let row = try frontier.crawlLog.row(next) {
             attempts.append(
                 FailedAttempt(
                     time: UInt64(max(0, row.at.milliseconds)), error: row.error?.rawValue ?? "",
@@ -149,27 +150,6 @@ extension FrontierStore {
             next = row.previousLog
         }
         return attempts.reversed()
-    }
-
-    /// A row of the log; nil when it is not there any more.
-    func logRow(_ number: UInt64) throws(StoreError) -> LogRow? {
-        guard let value = try store.value(.log, LogRow.key(number)) else { return nil }
-        do throws(RowError) {
-            return unsafe try LogRow(value.span.bytes)
-        } catch {
-            throw .corrupt(path: store.path, reason: "log row \(number): \(error)")
-        }
-    }
-
-    /// Visits the rows of the log, by the time of their fetches, until `visit` says false.
-    func scanLog(reversed: Bool, _ visit: (LogRow) -> Bool) throws(StoreError) {
-        try store.scan(.log, from: [], below: nil, reversed: reversed) { _, value throws(StoreError) in
-            do throws(RowError) {
-                return visit(try LogRow(value))
-            } catch {
-                throw .corrupt(path: store.path, reason: "a log row: \(error)")
-            }
-        }
     }
 
     /// What a letter was made of again.
@@ -185,13 +165,13 @@ extension FrontierStore {
     func take(_ id: UUIDv7, _ batch: inout StoreBatch) -> Result<Requeued?, StoreError> {
         Result { () throws(StoreError) -> Requeued? in
             var requeued: Requeued?
-            _ = try letters.take(id, in: &batch) { letter, batch throws(StoreError) in
+            _ = try frontier.letters.take(id, in: &batch) { letter, batch throws(StoreError) in
                 let carrier = letter.carrier
-                guard let node = modules.number(module: carrier.module, node: carrier.node),
-                    modules.isRegistered(node)
+                guard let node = frontier.modules.number(module: carrier.module, node: carrier.node),
+                    frontier.modules.isRegistered(node)
                 else {
                     throw .io(
-                        path: store.path,
+                        path: frontier.store.path,
                         reason: "dead letter \(id) is for step \"\(carrier.node)\" of module"
                             + " \"\(carrier.module)\", which this run does not have")
                 }
@@ -217,7 +197,7 @@ extension FrontierStore {
             input = try letter.input()
             work = input == nil ? try letter.work() : nil
         } catch {
-            throw .corrupt(path: store.path, reason: "dead letter \(letter.id): \(error)")
+            throw .corrupt(path: frontier.store.path, reason: "dead letter \(letter.id): \(error)")
         }
         if let input { return try requeue(input, node: node, .deadLetter(letter.id), &batch) }
         let wasFetched = letter.message.reason != Self.untried
@@ -230,41 +210,42 @@ extension FrontierStore {
         _ input: FailedInput, node: Int, _ lineage: Lineage, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
         let parent = try input.parent.flatMap { parent throws(StoreError) in
-            try seenRows(of: parent, module: input.module).first?.row
+            try URLLookup(frontier).seenRows(of: parent, module: input.module).first?.row
         }
         var task = StoredTask(node: node, depth: input.depth, parent: input.parent, input: input.input)
         task.lineage = lineage
-        let place = putTask(task, parentLog: parent?.lastLog ?? 0, &batch)
-        count(RunCounters(), &batch)
+        let place = frontier.putTask(task, parentLog: parent?.lastLog ?? 0, &batch)
+        frontier.count(RunCounters(), &batch)
         return .input(task, place)
     }
 
     private func requeue(
         _ work: FailedWork, node: Int, _ lineage: Lineage, wasFetched: Bool, _ batch: inout StoreBatch
     ) throws(StoreError) -> Requeued {
-        try absent.requirePresent(hostKey: layout.hostKey(of: work.request.url), in: store.path)
+        try frontier.absent.requirePresent(
+            hostKey: frontier.layout.hostKey(of: work.request.url), in: frontier.store.path)
         let identity =
             work.request.dontFilter
-            ? nil : try identity(of: work.request, module: work.module, step: work.node)
+            ? nil : try URLLookup(frontier).identity(of: work.request, module: work.module, step: work.node)
         let known = try identity.flatMap { identity throws(StoreError) in
-            try seenRow(identity, of: work.request)
+            try frontier.seenRow(identity, of: work.request)
         }
         // Another letter of the same URL, which came back with an import, may have queued it.
         if case .queued = known?.fate { return .known }
-        let isOurs = work.run == run
-        counts.reopen(
+        let isOurs = work.run == frontier.run
+        frontier.counts.reopen(
             wasDead: known.map { row in
                 if case .dead = row.fate { return true }
                 return false
-            } ?? isOurs, wasFetched: wasFetched, after: earlierCounts)
+            } ?? isOurs, wasFetched: wasFetched, after: frontier.earlierCounts)
         var row = FrontierRow(
             node: node, identity: identity, depth: work.depth, priority: work.request.priority,
             request: work.request, parent: work.parent, redirectChain: work.redirectChain)
         if work.request.dontFilter { row.lineage = lineage }
         row.parentLog = known?.parentLog ?? 0
         row.lastLog = known?.lastLog ?? 0
-        let key = enqueue(row, &batch)
-        count(RunCounters(), &batch)
+        let key = try frontier.enqueue(row, &batch)
+        frontier.count(RunCounters(), &batch)
         return .request(row, key)
     }
 

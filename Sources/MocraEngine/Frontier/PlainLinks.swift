@@ -1,0 +1,39 @@
+import MocraFastPath
+
+/// A page's ordinary links to its own host, as bytes. They differ only in their URLs, and none becomes a
+/// request until it is about to be fetched.
+final class PlainLinks: Sendable {
+    struct Link: Sendable {
+        let identity: URLFingerprint
+        /// Its canonical URL in `urls`.
+        let start: UInt32
+        let end: UInt32
+        /// How many of the page's other requests come before it.
+        let position: Int
+    }
+
+    /// The candidate for the first link.
+    let template: FrontierCandidate<PendingRequest>
+    let urls: [UInt8]
+    let links: [Link]
+
+    init(template: FrontierCandidate<PendingRequest>, urls: [UInt8], links: [Link]) {
+        (self.template, self.urls, self.links) = (template, urls, links)
+    }
+
+    /// Complexity: parses the URL.
+    func candidate(at index: Int, place: StoredPlace? = nil) -> FrontierCandidate<PendingRequest> {
+        let (link, urls) = (links[index], urls)
+        var pending = template.subject.payload
+        do throws(URLError) {
+            pending.request.url = try WebURL(utf8: urls.span.extracting(Int(link.start)..<Int(link.end)))
+        } catch {
+            preconditionFailure("a plain link does not parse: \(error)")
+        }
+        pending.place = place
+        var candidate = template
+        candidate.subject = RequestSubject(pending.request.url, parent: pending.parent, pending)
+        candidate.identity = link.identity
+        return candidate
+    }
+}
