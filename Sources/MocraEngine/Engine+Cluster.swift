@@ -23,12 +23,4 @@ extension Engine {
                     + " mocra run or NodeService")
         }
     }
-
-    /// The run's `context.cache`. A local cache persists if the run does.
-    func moduleCache(_ options: RunOptions) -> ModuleCache {
-        let directory = configuration.node.dataDirectory + "/" + SharedCache.directoryName
-        return ModuleCache(
-            options.cache, configuration.cache,
-            directory: configuration.channel.backend == .rocksdb ? directory : nil)
-    }
 }

@@ -18,15 +18,6 @@ extension Engine {
     /// In the order of `RunProgress.sinks`.
     package var itemSinkNames: [String] { routing.names.map { $0 ?? "unnamed" } }
 
-    func checkRoutes(of modules: [CompiledModule]) throws(EngineError) {
-        let routing = routing
-        do throws(SinkError) {
-            for module in modules { try routing.check(module) }
-        } catch {
-            throw .sink(error)
-        }
-    }
-
     private func add(_ sink: any Sink, name: String?) throws(EngineError) {
         try add(sink) { routing throws(EngineError) in
             do throws(SinkError) {

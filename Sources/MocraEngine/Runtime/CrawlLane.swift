@@ -25,30 +25,32 @@ import MocraFastPath
     let reviewer: OutputReviewer
     private(set) var peers: [CrawlLane] = []
 
+    // The stages that a worker takes a job through. Each has the lane as its isolation.
+    let generator: RequestGenerator
+    let pages: PageProcessor
+    let fetcher: LaneFetcher
+    let sessions: SessionInspector
+    let renderer: RenderStage
+    let subrequests: SubrequestClient
+    var robots: RobotsFetcher { RobotsFetcher(context: context) }
+    var logins: LoginHandler { LoginHandler(context: context) }
+    var failures: FailureHandler { FailureHandler(context: context) }
+    nonisolated var shards: ShardClient { ShardClient(context: context) }
+
     var frontier: LaneFrontier
     var random: RandomSource
-    var answers: AnswerMachine
+    var classifier: AnswerMachine
     var statistics: LaneStatistics
     var blockedHosts = BlockedHostWatch()
-    var filters = FilterWatch()
-    var sharedRedirects = SharedRedirects()
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
-    var archiver: PageArchiver?
-    var subrequests = SubrequestSlots()
-    /// The pages that are in a browser or wait for one.
-    var renderCount = 0
-    var isRenderQueueFull = false
     var workers: WorkerPool
-    private var inputs = StepInputQueue()
     /// When the rate limit of its module lets the request that was chosen last begin.
     private var pacedTurn: LoopInstant?
     private var jobsDone: UInt8 = 0
     /// The run is to stop, because the last page of its budget was chosen.
     private var isBudgetUsed = false
     private(set) var isStopping = false
-    /// The number of fetches that wait for other runs, by IP address.
-    var awaitedAddresses: [InternetAddress: Int] = [:]
     private(set) var isClosing = false
 
     var deadlines: ModuleDeadlines
@@ -75,9 +77,14 @@ import MocraFastPath
             idleBytesMax: limits.idleHostBytes)
         frontier.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
-        answers = context.answers
+        classifier = context.classifier
         statistics = LaneStatistics(context)
-        archiver = PageArchiver(context, keepsDeadLetters: policy.keepsDeadLetters)
+        generator = RequestGenerator(context)
+        pages = PageProcessor(context, policy: policy)
+        fetcher = LaneFetcher(context)
+        sessions = SessionInspector(context)
+        renderer = RenderStage(context)
+        subrequests = SubrequestClient(context)
         workers = WorkerPool(limit: limits.workersMax, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
@@ -115,9 +122,12 @@ import MocraFastPath
         context.coordinator.closeRoom()
         commitPath.stop()
         isStopping = true
-        dismissWaitingPages()
+        fetcher.dismissWaitingPages(on: self)
         context.coordinator.laneStopped()
     }
+
+    /// Whether pages that wait for their fetch stay queued instead. The last ones of a page budget do not.
+    var dismissesWaitingPages: Bool { isStopping && context.coordinator.stopCause != .maxPages }
 
     /// Cancels the workers, and returns when none is left. After a run that completed or drained, they have
     /// no work that matters.
@@ -142,9 +152,9 @@ import MocraFastPath
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
     func pump() {
         if !isStopping { commitPath.pageHosts(on: self) }
-        if !subrequests.waiters.isEmpty { admitSubrequests() }
+        subrequests.admitWaiters(on: self)
         tellServed()
-        guard !isStopping, !context.isPaused, !isRenderQueueFull, hasWork() else { return }
+        guard !isStopping, !context.isPaused, !renderer.isFull, hasWork() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -159,7 +169,7 @@ import MocraFastPath
     }
 
     private func hasWork() -> Bool {
-        if inputs.hasNext { return true }
+        if generator.hasNext { return true }
         guard let readyAt = frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
@@ -195,10 +205,11 @@ import MocraFastPath
 
     private func perform(_ job: Job) async {
         switch job {
-        case .generate(let input): await generate(input)
-        case .page(let id, let turn): await crawl(id, at: turn)
-        case .fail(let id, let failure, let wasTried): await giveUp(id, failure, wasTried: wasTried)
-        case .robots(let ticket): await fetchRobots(ticket)
+        case .generate(let input): await generator.generate(input, on: self)
+        case .page(let id, let turn): await pages.crawl(id, at: turn, on: self)
+        case .fail(let id, let failure, let wasTried):
+            await failures.giveUp(id, failure, wasTried: wasTried, on: self)
+        case .robots(let ticket): await robots.fetch(ticket, on: self)
         case .lookup(let url, let host):
             // A proxy looks it up, or its fetch does.
             let module = frontier.firstPayload(ofHost: host)?.moduleIndex
@@ -212,7 +223,7 @@ import MocraFastPath
 
     /// The next job, which counts as active. Nil if there is none now.
     private func nextJob() -> Job? {
-        guard !isStopping, !context.isPaused, !isRenderQueueFull, workers.isWithinLoadLimit() else {
+        guard !isStopping, !context.isPaused, !renderer.isFull, workers.isWithinLoadLimit() else {
             return nil
         }
         let job = chooseJob()
@@ -225,7 +236,7 @@ import MocraFastPath
     }
 
     private func chooseJob() -> Job? {
-        if let input = chooseInput() { return .generate(input) }
+        if let input = generator.next() { return .generate(input) }
         while true {
             let now = LoopInstant.now()
             pacedTurn = nil
@@ -246,8 +257,10 @@ import MocraFastPath
                 setAside(pending)
             case .fetchRobots(let ticket): return .robots(ticket)
             case .skip(let id, let reason):
-                if let failure = failure(for: reason, of: id) { return .fail(id, failure, wasTried: true) }
-                skip(id, reason)
+                if let failure = failures.failure(for: reason, of: id, on: self) {
+                    return .fail(id, failure, wasTried: true)
+                }
+                failures.skip(id, reason, on: self)
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):
@@ -278,7 +291,7 @@ import MocraFastPath
             frontier.undoFirstStart(id)
             return false
         }
-        answers.errors.began(at: now)
+        classifier.errors.began(at: now)
         switch (context.coordinator.takePage(), policy.pageBudget) {
         case (.granted, _): break
         case (.grantedLast, .keepsRest): isBudgetUsed = true
@@ -306,34 +319,20 @@ import MocraFastPath
 
     /// Queues an input that already counts as outstanding.
     func start(_ input: StepInput) {
-        let isStreaming = isStreaming(input)
-        if isStreaming { context.coordinator.addStreams(1) }
-        inputs.add(input, isStreaming: isStreaming)
+        generator.add(input)
         pump()
     }
 
-    /// A streaming step has sent all requests of an input, or has stopped.
-    func streamEnded(_ input: StepInput) {
-        inputs.streamEnded(input)
-        context.coordinator.addStreams(-1)
-        pump()
-    }
-
-    private func chooseInput() -> StepInput? {
-        while let input = inputs.next() {
-            guard context.errorWatch.isHeld(input.moduleIndex) else { return input }
-            if isStreaming(input) {
-                inputs.streamEnded(input)
-                context.coordinator.addStreams(-1)
-            }
-            // A persistent run still has its row.
-            context.coordinator.removeOutstanding(1)
+    /// Decodes and queues an input that a join or a gate released. It already counts as outstanding.
+    func start(_ task: StoredTask, at place: StoredTask.Place?) throws(UnreadableInput) {
+        do {
+            start(try StepInput(task, at: place, context))
+        } catch {
+            let (module, step) = context.steps.names(task.node)
+            let message = "step \"\(step)\" cannot read its input: \(error)"
+            statistics.note(url: task.parent?.href ?? "", kind: ErrorKind.generate.rawValue, message)
+            throw UnreadableInput(module: module, message: message)
         }
-        return nil
-    }
-
-    private func isStreaming(_ input: StepInput) -> Bool {
-        context.modules[input.moduleIndex].nodes[input.nodeIndex].stream != nil
     }
 
     // MARK: Module calls
@@ -364,8 +363,8 @@ import MocraFastPath
             workers.abandon(worker, parserThreadOf: module)
             if let module, let stop = context.errorWatch.keepsThread(module: module) { enforce(stop) }
             if let slot = call.mark { commitPath.clearMark(slot) }
-            if case .input(let input, _) = call, isStreaming(input) { streamEnded(input) }
-            takeBack(call)
+            if case .input(let input, _) = call, generator.endStream(of: input) { pump() }
+            failures.callExpired(call, on: self)
             context.coordinator.ended()
         }
         pump()
@@ -408,7 +407,7 @@ import MocraFastPath
         case .ticket(let ticket, let notBefore):
             frontier.enqueue(ticket, notBefore: notBefore)
         case .robotsKnown(let outcome, let home, let freshMs, let ageMs):
-            learn(outcome, of: home, freshMs: freshMs, ageMs: ageMs)
+            robots.apply(outcome, of: home, freshMs: freshMs, ageMs: ageMs, on: self)
         case .served(let host): frontier.served(host)
         case .orders(let orders): heed(orders)
         case .pageBudgetUsed: return filterUnstarted()

@@ -72,7 +72,8 @@ struct FetchRouter: Sendable {
                 try check()
             }
             let client = DownloaderClient { request throws(FetchError) in
-                try await crawlLane.fetch(Subrequest(request, for: page, of: module, .downloader))
+                try await SubrequestClient.fetch(
+                    Subrequest(request, for: page, of: module, .downloader), from: crawlLane)
             }
             answer = { request throws(FetchError) in try await downloader.download(request, using: client) }
         }

@@ -135,12 +135,14 @@ package final class LoopPool: Sendable {
 
 /// The loops and parser threads for one group of settings.
 final class LoopSet: Sendable {
+    let settings: LoopPool.Settings
     let downloader: RingDownloader
     let parsers: ParserPool
     /// One for each loop.
     let limiters: [FetchLimiter]
 
     init(_ settings: LoopPool.Settings) throws(FetchError) {
+        self.settings = settings
         let machine = FetchShareMachine(capacity: settings.fetch.poolSize)
         var fetch = settings.fetch
         fetch.poolSize += machine.reserve

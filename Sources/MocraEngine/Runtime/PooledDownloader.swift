@@ -6,6 +6,7 @@ final class PooledDownloader: Downloader {
     private let set: LoopSet
     private let release: @Sendable () async -> Void
 
+    var settings: LoopPool.Settings { self.set.settings }
     var parsers: ParserPool { self.set.parsers }
 
     init(_ set: LoopSet, shard: Int?, release: @escaping @Sendable () async -> Void) {

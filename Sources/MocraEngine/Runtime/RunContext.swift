@@ -1,7 +1,8 @@
 import MocraFastPath
 
 /// The parts of a run that all its lanes use. Whatever changes in them is thread-safe.
-struct RunContext: Sendable {
+final class RunContext: Sendable {
+    let plan: RunPlan
     let run: RunIdentifier
     let modules: [CompiledModule]
     let steps: StepNumbering
@@ -18,7 +19,7 @@ struct RunContext: Sendable {
     let telemetry: RunTelemetry
 
     /// The retry policy, of which each lane takes a copy.
-    let answers: AnswerMachine
+    let classifier: AnswerMachine
     let seed: UInt64
     /// Nil for a run without a cluster lease.
     let fence: RunFence?
@@ -43,6 +44,87 @@ struct RunContext: Sendable {
     let crashWatch: CrashWatch?
     /// Set with `part`.
     let shardCalls: ShardCalls?
+
+    /// - Parameters:
+    ///   - state: Nil for an in-memory run.
+    ///   - loops: Nil if the run has not borrowed its loops. It then starts its own parser threads.
+    init(
+        _ plan: RunPlan, _ options: RunOptions, _ state: RunState?, loops: PooledDownloader?, laneCount: Int,
+        events: EventBus
+    ) {
+        precondition(laneCount > 0, "a downloader needs a lane")
+        let (configuration, modules, part) = (plan.configuration, plan.modules, options.part)
+        let (frontier, download) = (configuration.frontier, configuration.download)
+        var system = SystemRandomNumberGenerator()
+        (self.plan, self.modules, self.part) = (plan, modules, part)
+        (fetchRouter, routing, cache) = (plan.fetchRouter, plan.routing, plan.cache)
+        run = state?.opening.run ?? options.run ?? RunIdentifier(using: &system)
+        steps = StepNumbering(modules, stored: state?.opening.modules)
+        // A page counts once it has ended, so those that the last process had only begun are free.
+        let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
+        let coordinator = RunCoordinator(
+            laneCount: laneCount, moduleCount: modules.count, pagesMax: part == nil ? pagesMax : nil,
+            bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
+            seedIndexes: modules.map(\.scope.seedIndex))
+        for (index, module) in modules.enumerated() {
+            coordinator.addStartOrigins(module.trustedOrigins, module: index)
+        }
+        self.coordinator = coordinator
+        archive = RunArchive(plan.sinks, configuration, isDurable: state != nil)
+        let politeness = RunPoliteness(
+            configuration, modules, options,
+            robotsCache: archive == nil ? Self.robotsCache(plan, options, loops) : nil,
+            restartedAt: state?.hostsLeftAt)
+        self.politeness = politeness
+        limits = RunLimits(
+            configuration, laneCount: laneCount, part: part,
+            obeysRobots: modules.indices.contains(where: politeness.obeysRobots))
+        let itemSinks = RunArchive.others(plan.sinks)
+        let storage: RunStorage =
+            state.map {
+                .persistent($0.durableRun(itemSinks, plan.routing, options.tracer, coordinator), $0.board)
+            }
+            ?? .inMemory(WorkflowKeeper())
+        (self.storage, sinks) = (storage, itemSinks)
+        let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
+        let cookies =
+            state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
+        sessions = RunSessions(modules, cookies: cookies, marks: marks)
+        urlRules = URLRules(plan, sessions, state)
+        rendering = RunRendering(download, modules, plan.fetchRouter)
+        fetchSlots = loops?.slots ?? []
+        parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
+        telemetry = RunTelemetry(
+            events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
+            isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)
+        let policy = ErrorPolicy(
+            requestMaxRetries: configuration.crawler.requestMaxRetries,
+            overrides: configuration.policy.overrides)
+        classifier = AnswerMachine(
+            errors: ErrorPolicyMachine(policy, budget: Self.retryBudget), maxRedirects: download.maxRedirects)
+        (seed, waitsForDecisions) = (options.seed ?? system.next(), options.waitsForDecisions)
+        fence = options.lease.map { RunFence($0, coordinator) }
+        errorWatch = ErrorWatch(configuration.crawler, modules)
+        allowance = part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
+        crashWatch = state?.crashWatch
+        shardCalls = part.map { ShardCalls($0, modules.count, configuration.crawler) }
+    }
+
+    /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
+    private static func robotsCache(_ plan: RunPlan, _ options: RunOptions, _ loops: PooledDownloader?)
+        -> RobotsCache.Client?
+    {
+        guard let cache = options.runtime?.robots, let loops else { return nil }
+        let client = RobotsCache.Client(
+            cache: cache, scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil)))
+        options.part?.node.robots?.add(to: client)
+        return client
+    }
+
+    /// A sharded run begins in its home shard, so it counts as resumed in the others.
+    var hooks: ModuleHooks {
+        plan.hooks(run: run, isResumed: politeness.restartedAt != nil || part?.shards.isHome == false)
+    }
 
     /// Whether lanes must start no new work for now.
     var isPaused: Bool {
@@ -92,6 +174,15 @@ struct URLRules: Sendable {
     let seedScope: SeedScope?
     let review: PageReview
     let ownership: RequestOwnership
+
+    /// A resumed run keeps the rules that it began with.
+    fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?) {
+        canonicalization = plan.configuration.frontier.canonicalization
+        seedScope = state == nil ? SeedScope(plan.modules) : state?.seedScope
+        review = PageReview(plan.configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)
+        ownership = RequestOwnership(
+            plan.modules, hasSession: sessions.hasSession, isEnabled: state?.opening.separatesWork ?? true)
+    }
 }
 
 /// Where a run reports what it does.

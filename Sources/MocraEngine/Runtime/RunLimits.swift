@@ -14,17 +14,28 @@ struct RunLimits: Sendable {
     /// The size of each lane's `SeenCache`.
     let seenCacheBytes: Int
 
-    /// - Parameter sharers: The number of engines that divide the memory budget.
-    init(
-        _ configuration: EngineConfiguration, laneCount: Int, workersMax: Int, frontier: FrontierLimits,
-        sharers: Int = 1
-    ) {
+    /// - Parameter part: A shard divides its loop and the memory budget with the node's other shards.
+    init(_ configuration: EngineConfiguration, laneCount: Int, part: RunPart?, obeysRobots: Bool) {
         let budgetBytes = configuration.frontier.memoryBudgetMb << 20
-        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / sharers)
+        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / (part?.node.sharers ?? 1))
+        let loops = part == nil ? laneCount : configuration.loopCount
+        let (poolSize, share) = (configuration.poolSize(loops: loops), part?.share(loops: loops) ?? .whole)
         self.laneCount = laneCount
-        self.frontier = frontier
         fetch = configuration.download.fetch
-        self.workersMax = workersMax
+        workersMax = share.of(min(poolSize, RunContext.workersLimit))
+        let (limits, politeness) = (configuration.frontier, configuration.politeness)
+        frontier = FrontierLimits(
+            maxDepth: limits.maxDepth, maxPagesPerHost: limits.maxPagesPerHost,
+            maxBytesPerHost: limits.maxBytesPerHost, maxTimeMsPerHost: limits.maxTimeMsPerHost,
+            maxURLLength: limits.maxURLLength, ordersByDepth: limits.strategy == .breadth,
+            delayMs: politeness.delayMs, perHostConcurrency: politeness.perHostConcurrency,
+            crawlDelayMaxMs: politeness.crawlDelayMaxMs, adaptsDelay: politeness.adaptive,
+            obeysRobots: obeysRobots, robotsTtlMs: politeness.robotsTtlMs,
+            robotsFetchesMax: max(1, workersMax / 4),
+            robotsTimeoutMs: min(RobotsErrandMachine.timeoutMs, configuration.download.fetch.timeoutMs),
+            guardsTraps: limits.trapGuard,
+            filter: URLFilter(include: limits.include, exclude: limits.exclude),
+            poolSize: poolSize, loopShare: share)
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
         seenCacheBytes = memoryBytes / 32 / laneCount

@@ -26,28 +26,3 @@ struct Subrequest: Sendable {
         FetchError(kind: .blocked, code: "SUBREQUEST_REFUSED", message: message, isRetryable: false)
     }
 }
-
-/// The subrequests of one lane's hosts: which are in flight, and which wait for a slot.
-struct SubrequestSlots {
-    struct Waiter {
-        let id: Int
-        let url: WebURL
-        let turn: AsyncStream<Void>.Continuation
-    }
-
-    /// Oldest first.
-    var waiters: [Waiter] = []
-    var lastWaiter = 0
-    /// By origin, for origins whose robots.txt the frontier does not know. Nil until the first one.
-    var robots: LRUCache<String, (outcome: RobotsOutcome, until: LoopInstant)>?
-    var robotsInFlight: Set<String> = []
-    /// By host: the subrequests in flight, less the pages that lend their slot to a downloader's requests.
-    private var used: [Substring: Int] = [:]
-
-    func usedSlots(of host: Substring) -> Int { used[host] ?? 0 }
-
-    mutating func use(_ count: Int, of host: Substring) {
-        let total = usedSlots(of: host) + count
-        used[host] = total == 0 ? nil : total
-    }
-}

@@ -1,11 +1,12 @@
-// What an engine says of its run: progress while it goes on, a summary at its end.
-
 import MocraFastPath
 
-extension Engine {
-    static func report(
-        _ lanes: [CrawlLane], _ startedAt: LoopInstant, _ context: RunContext
-    ) async -> RunProgress {
+/// Adds up a run's lanes, store and sinks: its progress while it is active, and its summary at the end.
+struct RunReporter: Sendable {
+    let lanes: [CrawlLane]
+    let context: RunContext
+    let startedAt: LoopInstant
+
+    func progress() async -> RunProgress {
         var progress = RunProgress()
         for lane in lanes { progress.add(await lane.report()) }
         if let durable = context.durable {
@@ -39,11 +40,9 @@ extension Engine {
         return progress
     }
 
-    func summary(
-        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
-    ) -> RunSummary {
+    func summary(_ end: RunCoordinator.End, _ progress: RunProgress) -> RunSummary {
         var summary = RunSummary(
-            run: context.run, outcome: outcome(end, context, progress), progress: progress)
+            run: context.run, outcome: outcome(end, progress), progress: progress)
         if case .limited(let limit) = summary.outcome, case .errors(let stop) = context.coordinator.stopCause
         {
             summary.progress.notices.insert(stop.notice(limit, context.modules), at: 0)
@@ -58,14 +57,12 @@ extension Engine {
             summary.progress.counters.warnings.add(
                 .seedsUnread(
                     progress.seedsUnread, outcome: summary.outcome,
-                    directory: context.durable == nil ? nil : configuration.node.dataDirectory))
+                    directory: context.durable == nil ? nil : context.plan.configuration.node.dataDirectory))
         }
         return summary
     }
 
-    private func outcome(
-        _ end: RunCoordinator.End, _ context: RunContext, _ progress: RunProgress
-    ) -> RunOutcome {
+    private func outcome(_ end: RunCoordinator.End, _ progress: RunProgress) -> RunOutcome {
         switch end {
         case .cancelled, .failed: return .cancelled
         case .drained:

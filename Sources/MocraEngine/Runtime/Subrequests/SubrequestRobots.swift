@@ -1,35 +1,43 @@
 import MocraFastPath
 
 /// robots.txt for subrequests. The frontier fetches it only for origins that have queued pages.
-extension CrawlLane {
+///
+/// Isolation: the lane that owns it.
+final class SubrequestRobots {
     /// How long a failure counts, so that one page does not repeat it, and its retry does.
-    private static var robotsFailureMs: Int { 1_500 }
+    private static let failureMs = 1_500
 
-    func robots(for subrequest: Subrequest) async throws(FetchError) -> RobotsOutcome {
+    /// By origin. Nil until the first one.
+    private var known: LRUCache<String, (outcome: RobotsOutcome, until: LoopInstant)>?
+    private var inFlight: Set<String> = []
+
+    func outcome(for subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError)
+        -> RobotsOutcome
+    {
         let url = subrequest.request.url
         let origin = url.origin
         while true {
-            guard !isClosing else { throw Self.cancellation }
-            if let outcome = frontier.robots(of: url, at: .now()) { return outcome }
-            if let known = subrequests.robots?.value(for: origin), known.until > .now() {
+            guard !lane.isClosing else { throw .cancellation }
+            if let outcome = lane.frontier.robots(of: url, at: .now()) { return outcome }
+            if let known = known?.value(for: origin), known.until > .now() {
                 return known.outcome
             }
-            if subrequests.robotsInFlight.insert(origin).inserted { break }
+            if inFlight.insert(origin).inserted { break }
             // The fetch belongs to another page, which may be cancelled. This one then takes over.
-            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { throw Self.cancellation }
+            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { throw .cancellation }
         }
-        defer { subrequests.robotsInFlight.remove(origin) }
-        let (outcome, lifetimeMs) = try await fetchRobots(for: subrequest)
+        defer { inFlight.remove(origin) }
+        let (outcome, lifetimeMs) = try await fetch(for: subrequest, on: lane)
         var bytes = 512
         if case .rules(let rules) = outcome { bytes += rules.patterns.count + 16 * rules.rules.count }
-        if subrequests.robots == nil { subrequests.robots = LRUCache(bytesMax: 8 << 20) }
-        subrequests.robots?.insert(
+        if known == nil { known = LRUCache(bytesMax: 8 << 20) }
+        known?.insert(
             (outcome, LoopInstant.now().advanced(byMs: lifetimeMs)), for: origin, bytes: bytes)
         return outcome
     }
 
     /// Follows redirects, and makes no second attempt.
-    private func fetchRobots(for subrequest: Subrequest) async throws(FetchError) -> (
+    private func fetch(for subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError) -> (
         RobotsOutcome, lifetimeMs: Int
     ) {
         let machine = OriginRobotsMachine(policy: ErrorPolicy(requestMaxRetries: 0))
@@ -37,27 +45,27 @@ extension CrawlLane {
         var next = subrequest
         if next.kind == .navigation { next.kind = .resource }
         while true {
-            guard !isClosing else { throw Self.cancellation }
-            next.request = robotsRequest(ticket.url)
+            guard !lane.isClosing else { throw .cancellation }
+            next.request = lane.robots.fetchRequest(ticket.url, on: lane)
             next.request.proxy = subrequest.request.proxy
             let download: Download
             do throws(FetchError) {
-                download = Download(try await owner(of: ticket.url).send(next))
+                download = Download(try await SubrequestClient.send(next, on: lane.owner(of: ticket.url)))
             } catch {
                 if error.kind == .cancelled { throw error }
-                return (.failed(FetchFailure(error)), Self.robotsFailureMs)
+                return (.failed(FetchFailure(error)), Self.failureMs)
             }
             let lifetimeMs = RobotsMemory.lifetimeMs(
-                freshMs: freshMs(download), ttlMs: context.limits.frontier.robotsTtlMs)
-            switch machine.step(ticket, answer(download, ticket.url), random: 0) {
-            case .readRules: return (.rules(readRules(download)), lifetimeMs)
+                freshMs: lane.robots.freshMs(download), ttlMs: lane.context.limits.frontier.robotsTtlMs)
+            switch machine.step(ticket, lane.robots.answer(download, ticket.url), random: 0) {
+            case .readRules: return (.rules(lane.robots.readRules(download)), lifetimeMs)
             case .allowAll: return (.allowAll, lifetimeMs)
             case .fetch(let hop, _, _): ticket = hop
             case .disallowAll, .failed:
                 let message = "robots.txt returned status \(download.status)"
                 return (
                     .failed(FetchFailure(kind: .http5xx, message: message, isRetryable: true)),
-                    Self.robotsFailureMs
+                    Self.failureMs
                 )
             }
         }

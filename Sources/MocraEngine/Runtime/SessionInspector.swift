@@ -1,8 +1,10 @@
 import MocraFastPath
 
-/// What a response says about the server's session: that it has expired, or that it now holds a search.
-extension CrawlLane {
-    enum SessionSign {
+/// Reads what a response says about the server's session: that it has expired, or that it now holds a search.
+///
+/// Isolation: the lane that owns it.
+final class SessionInspector {
+    enum Sign {
         case none
         /// The page was sent to the login form, or shows it in place of its content.
         case loggedOut
@@ -14,47 +16,32 @@ extension CrawlLane {
         case duplicate
     }
 
+    private let context: RunContext
+    private var sharedRedirects = SharedRedirects()
+
+    init(_ context: RunContext) { self.context = context }
+
     /// The request to send for a leased page, with its pooled session and the work for its redirect.
-    func requestToSend(_ id: RequestID) -> PendingRequest {
-        var pending = context.sessions.acquire(for: frontier.entry(id).payload)
-        let isExclusive = frontier.entry(id).holdsSession
-        guard frontier.entry(id).sessionUse != .shared || !pending.request.isSafe else { return pending }
+    func requestToSend(_ id: RequestID, on lane: isolated CrawlLane) -> PendingRequest {
+        var pending = context.sessions.acquire(for: lane.frontier.entry(id).payload)
+        let isExclusive = lane.frontier.entry(id).holdsSession
+        guard lane.frontier.entry(id).sessionUse != .shared || !pending.request.isSafe else { return pending }
         pending.request = context.urlRules.ownership.sent(
             pending, isExclusive: isExclusive, isLogin: context.sessions.loginWatch.isLogin(pending.request))
         return pending
     }
 
-    /// Fetches a page. A cached response cannot give the session the cookie that came with it.
-    func fetchPage(
-        _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
-        requested: (@Sendable () -> Void)?
-    ) async throws(FetchError) -> Download {
-        // A downloader's own requests would otherwise wait for the slot that their page holds.
-        let lendsSlot = pending.request.downloader != nil
-        if lendsSlot { subrequests.use(-1, of: pending.request.url.host) }
-        defer { if lendsSlot { subrequests.use(1, of: pending.request.url.host) } }
-        let module = pending.moduleIndex
-        let download = try await fetch(
-            request, for: pending.request, of: module, saver: saver, requested: requested)
-        guard download.origin == .cache, download.header(CacheRules.cookieMark) != nil,
-            context.sessions.cookies?.applies(to: request.url, module: module) == true
-        else { return download }
-        var page = pending.request
-        page.responseCache = .never
-        return try await fetch(request, for: page, of: module, saver: saver, requested: requested)
-    }
-
     /// Looks for signs that the page's login has expired.
-    func sessionSign(_ id: RequestID, _ response: borrowing Response) -> SessionSign {
+    func sign(of id: RequestID, _ response: borrowing Response, on lane: isolated CrawlLane) -> Sign {
         let watch = context.sessions.loginWatch
-        guard watch.isWatched[frontier.entry(id).payload.moduleIndex] else { return .none }
-        let page = frontier.entry(id).payload
+        guard watch.isWatched[lane.frontier.entry(id).payload.moduleIndex] else { return .none }
+        let page = lane.frontier.entry(id).payload
         if response.request.has(.login), !page.request.isSafe {
             let isRejected = LoginForm.passwordField(of: response) != nil
-            if isRejected { statistics.warn(.loginRejected(response.url)) } else { adoptLogin(page) }
+            if isRejected { lane.statistics.warn(.loginRejected(response.url)) } else { adoptLogin(page) }
             return .none
         }
-        guard let target = response.redirectTarget else { return sign(of: response, page) }
+        guard let target = response.redirectTarget else { return sign(of: response, page: page, on: lane) }
         let isPermanent = response.status == 301 || response.status == 308
         guard !isPermanent || LoginForm.isLoginURL(target), watch.expectsLogin(page) else { return .none }
         switch watch.classify(target, from: response.url) {
@@ -68,11 +55,13 @@ extension CrawlLane {
         }
     }
 
-    private func sign(of response: borrowing Response, _ page: PendingRequest) -> SessionSign {
+    private func sign(of response: borrowing Response, page: PendingRequest, on lane: isolated CrawlLane)
+        -> Sign
+    {
         let watch = context.sessions.loginWatch
         let field = LoginForm.passwordField(of: response)
         let wasRedirected = !page.redirectChain.isEmpty && page.redirectChain[0] != response.url
-        if field != nil, page.request.has(.login) { statistics.warn(.loginRejected(response.url)) }
+        if field != nil, page.request.has(.login) { lane.statistics.warn(.loginRejected(response.url)) }
         if watch.expectsLogin(page) {
             if wasRedirected, field != nil || isForGuests(response, page) {
                 watch.sawForm(at: response.url, passwordName: field?["name"], isLogin: true)
@@ -126,8 +115,8 @@ extension CrawlLane {
 
     /// The request that was sent to the login form. Its next attempt logs in, or becomes its dead letter.
     /// Nil if it belongs to a search that the expired session held.
-    func requestBeforeLogin(_ id: RequestID) -> PendingRequest? {
-        var page = frontier.entry(id).payload
+    func requestBeforeLogin(_ page: PendingRequest) -> PendingRequest? {
+        var page = page
         let identity = context.modules[page.moduleIndex].identity(of: page)
         guard !page.request.has([.holdsSession, .nextPage]) else { return nil }
         var request = page.request.restart ?? page.request
@@ -139,29 +128,19 @@ extension CrawlLane {
         return page
     }
 
-    /// Ends a page that the site sent to its login form. A run with a store keeps it as a dead letter.
-    func buryLoggedOut(_ id: RequestID, _ record: FetchRecord) {
-        let page = frontier.entry(id).payload
-        var record = record
-        (record.error, record.message) = (.http4xx, "the site sent the page to its login form")
-        statistics.warn(
-            .loginExpired(page.redirectChain.first ?? page.request.url, isPersistent: policy.keepsDeadLetters)
-        )
-        context.telemetry.events.tell(.failure(eventPage(id), .http4xx, message: record.message))
-        statistics.count(.http4xx)
-        commitPath.fail(id, .http4xx, record, on: self)
-        pump()
-    }
-
     /// Fetches a search again while nothing else uses the session. Another search may have replaced it.
-    func repeatAlone(_ id: RequestID, _ record: FetchRecord) {
-        frontier.hosts[frontier.entry(id).host].session.keepsSearches = true
-        retry(id, record, at: .now(), afterMs: 0, after: .machine)
-        pump()
+    func repeatAlone(_ id: RequestID, _ record: FetchRecord, on lane: isolated CrawlLane) {
+        let host = lane.frontier.entry(id).host
+        lane.frontier.hosts[host].session.keepsSearches = true
+        lane.failures.retry(id, record, at: .now(), afterMs: 0, after: .machine, on: lane)
+        lane.pump()
     }
 
     /// Warns about redirects that may stand for lost results.
-    private func review(redirectOf entry: RequestEntry<PendingRequest>, status: Int, to target: WebURL) {
+    private func review(
+        redirectOf entry: RequestEntry<PendingRequest>, status: Int, to target: WebURL,
+        on lane: isolated CrawlLane
+    ) {
         let page = entry.payload
         guard context.urlRules.ownership.usesSession(page) else { return }
         if entry.sessionUse == .shared {
@@ -169,22 +148,23 @@ extension CrawlLane {
                 RequestOwnership.dropsSearch(from: entry.url, status: status, to: target),
                 sharedRedirects.add(entry.url, to: target)
             else { return }
-            statistics.warn(.sharedRedirect(entry.url))
+            lane.statistics.warn(.sharedRedirect(entry.url))
         } else if !page.request.isSafe, target == page.parent || target.requestTarget == "/",
             context.sessions.logins.isRenewed(page.moduleIndex),
             !context.sessions.loginWatch.isLogin(page.request)
         {
-            statistics.warn(.staleForm(entry.url))
+            lane.statistics.warn(.staleForm(entry.url))
         }
     }
 
     /// The request that a leased page's redirect leads to. Nil if the page must be fetched again first.
     func redirect(
-        _ id: RequestID, _ response: borrowing Response, to target: WebURL, _ sign: SessionSign
+        _ id: RequestID, _ response: borrowing Response, to target: WebURL, _ sign: Sign,
+        on lane: isolated CrawlLane
     ) -> PendingRequest? {
-        let (entry, ownership) = (frontier.entry(id), context.urlRules.ownership)
+        let (entry, ownership) = (lane.frontier.entry(id), context.urlRules.ownership)
         var request = response.request
-        if !sign.isLoginProbe { review(redirectOf: entry, status: response.status, to: target) }
+        if !sign.isLoginProbe { review(redirectOf: entry, status: response.status, to: target, on: lane) }
         if entry.sessionUse == .search, !entry.payload.request.has(.loginProbe), !sign.isLoginProbe,
             RequestOwnership.dropsSearch(from: request.url, status: response.status, to: target)
         {
@@ -201,12 +181,12 @@ extension CrawlLane {
             }
             request.work = work
         }
-        return reviewer.redirect(
-            entry.payload, sent: request, status: response.status, to: target, &statistics)
+        return lane.reviewer.redirect(
+            entry.payload, sent: request, status: response.status, to: target, &lane.statistics)
     }
 }
 
-extension CrawlLane.SessionSign {
+extension SessionInspector.Sign {
     var isLoggedOut: Bool { if case .loggedOut = self { true } else { false } }
 
     fileprivate var isLoginProbe: Bool {

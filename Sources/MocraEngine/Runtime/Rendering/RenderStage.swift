@@ -2,33 +2,47 @@ import MocraFastPath
 import Synchronization
 
 /// Renders a fetched document before its step parses it. The document's host slot is already free.
-extension CrawlLane {
+///
+/// Isolation: the lane that owns it.
+final class RenderStage {
+    private let context: RunContext
+    /// The pages that are in a browser or wait for one.
+    private var pageCount = 0
+    /// Whether the lane must start no further pages for now.
+    private(set) var isFull = false
+
+    init(_ context: RunContext) { self.context = context }
+
     /// Replaces the response with the rendered page, if it is to be rendered.
     ///
     /// - Returns: False if the page was queued again or has ended.
-    func render(_ id: RequestID, _ response: inout Response, sent: FetchRequest, _ record: inout FetchRecord)
+    func render(
+        _ id: RequestID, _ response: inout Response, sent: FetchRequest, _ record: inout FetchRecord,
+        on lane: isolated CrawlLane
+    )
         async -> Bool
     {
-        var pending = frontier.entry(id).payload
+        var pending = lane.frontier.entry(id).payload
         pending.request = response.request
         let step = context.modules[pending.moduleIndex].nodes[pending.nodeIndex].rendering
         do throws(RenderFailure) {
             let options = try options(of: pending.request, step)
-            guard stepRules(id)?.reach != .itemFile, isInScope(id), response.needsRendering(options) else {
+            guard lane.stepRules(id)?.reach != .itemFile, lane.isInScope(id), response.needsRendering(options)
+            else {
                 return true
             }
             let isOptional = options.mode == .auto && !options.needsBrowser && response.scriptSigns == .likely
             if isOptional, !context.rendering.advisor.withLock({ $0.shouldRender(pending.request.url) }) {
-                statistics.warn(.renderSkipped(pending.request.url))
+                lane.statistics.warn(.renderSkipped(pending.request.url))
                 return true
             }
             let before = isOptional ? PageInventory(response) : nil
             // The receive buffers are too few to hold while a browser works.
             let document = response.download.owned()
             response = Response(document, pending: pending, replacing: response)
-            var page = try await run(job(pending, sent: sent, document, options))
+            var page = try await run(job(pending, sent: sent, document, options, on: lane), on: lane)
             record.cookies = context.sessions.store(page.cookies, of: pending, after: record.cookies)
-            guard await finish(&page, id, pending, step, record) else { return false }
+            guard await finish(&page, id, pending, step, record, on: lane) else { return false }
             record.isRendered = true
             let url = pending.request.url
             if page.url != url {
@@ -42,7 +56,7 @@ extension CrawlLane {
             }
             return true
         } catch {
-            await renderFailed(id, error, record)
+            await renderFailed(id, error, record, on: lane)
             return false
         }
     }
@@ -56,37 +70,42 @@ extension CrawlLane {
     }
 
     private func job(
-        _ page: PendingRequest, sent: FetchRequest, _ document: OwnedAnswer, _ options: RenderOptions
+        _ page: PendingRequest, sent: FetchRequest, _ document: OwnedAnswer, _ options: RenderOptions,
+        on lane: isolated CrawlLane
     )
         -> RenderJob
     {
         // The response may have changed the jar, whose cookies the header must agree with.
         var sent = sent
         sent.headers.removeAll(where: \.isCookie)
-        sent.headers += requestBuilder.request(for: page, isPaced: false).headers.filter(\.isCookie)
+        sent.headers += lane.requestBuilder.request(for: page, isPaced: false).headers.filter(\.isCookie)
         var job = RenderJob(
             sent, document: document, options: options, userAgent: context.rendering.userAgent,
             bodyBytesMax: sent.bodyBytesMax ?? context.limits.fetch.maxResponseSizeBytes
-        ) { [self] request, kind throws(FetchError) in try await fetch(request, kind, forRendered: page) }
+        ) { request, kind throws(FetchError) in
+            try await Self.fetch(request, kind, forRendered: page, on: lane)
+        }
         job.cookies = context.sessions.browserCookies(
             of: page, sites: context.rendering.sites(usedBy: page.request.url))
-        job.isWanted = { [self] in await !dismissesWaitingPages }
+        job.isWanted = { await !lane.dismissesWaitingPages }
         return job
     }
 
-    private func run(_ job: RenderJob) async throws(RenderFailure) -> RenderedPage {
+    private func run(_ job: RenderJob, on lane: isolated CrawlLane) async throws(RenderFailure)
+        -> RenderedPage
+    {
         guard let renderer = context.rendering.renderer else {
             throw RenderFailure(.unavailable, RenderJob.noRenderer)
         }
         // A few documents wait, so that the browsers stay busy. The other pages stay in the frontier.
-        renderCount += 1
-        isRenderQueueFull = renderCount >= 2 * renderer.capacity
-        statistics.inFlight += 1
+        pageCount += 1
+        isFull = pageCount >= 2 * renderer.capacity
+        lane.statistics.inFlight += 1
         defer {
-            statistics.inFlight -= 1
-            renderCount -= 1
-            isRenderQueueFull = renderCount >= 2 * renderer.capacity
-            pump()
+            lane.statistics.inFlight -= 1
+            pageCount -= 1
+            isFull = pageCount >= 2 * renderer.capacity
+            lane.pump()
         }
         return try await Self.render(job, with: renderer)
     }
@@ -98,14 +117,15 @@ extension CrawlLane {
         try await renderer.render(job)
     }
 
-    private func fetch(
-        _ request: FetchRequest, _ kind: RenderJob.RequestKind, forRendered page: PendingRequest
+    private static func fetch(
+        _ request: FetchRequest, _ kind: RenderJob.RequestKind, forRendered page: PendingRequest,
+        on lane: isolated CrawlLane
     )
         async throws(FetchError) -> OwnedAnswer
     {
-        let module = page.moduleIndex
+        let (module, context) = (page.moduleIndex, lane.context)
         if kind == .navigation, request.url.canonicalized() != page.request.url,
-            !isInScope(request.url, module: module, isSeed: false)
+            !lane.isInScope(request.url, module: module, isSeed: false)
         {
             throw Subrequest.refusal("the page tried to navigate out of the crawl's scope")
         }
@@ -114,8 +134,9 @@ extension CrawlLane {
             kind == .code ? RunRendering.CodeKey(request, module: module, session: page.request.session) : nil
         if let key, let answer = context.rendering.cachedCode(key) { return answer }
         let requestedAt = WallClockInstant.now()
-        let answer = try await fetch(
-            Subrequest(request, for: page.request, of: module, kind == .navigation ? .navigation : .resource))
+        let answer = try await SubrequestClient.fetch(
+            Subrequest(request, for: page.request, of: module, kind == .navigation ? .navigation : .resource),
+            from: lane)
         if let key { context.rendering.cache(answer, for: key, requestedAt: requestedAt) }
         return answer
     }
@@ -123,9 +144,11 @@ extension CrawlLane {
     /// Accounts for a rendered page. False if it was queued again.
     private func finish(
         _ page: inout RenderedPage, _ id: RequestID, _ pending: PendingRequest, _ step: StepRendering?,
-        _ record: FetchRecord
+        _ record: FetchRecord, on lane: isolated CrawlLane
     ) async -> Bool {
-        if let reason = page.transientFailure, await retryRender(id, RenderFailure(.page, reason), record) {
+        if let reason = page.transientFailure,
+            await retryRender(id, RenderFailure(.page, reason), record, on: lane)
+        {
             return false
         }
         do throws(SinkError) {
@@ -133,47 +156,54 @@ extension CrawlLane {
             try await step?.saveScreenshot(
                 of: &page, url: pending.request.url, variant: salt == 0 ? nil : salt)
         } catch {
-            outputFailed(id, .file(error))
+            lane.failures.outputFailed(id, .file(error), on: lane)
             return false
         }
-        for warning in page.warnings { statistics.warn(warning) }
+        for warning in page.warnings { lane.statistics.warn(warning) }
         // A persistent run counts the page when it commits.
-        if !policy.isResumable { statistics.counters.rendered += 1 }
-        statistics.meter.count(.render(page.result.isSettled ? .settled : .unsettled))
+        if !lane.policy.isResumable { lane.statistics.counters.rendered += 1 }
+        lane.statistics.meter.count(.render(page.result.isSettled ? .settled : .unsettled))
         return true
     }
 
-    private func renderFailed(_ id: RequestID, _ failure: RenderFailure, _ record: FetchRecord) async {
+    private func renderFailed(
+        _ id: RequestID, _ failure: RenderFailure, _ record: FetchRecord, on lane: isolated CrawlLane
+    ) async {
         switch failure.cause {
         case .unavailable, .cancelled:
-            guard await isArchived(id) else { return }
+            guard await lane.pages.isArchived(id, on: lane) else { return }
             if failure.cause == .unavailable {
                 context.coordinator.end(.failed(RunRendering.failure(failure.message)))
-                stopRun()
+                lane.stopRun()
             }
-            frontier.putBack(id)
+            lane.frontier.putBack(id)
         case .browserLost, .hang, .page:
-            guard await !retryRender(id, failure, record), await isArchived(id) else { return }
-            statistics.meter.count(.render(.failed))
-            bury(id, failure.cause == .hang ? .hang : .parse, "rendering failed: \(failure.message)", record)
+            guard await !retryRender(id, failure, record, on: lane), await lane.pages.isArchived(id, on: lane)
+            else { return }
+            lane.statistics.meter.count(.render(.failed))
+            lane.failures.stepFailed(
+                id, failure.cause == .hang ? .hang : .parse, "rendering failed: \(failure.message)", record,
+                on: lane)
         }
     }
 
     /// Queues the page for another attempt, unless it has had them all.
-    private func retryRender(_ id: RequestID, _ failure: RenderFailure, _ record: FetchRecord) async -> Bool {
-        let entry = frontier.entry(id)
-        let limit = entry.payload.request.maxRetries ?? answers.errors.policy.requestMaxRetries
+    private func retryRender(
+        _ id: RequestID, _ failure: RenderFailure, _ record: FetchRecord, on lane: isolated CrawlLane
+    ) async -> Bool {
+        let entry = lane.frontier.entry(id)
+        let limit = entry.payload.request.maxRetries ?? lane.classifier.errors.policy.requestMaxRetries
         guard entry.moduleRetries < (failure.cause == .browserLost ? limit : min(1, limit)) else {
             return false
         }
-        guard await isArchived(id) else { return true }
-        if entry.moduleRetries == 0 { commitPath.countResponse(record, in: &statistics.counters) }
-        statistics.meter.count(.render(.failed))
+        guard await lane.pages.isArchived(id, on: lane) else { return true }
+        if entry.moduleRetries == 0 { lane.countResponse(record) }
+        lane.statistics.meter.count(.render(.failed))
         let failed = FetchFailure(
             kind: failure.cause == .hang ? .hang : .parse, message: failure.message, isRetryable: true)
-        retry(
+        lane.failures.retry(
             id, FetchRecord(failed, of: record), at: .now(), afterMs: 2_000 << min(entry.moduleRetries, 6),
-            after: .module)
+            after: .module, on: lane)
         return true
     }
 }

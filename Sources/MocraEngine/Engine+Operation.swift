@@ -1,0 +1,104 @@
+package import MocraFastPath
+
+/// The calls that reach an active run. Without one, they return nil, false or nothing.
+extension Engine {
+    // MARK: Approvals
+
+    /// The inputs that wait for approval in the current run, oldest first.
+    public func suspensions() async -> [Suspension] {
+        await withRun { await $0.workflows.suspensions() } ?? []
+    }
+
+    /// Decides on a waiting input. Returns false if it no longer waits, or no run is active.
+    @discardableResult
+    public func decide(_ id: Suspension.ID, _ decision: Decision) async -> Bool {
+        await withRun { await $0.workflows.decide(id, decision) } ?? false
+    }
+
+    // MARK: Persistent runs
+
+    /// Reads the run's dead letters.
+    package func deadLetters<Value: Sendable>(
+        _ body: @Sendable (DeadLetterStore) throws(StoreError) -> Value
+    ) async throws(StoreError) -> Value? {
+        try await withRun { run throws(StoreError) -> Value? in
+            guard let letters = run.context.durable?.frontier.letters else { return nil }
+            return try body(letters)
+        }
+    }
+
+    /// Queues the pages and inputs of dead letters again, each exactly once.
+    package func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+        try await withRun { run throws(StoreError) in try await run.handle.requeue(ids) }
+    }
+
+    package func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+        try await withRun { run throws(StoreError) in try await run.handle.removeLetters(ids) }
+    }
+
+    /// By step of a module, the number of inputs whose page was fetched again. `resets` allows that anew.
+    package func fallbackGates(of module: String, resets: Bool) async throws(StoreError) -> [String: Int]? {
+        try await withRun { run throws(StoreError) in
+            try await run.context.durable?.fallbackGates(of: module, resets: resets)
+        }
+    }
+
+    /// Adds URLs as seeds. Also nil if the run has no such module or step.
+    package func add(_ request: AddedRequest) async throws(StoreError) -> AddedURLs? {
+        try await withRun { run throws(StoreError) in try await run.handle.add(request) }
+    }
+
+    // MARK: Loops and hosts
+
+    /// The connections and buffers of the run's loops.
+    package func loops() async -> [LoopStatistics] { await withRun { await $0.handle.loops() } ?? [] }
+
+    package func hosts(_ query: HostQuery) async -> [HostLook] {
+        await withRun { await $0.handle.hosts(query) } ?? []
+    }
+
+    /// Applies a changed host override. A run that has not begun reads `RunOptions.hostOrders` instead.
+    package func order(changed host: String, in orders: HostOrders) async {
+        await withRun { $0.handle.apply([host: orders.all[host] ?? HostOrder()]) }
+    }
+
+    // MARK: Shards
+
+    /// Commits links from another shard. False if the engine cannot take them now.
+    ///
+    /// Errors: `io` for a batch that this engine will never accept.
+    package func receive(_ batch: LinkBatch) async throws(StoreError) -> Bool {
+        try await withRun { run throws(StoreError) in try await run.shard?.receive(batch) } ?? false
+    }
+
+    /// Starts the joins and steps that wait for the end of the run. For the home shard, once all are idle.
+    package func startRemainingSteps() async { await withRun { await $0.shard?.startRemainingSteps() } }
+
+    /// Lets the shard begin pages until its total reaches `ceiling`.
+    package func setPageCeiling(_ ceiling: Int) { currentRun?.shard?.setPageCeiling(ceiling) }
+
+    /// Serves another shard's `RunPart.Call`. Nil if the engine cannot now.
+    package func respond(to request: [UInt8]) async -> [UInt8]? {
+        await withRun { await $0.shard?.respond(to: request) }
+    }
+
+    /// The bytes of a `RobotsHandover`. Nil if the engine has none.
+    package func exportRobots() -> [UInt8]? { currentRun?.shard?.exportRobots() }
+
+    /// Calls `body` with the active run, which does not close meanwhile.
+    @discardableResult
+    private func withRun<Value: Sendable, Failure: Error>(_ body: (Run) async throws(Failure) -> Value?)
+        async throws(Failure) -> Value?
+    {
+        guard let run = currentRun else { return nil }
+        let result = await run.gate.pass { () async -> Result<Value?, Failure> in
+            do throws(Failure) {
+                return .success(try await body(run))
+            } catch {
+                return .failure(error)
+            }
+        }
+        guard let result else { return nil }
+        return try result.get()
+    }
+}

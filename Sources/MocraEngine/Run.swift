@@ -1,0 +1,332 @@
+import MocraFastPath
+import Synchronization
+
+/// One execution of a plan, or of one of its shards. It opens the run's state, starts its lanes, waits for
+/// the end, and closes everything in order.
+///
+/// Isolation: any thread.
+final class Run: Sendable {
+    /// How long a shard's sinks get for its gathered items when it is cancelled.
+    private static let shardDeliveryGrace: Duration = .milliseconds(500)
+    /// How long sinks get once the run's time is over, or once it has failed.
+    private static let overtimeMs = 10_000
+
+    let lanes: [CrawlLane]
+    let context: RunContext
+    /// Reports and operators' calls visit the lanes and the store, which must not close meanwhile.
+    let gate = ReportGate()
+    private let options: RunOptions
+    private let downloader: any Downloader
+    private let state: RunState?
+    private let ownsParsers: Bool
+    private let startedAt: LoopInstant
+    /// The deliveries, once the lanes have ended.
+    private let lastDeliveries = Mutex<Task<EngineError?, Never>?>(nil)
+
+    var handle: RunHandle { RunHandle(lanes: lanes, context: context) }
+    var workflows: WorkflowDriver { WorkflowDriver(lanes: lanes, context: context) }
+    var shard: ShardEndpoint? { ShardEndpoint(lanes, context) }
+    private var reporter: RunReporter { RunReporter(lanes: lanes, context: context, startedAt: startedAt) }
+
+    /// Opens the run's state and prepares its modules. On an error the downloader is shut down.
+    ///
+    /// - Parameters:
+    ///   - loops: The shared loops behind the downloader, if it has borrowed them.
+    ///   - store: Nil for the one that the configuration names.
+    init(
+        _ plan: RunPlan, _ options: RunOptions, downloader: any Downloader, loops: PooledDownloader?,
+        store: (any Store)?, events: EventBus, freeBytes: @escaping DiskIntake.FreeBytes
+    ) async throws(EngineError) {
+        let (laneCount, state): (Int, RunState?)
+        laneCount = downloader.lanes.count
+        do throws(EngineError) {
+            try plan.checkRoutes()
+            state = try await RunStateOpener(plan: plan, options: options, laneCount: laneCount)
+                .open(store ?? options.part?.store, freeBytes: freeBytes)
+        } catch {
+            await downloader.shutdown()
+            throw error
+        }
+        let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
+        do throws(EngineError) {
+            try DescriptorLimit.check()
+            try context.rendering.check()
+            try await Self.preProcess(context)
+        } catch {
+            await plan.cache.close()
+            await state?.close()
+            await downloader.shutdown()
+            if loops == nil { context.parserPool.stop() }
+            throw error
+        }
+        (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
+        ownsParsers = loops == nil
+        lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
+        startedAt = .now()
+    }
+
+    // MARK: Control
+
+    /// Finishes the fetches in flight and starts no more.
+    func stop(_ cause: RunCoordinator.StopCause) {
+        _ = context.coordinator.noteStop(cause)
+        for lane in lanes { lane.requestStop() }
+    }
+
+    func cancel() {
+        context.coordinator.end(.cancelled)
+        // A server that takes no items would hold up the end.
+        lastDeliveries.withLock { $0 }?.cancel()
+    }
+
+    /// Call it inside `gate`.
+    func progress() async -> RunProgress {
+        await context.laneWatch.unlessStuck { [reporter] in await reporter.progress() } ?? RunProgress()
+    }
+
+    // MARK: Starting
+
+    /// Crawls until the run ends.
+    ///
+    /// - Parameters:
+    ///   - began: Called once the run can be stopped, before it starts any work. Returns whether it may.
+    ///   - ended: Called with the run's progress before `gate` closes, and again when that is final.
+    func execute(began: () -> Bool, ended: (RunProgress, _ isFinal: Bool) -> Void) async throws(EngineError)
+        -> RunSummary
+    {
+        let leaseWatch = context.fence?.watch(context.plan.sinks) { self.cancel() }
+        defer { leaseWatch?.cancel() }
+        context.telemetry.events.tell(.runBegan(context.run))
+        workflows.startRestBeforeCompletion()
+        let deliveries = startDeliveries()
+        await connectLanes()
+        if began() { seed() }
+        let end = await withTaskCancellationHandler {
+            let timers = startTimers()
+            defer { for timer in timers { timer.cancel() } }
+            return await context.coordinator.waitForEnd()
+        } onCancel: {
+            cancel()
+        }
+        return try await finish(end, deliveries, ended)
+    }
+
+    private static func preProcess(_ context: RunContext) async throws(EngineError) {
+        let hooks = context.hooks
+        guard let watch = context.crashWatch, let preparation = context.part?.node.preparation else {
+            if let error = await hooks.preProcess() { throw error }
+            return
+        }
+        let result: EngineError??
+        do throws(StoreError) {
+            result = try await watch.attempt("preProcess") { await preparation.preProcess(hooks) }
+        } catch {
+            throw .store(error)
+        }
+        let names = context.modules.map(\.name).joined(separator: "+")
+        if let error = result ?? .moduleStep(module: names, step: "preProcess", reason: CrashWatch.refusal) {
+            throw error
+        }
+    }
+
+    /// Feeds the sinks from the outbox. The task returns their first error.
+    private func startDeliveries() -> Task<EngineError?, Never>? {
+        guard let durable = context.durable else { return nil }
+        return Task { [coordinator = context.coordinator] in
+            let failure = Mutex<EngineError?>(nil)
+            await durable.outbox.drain { error in
+                failure.withLock { $0 = $0 ?? error }
+                coordinator.end(.failed(error))
+            }
+            return failure.withLock { $0 }
+        }
+    }
+
+    private func connectLanes() async {
+        let (lanes, context) = (lanes, context)
+        for lane in lanes { await lane.connect(lanes) }
+        context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
+        context.laneWatch.start(lanes.map(\.pulse), turnMs: context.limits.moduleTimeoutMs) {
+            context.coordinator.end(.failed(.stuck(afterMs: context.limits.moduleTimeoutMs)))
+        }
+        state?.intake?.start { for lane in lanes { lane.resume() } }
+        // All seeds are outstanding before the first of them can finish.
+        context.coordinator.addOutstanding(state == nil ? context.modules.count : 1)
+    }
+
+    /// Gives each module its start input, or resumes the stored work.
+    private func seed() {
+        // Whoever changes an override from now on tells the lanes too.
+        if let orders = options.hostOrders?.all, !orders.isEmpty { handle.apply(orders) }
+        if let state { return RunResumption(state: state, lanes: lanes, context: context).begin() }
+        for (index, module) in context.modules.enumerated() {
+            // Posted, because an earlier module may have blocked the lane's thread.
+            let input = StepInput(
+                moduleIndex: index, nodeIndex: module.start.node, value: module.start.input, depth: 0)
+            lanes[index % lanes.count].post(.input(input))
+        }
+    }
+
+    private func startTimers() -> [Task<Void, Never>] {
+        let heartbeat = Task {
+            while !Task.isCancelled {
+                context.storage.heartbeat()
+                workflows.releaseExpired()
+                // A cancelled task does not sleep, and the loop ends.
+                try? await Task.sleep(for: .seconds(1))
+            }
+        }
+        guard let maxTimeMs = options.maxTimeMs else { return [heartbeat] }
+        let limit = Task {
+            // The sleep fails if the run ends in time.
+            if (try? await Task.sleep(for: .milliseconds(maxTimeMs))) != nil { stop(.maxTime) }
+        }
+        return [heartbeat, limit]
+    }
+
+    // MARK: Ending
+
+    private func finish(
+        _ firstEnd: RunCoordinator.End, _ deliveries: Task<EngineError?, Never>?,
+        _ ended: (RunProgress, _ isFinal: Bool) -> Void
+    ) async throws(EngineError) -> RunSummary {
+        var (end, failure) = (firstEnd, firstEnd.failure)
+        context.coordinator.beforeCompletion(nil)
+        if end.isCancelled {
+            // Workers may wait for a sink that takes nothing. A shard's outbox stays open for their commits.
+            if context.part == nil {
+                context.durable?.outbox.close()
+            } else {
+                context.durable?.outbox.letPass()
+            }
+        }
+        // Workers end before the sinks, so that no item comes too late.
+        guard let isHeld = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
+            await abandon()
+            ended(RunProgress(), true)
+            throw .stuck(afterMs: context.limits.moduleTimeoutMs)
+        }
+        context.laneWatch.stop()
+        context.durable?.connect([])
+        context.durable?.outbox.close()
+        let (sinkError, isLate) = await finish(deliveries, after: end)
+        if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
+        let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
+        if !isLate { failure = failure ?? unwritten }
+        // The outbox still has the items that an expired lease held back.
+        if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
+            (end, failure) = (.cancelled, end.failure)
+        }
+        var progress = await reporter.progress()
+        var isBalanced = progress.ledger.isBalanced
+        for lane in lanes where await !lane.isLedgerRight() { isBalanced = false }
+        ended(progress, false)
+        await gate.close()
+        await state?.close()
+        if case .completed = end, options.runtime != nil, !isHeld { state?.board?.deleteFile() }
+        if let notice = await downloader.notice() { progress.notices.insert(notice, at: 0) }
+        await releaseThreads(isHeld: isHeld)
+        (progress.inFlight, progress.nextMs) = (0, nil)
+        ended(progress, true)
+        var summary = reporter.summary(end, progress)
+        if isLate { summary.leaveItems() }
+        // The end of one shard is not the end of its run.
+        if context.part == nil { summary.progress.notices += await context.hooks.postProcess(summary) }
+        await context.cache.close()
+        context.telemetry.events.tell(.runEnded(summary))
+        if let failure { throw failure }
+        guard isBalanced else { throw .ledger(progress.ledger) }
+        return summary
+    }
+
+    /// Closes all lanes at once, since each may have to wait for a module. Returns whether a module has not
+    /// returned even so.
+    private func closeLanes() async -> Bool {
+        for lane in lanes { lane.requestStop() }
+        return await withTaskGroup(of: Bool.self) { group in
+            for lane in lanes { group.addTask { await lane.close() } }
+            return await group.reduce(false) { $0 || $1 }
+        }
+    }
+
+    /// Waits until the sinks have all items. A run that is cancelled, has failed or has a time limit does not
+    /// wait indefinitely: the rest stays in the outbox for a resume.
+    private func finish(_ deliveries: Task<EngineError?, Never>?, after end: RunCoordinator.End) async -> (
+        EngineError?, isLate: Bool
+    ) {
+        guard let deliveries else { return (nil, false) }
+        var wait = options.maxTimeMs.map { max(0, $0 - startedAt.milliseconds(to: .now())) }
+            .map { Duration.milliseconds($0 + Self.overtimeMs) }
+        if case .failed = end { wait = .milliseconds(Self.overtimeMs) }
+        if end.isCancelled {
+            if context.part == nil { deliveries.cancel() } else { wait = Self.shardDeliveryGrace }
+        }
+        lastDeliveries.withLock { $0 = deliveries }
+        guard let wait else { return (await deliveries.value, false) }
+        let limit = Task {
+            // The sleep fails if the sinks finish in time.
+            guard (try? await Task.sleep(for: wait)) != nil else { return false }
+            deliveries.cancel()
+            return true
+        }
+        let error = await deliveries.value
+        limit.cancel()
+        return (error, await limit.value && !end.isCancelled)
+    }
+
+    /// Closes the sinks, unless they belong to a shard's node. Those that upload get to write their manifest
+    /// if the run has completed.
+    ///
+    /// - Parameter end: Nil if a sink has not taken all items.
+    private func closeSinks(after end: RunCoordinator.End?) async -> EngineError? {
+        guard context.part == nil else { return nil }
+        let uploading = context.plan.sinks.compactMap { $0 as? any UploadingSink }
+        if !uploading.isEmpty, let end, reporter.summary(end, await reporter.progress()).outcome == .completed
+        {
+            for sink in uploading { sink.runHasCompleted() }
+        }
+        return await Self.close(context.plan.sinks)
+    }
+
+    /// Closes all sinks at once, since each may have to wait for its server. Returns the first one's error.
+    private static func close(_ sinks: [any Sink]) async -> EngineError? {
+        await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
+            for (index, sink) in sinks.enumerated() {
+                group.addTask {
+                    do throws(SinkError) {
+                        try await sink.close()
+                        return nil
+                    } catch {
+                        return (index, error)
+                    }
+                }
+            }
+            var failures: [(index: Int, error: SinkError)] = []
+            for await case let failure? in group { failures.append(failure) }
+            return failures.min { $0.index < $1.index }.map { EngineError.sink($0.error) }
+        }
+    }
+
+    /// Gives up a run whose lane a module has blocked, since an orderly end would wait for that lane. A
+    /// persistent run has lost nothing, and the sinks of another get what they can take.
+    private func abandon() async {
+        guard context.durable == nil else {
+            return Supervisor.startAgain(
+                since: EngineError.stuck(afterMs: context.limits.moduleTimeoutMs).description)
+        }
+        _ = await TimeLimit.result(withinMs: 5_000) { [sinks = context.plan.sinks] in await Self.close(sinks)
+        }
+    }
+
+    /// Ends the threads that fetch and parse.
+    ///
+    /// - Parameter isHeld: A hung module has a response, which keeps its loop from ending. The run does not
+    ///   wait for that.
+    private func releaseThreads(isHeld: Bool) async {
+        let ending = Task {
+            await downloader.shutdown()
+            if ownsParsers { context.parserPool.stop() }
+        }
+        if !isHeld { await ending.value }
+    }
+}

@@ -1,0 +1,93 @@
+import MocraFastPath
+
+/// What the lane's stages look up about a leased page, and the small changes that they share.
+extension CrawlLane {
+    func stepRules(_ id: RequestID) -> StepRules? {
+        let pending = frontier.entry(id).payload
+        return context.modules[pending.moduleIndex].nodes[pending.nodeIndex].rules
+    }
+
+    /// Whether a page would have been fetched by a step that keeps to the scope.
+    func isInScope(_ id: RequestID) -> Bool {
+        guard stepRules(id)?.reach == .beyondScope else { return true }
+        let entry = frontier.entry(id)
+        return entry.depth <= context.limits.frontier.maxDepth ?? .max
+            && isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
+    }
+
+    func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
+        let filter = context.limits.frontier.filter
+        return
+            (context.modules[module].scope.allows(url.host)
+            || context.urlRules.seedScope?.allows(url, module: module) == true)
+            && (isSeed || filter.isEmpty || filter.allows(url))
+    }
+
+    /// Whether failed inputs were dropped because this page yields them again. They are lost if it fails, so
+    /// it then becomes a dead letter whatever the retry policy says.
+    func isRefetchForInputs(_ id: RequestID) -> Bool {
+        policy.keepsDeadLetters && frontier.entry(id).payload.fallsBackFor > 0
+    }
+
+    /// The page as events describe it.
+    func eventPage(_ id: RequestID) -> CrawlEvent.Page {
+        let entry = frontier.entry(id)
+        let module = context.modules[entry.payload.moduleIndex]
+        return CrawlEvent.Page(
+            url: entry.url, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
+            depth: entry.depth)
+    }
+
+    /// The redirects and retries that the page has had.
+    func attempts(_ id: RequestID) -> AnswerMachine.Progress {
+        let entry = frontier.entry(id)
+        return AnswerMachine.Progress(
+            host: entry.url.host, redirects: entry.payload.redirectChain.count, retries: entry.retries,
+            localRetries: entry.localRetries, retriesMax: entry.payload.request.maxRetries)
+    }
+
+    func parseContext(_ id: RequestID, at moment: WallClockInstant, fetchMs: Int) -> ParseContext {
+        let entry = frontier.entry(id)
+        let module = context.modules[entry.payload.moduleIndex]
+        return ParseContext(
+            run: context.run, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
+            depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
+            at: moment, fetchMs: fetchMs, moduleCache: context.cache,
+            fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
+            selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true)
+    }
+
+    /// Queues a leased page again, as if it had not been chosen.
+    func putBackUnfetched(_ id: RequestID) {
+        frontier.fetchEnded(id, sentAt: nil)
+        frontier.putBack(id)
+    }
+
+    func countResponse(_ record: FetchRecord) { commitPath.countResponse(record, in: &statistics.counters) }
+
+    /// Adds a failure to the run's notices.
+    func alert(_ url: WebURL, _ kind: ErrorKind?, _ message: String) {
+        statistics.note(url: url.href, kind: kind?.rawValue ?? "status", message)
+    }
+
+    /// Dead-letters pages that were done before their host turned out to be blocked.
+    func deadLetter(_ pages: [ForbiddenPage]) {
+        guard !pages.isEmpty else { return }
+        for page in pages {
+            let module = context.modules[page.candidate.payload.moduleIndex].name
+            statistics.meter.count(.deadLetter(module: module, .http4xx))
+        }
+        commitPath.deadLetter(pages)
+    }
+
+    /// Pauses the URL's host for all runs, and across a restart.
+    func hold(_ url: WebURL, forMs ms: Int, from now: LoopInstant) {
+        frontier.block(hostOf: url, until: now.advanced(byMs: ms))
+        context.politeness.sharedHosts?.hosts.block(String(url.host), until: now.advanced(byMs: ms))
+        commitPath.updateHost(String(url.host), &frontier) { host in
+            let until = WallClockInstant.now().milliseconds + Int64(ms)
+            host.blockedUntil = max(
+                host.blockedUntil ?? .init(milliseconds: until), .init(milliseconds: until))
+        }
+    }
+}

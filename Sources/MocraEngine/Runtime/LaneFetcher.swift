@@ -1,0 +1,184 @@
+import MocraFastPath
+
+/// Sends a lane's requests once the other runs of the process, and the node's cluster lease, allow it.
+///
+/// Isolation: the lane that owns it.
+final class LaneFetcher {
+    private let context: RunContext
+    /// The number of fetches that wait for other runs, by IP address.
+    private var awaitedAddresses: [InternetAddress: Int] = [:]
+
+    init(_ context: RunContext) { self.context = context }
+
+    /// Fetches a page. A cached response cannot give the session the cookie that came with it.
+    func fetchPage(
+        _ request: FetchRequest, for pending: PendingRequest, saver: BodySaver?,
+        requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+    ) async throws(FetchError) -> Download {
+        // A downloader's own requests would otherwise wait for the slot that their page holds.
+        let lendsSlot = pending.request.downloader != nil
+        if lendsSlot { lane.subrequests.use(-1, of: pending.request.url.host) }
+        defer { if lendsSlot { lane.subrequests.use(1, of: pending.request.url.host) } }
+        let module = pending.moduleIndex
+        let download = try await fetch(
+            request, for: pending.request, of: module, saver: saver, requested: requested, on: lane)
+        guard download.origin == .cache, download.header(CacheRules.cookieMark) != nil,
+            context.sessions.cookies?.applies(to: request.url, module: module) == true
+        else { return download }
+        var page = pending.request
+        page.responseCache = .never
+        return try await fetch(request, for: page, of: module, saver: saver, requested: requested, on: lane)
+    }
+
+    /// Fetches once no other run of the process keeps the host busy.
+    ///
+    /// - Parameters:
+    ///   - page: Nil for a login or a robots.txt.
+    ///   - module: Nil for a robots.txt.
+    ///   - seat: Nil for the run's own.
+    func fetch(
+        _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
+        saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+    ) async throws(FetchError) -> Download {
+        guard let fence = context.fence else {
+            return try await waitAndFetch(
+                request, for: page, of: module, seat: seat, saver: saver, requested: requested, on: lane)
+        }
+        // The lease can also expire while the fetch resolves its host or connects.
+        var request = request
+        request.maySend = { fence.holdsLease() }
+        do throws(FetchError) {
+            return try await waitAndFetch(
+                request, for: page, of: module, seat: seat, saver: saver, requested: requested, on: lane)
+        } catch {
+            try checkLease(on: lane)
+            throw error
+        }
+    }
+
+    private func waitAndFetch(
+        _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsSeat?,
+        saver: BodySaver?, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
+    ) async throws(FetchError) -> Download {
+        let seat = seat ?? context.politeness.sharedHosts
+        guard seat != nil || !context.fetchSlots.isEmpty else {
+            return try await context.fetchRouter.fetch(
+                request, for: page, of: module, on: lane, saver: saver, requested: requested
+            ) { () throws(FetchError) in try checkLease(on: lane) }
+        }
+        let host = String(request.url.host)
+        // The wait must not count towards the time of a module's login.
+        let call = lane.deadlines.end()
+        var answer = SharedHosts.Answer.begins
+        if let seat {
+            answer = await seat.hosts.begin(
+                host, for: seat.run, delayMs: delayMs(of: request.url, on: lane),
+                waitMsMax: page == nil && module != nil ? SharedHosts.loginMsMax : SharedHosts.blockMsMax)
+        }
+        var slots: FetchSlots?
+        var permit: AddressLimiter.Permit?
+        if answer == .begins {
+            // The address comes last, because its delay counts from the permit.
+            if page?.downloader == nil { slots = await poolSlot(on: lane) }
+            permit = await addressPermit(for: request.url, isPage: page != nil, on: lane)
+        }
+        defer {
+            permit?.release()
+            slots?.release()
+        }
+        if let call { lane.deadlines.begin(call) }
+        switch answer {
+        case .begins: break
+        case .cancelled: throw .cancellation
+        case .blocked(let until): throw backOff(from: request.url, until: until, on: lane)
+        }
+        defer { seat?.hosts.ended(host, delayMs: delayMs(of: request.url, on: lane)) }
+        return try await context.fetchRouter.fetch(
+            request, for: page, of: module, on: lane, saver: saver, requested: requested
+        ) { () throws(FetchError) in
+            try checkAfterWaiting(request.url, host: host, isPage: page != nil, on: lane)
+        }
+    }
+
+    /// The run may have stopped, or the host have been blocked, while a fetch waited.
+    private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool, on lane: isolated CrawlLane)
+        throws(FetchError)
+    {
+        if isPage, lane.dismissesWaitingPages { throw .cancellation }
+        if let until = context.politeness.sharedHosts?.hosts.blockedUntil(host) {
+            throw backOff(from: url, until: until, on: lane)
+        }
+        // An operator's block does not apply to robots.txt and logins: other hosts wait for them.
+        let index = lane.frontier.hostIndex(of: url)
+        let isHeld =
+            lane.frontier.hosts[index].isDropped || lane.frontier.hosts[index].politeness.isHeld(at: .now())
+        guard !isPage || !isHeld else {
+            throw FetchError(
+                kind: .internal, code: "HOST_HELD", message: "an operator blocked the host", isRetryable: true
+            )
+        }
+        try checkLease(on: lane)
+    }
+
+    /// Waits for the run's share of a borrowed loop's connections, before the fetch's timeouts start. A
+    /// cancelled task gets no slot, and its fetch fails.
+    private func poolSlot(on lane: isolated CrawlLane) async -> FetchSlots? {
+        guard !context.fetchSlots.isEmpty else { return nil }
+        let slots = context.fetchSlots[lane.index]
+        return await slots.acquire() ? slots : nil
+    }
+
+    /// Ends the waits of pages for their IP address, which leaves them queued. Call it when the lane stops.
+    func dismissWaitingPages(on lane: isolated CrawlLane) {
+        guard lane.dismissesWaitingPages else { return }
+        for address in awaitedAddresses.keys {
+            context.politeness.addressLimiter?.dismissWaiters(of: ObjectIdentifier(lane), at: address)
+        }
+    }
+
+    /// Blocks the host. The error is a local one, which costs the page no attempt.
+    private func backOff(from url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
+        lane.frontier.block(hostOf: url, until: until)
+        return FetchError(
+            kind: .internal, code: "HOST_BLOCKED", message: "the host told another fetch to back off",
+            isRetryable: true)
+    }
+
+    /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
+    private func addressPermit(for url: WebURL, isPage: Bool, on lane: isolated CrawlLane) async
+        -> AddressLimiter.Permit?
+    {
+        let index = lane.frontier.hostIndex(of: url)
+        guard let address = lane.frontier.hosts[index].address.value,
+            let limiter = context.politeness.addressLimiter, !(isPage && lane.dismissesWaitingPages)
+        else { return nil }
+        awaitedAddresses[address, default: 0] += 1
+        defer { awaitedAddresses[address] = awaitedAddresses[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
+        return await limiter.acquire(
+            address, context.politeness.addressLimits, owner: isPage ? ObjectIdentifier(lane) : nil)
+    }
+
+    /// Looks the host up each time, because that of a login can be evicted while the login waits.
+    private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
+        let index = lane.frontier.hostIndex(of: url)
+        return lane.frontier.hosts[index].politeness.distanceMs
+    }
+
+    /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.
+    private func checkLease(on lane: isolated CrawlLane) throws(FetchError) {
+        guard let fence = context.fence, !fence.permitsSending() else { return }
+        // The lane would otherwise lease the same page again without yielding.
+        lane.stopRun()
+        throw FetchError(
+            kind: .cancelled, code: "CANCELLED", message: "the node's cluster lease has expired",
+            isRetryable: false)
+    }
+}
+
+extension FetchError {
+    /// For a fetch that was not sent, because its task was cancelled or its lane has stopped.
+    static var cancellation: FetchError {
+        FetchError(
+            kind: .cancelled, code: "CANCELLED", message: "the fetch was cancelled", isRetryable: false)
+    }
+}

@@ -1,0 +1,233 @@
+import MocraFastPath
+
+/// Fetches robots.txt files with their redirects and retries, and sends each outcome to its origin's lane.
+struct RobotsFetcher: Sendable {
+    /// The rules of a robots.txt, with their freshness.
+    private struct Found {
+        var rules = RobotsRules.allowAll
+        var freshMs: Int?
+        var ageMs = 0
+    }
+
+    let context: RunContext
+
+    /// Resolves a ticket from the runtime's cache, or else with a request. It holds a robots.txt slot.
+    func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
+        guard let client = context.politeness.robotsCache else {
+            _ = await request(ticket, on: lane)
+            return
+        }
+        let key = RobotsCache.Key(
+            ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.home.host))
+        switch await client.cache.lookup(key, ttlMs: context.limits.frontier.robotsTtlMs, at: .now()) {
+        case .miss:
+            client.cache.finish(key, with: await request(ticket, on: lane), at: .now())
+        case .cancelled:
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        case .hit(.rules(let rules, let freshMs), let ageMs):
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            perform(.readRules, ticket, Found(rules: rules, freshMs: freshMs, ageMs: ageMs), on: lane)
+            lane.pump()
+        case .hit(.redirect(let url, let cookies), _):
+            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+            var next = ticket
+            (next.url, next.cookies, next.redirects) = (url, cookies, ticket.redirects + 1)
+            lane.send(.ticket(next, notBefore: .now()), to: lane.owner(of: url))
+            lane.pump()
+        }
+    }
+
+    /// Sends a ticket's request and acts on the result. Returns the response if other runs may use it.
+    private func request(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async -> RobotsCache.Response? {
+        lane.statistics.counters.requests += 1
+        lane.statistics.inFlight += 1
+        // The operator's policy overrides are for pages.
+        let machine = OriginRobotsMachine(
+            policy: ErrorPolicy(requestMaxRetries: lane.classifier.errors.policy.requestMaxRetries))
+        let step: OriginRobotsMachine.Step
+        var found = Found()
+        var isShareable = false
+        do throws(FetchError) {
+            let download = try await download(ticket, on: lane)
+            lane.statistics.inFlight -= 1
+            context.archive?.add(download, fetchRequest(ticket, on: lane))
+            lane.frontier.robotsFetchEnded(
+                ticket, sentAt: download.timing.requestLeft(before: .now()),
+                isSpared: download.origin == .cache)
+            let answer = answer(download, ticket.url)
+            if case .status(_, _, .some(let waitMs)) = answer {
+                lane.hold(ticket.url, forMs: waitMs, from: .now())
+            }
+            step = machine.step(withCookies(ticket, of: download), answer, random: lane.random.next())
+            found.freshMs = freshMs(download)
+            // The response cache does not record which proxy or TLS identity a response came through.
+            isShareable = download.origin == .network
+            if step == .readRules { found.rules = readRules(download) }
+            warn(of: step, ticket, reason: "status \(download.status)", on: lane)
+        } catch {
+            lane.statistics.inFlight -= 1
+            lane.frontier.robotsFetchEnded(ticket, sentAt: .now())
+            // The run is being aborted, and the origin's pages stay queued.
+            if error.kind == .cancelled { return nil }
+            if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+            step = machine.step(ticket, .failed(FetchFailure(error)), random: lane.random.next())
+            warn(of: step, ticket, reason: error.message, on: lane)
+        }
+        perform(step, ticket, found, on: lane)
+        lane.pump()
+        guard isShareable else { return nil }
+        switch step {
+        case .readRules, .allowAll: return .rules(found.rules, freshMs: found.freshMs)
+        case .fetch(let next, _, _) where next.redirects > ticket.redirects:
+            return .redirect(to: next.url, cookies: next.cookies)
+        case .fetch, .disallowAll, .failed: return nil
+        }
+    }
+
+    /// A redirect can lead to a host of another shard.
+    private func download(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async throws(FetchError)
+        -> Download
+    {
+        guard let shard = lane.shards.otherShard(for: ticket.url) else {
+            return try await lane.fetcher.fetch(
+                fetchRequest(ticket, on: lane), of: nil, requested: departure(of: ticket, on: lane), on: lane)
+        }
+        return try await lane.shards.fetch(
+            .robots(url: ticket.url.href), in: shard, timeoutMs: context.limits.frontier.robotsTimeoutMs,
+            on: lane)
+    }
+
+    /// It takes turns at the host as another run would, which keeps the host's delay.
+    func fetchForOtherShard(_ url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) -> Download {
+        let seat = context.politeness.sharedHosts.map { SharedHostsSeat($0.hosts) }
+        let download = try await lane.fetcher.fetch(
+            fetchRequest(url, on: lane), of: nil, seat: seat, requested: nil, on: lane)
+        if let waitMs = RetryAfter.waitMs(status: download.status, download.header("retry-after")) {
+            lane.hold(url, forMs: waitMs, from: .now())
+        }
+        return download
+    }
+
+    /// Reports a failure of robots.txt that keeps the crawl from an origin.
+    private func warn(
+        of step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, reason: @autoclosure () -> String,
+        on lane: isolated CrawlLane
+    ) {
+        // The earlier rules stay in force.
+        guard !ticket.isRefresh else { return }
+        switch step {
+        case .readRules, .allowAll, .fetch: return
+        case .disallowAll: break
+        case .failed(let failure):
+            // The pages would fail in the same way, and their errors say so.
+            let unreachable: [ErrorKind] = [
+                .dns, .connect, .timeoutConnect, .tls, .proxy, .blocked, .config, .internal,
+            ]
+            if ticket.url.origin == ticket.home.origin, unreachable.contains(failure.kind) { return }
+        }
+        lane.statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
+    }
+
+    private func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
+        guard Redirects.statuses.contains(download.status), ticket.url.origin == ticket.home.origin
+        else { return ticket }
+        var ticket = ticket
+        download.forEachHeader { name, value in
+            guard name.lowercased() == "set-cookie", ticket.cookies.count < 8 else { return }
+            let pair = value.prefix { $0 != ";" }
+            if pair.utf8.count <= 1_024 { ticket.cookies[String(pair.prefix { $0 != "=" })] = String(pair) }
+        }
+        return ticket
+    }
+
+    private func fetchRequest(_ ticket: RobotsTicket, on lane: isolated CrawlLane) -> FetchRequest {
+        var request = fetchRequest(ticket.url, on: lane)
+        if !ticket.cookies.isEmpty, ticket.url.origin == ticket.home.origin {
+            request.headers.append(
+                HeaderField("Cookie", ticket.cookies.values.sorted().joined(separator: "; ")))
+        }
+        return request
+    }
+
+    func fetchRequest(_ url: WebURL, on lane: isolated CrawlLane) -> FetchRequest {
+        var request = FetchRequest(url)
+        request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
+        // An immediate resend would ignore the host's delay.
+        request.resendsOverFreshConnection = !lane.frontier.isPaced(hostOf: url)
+        request.timeoutMs = context.limits.frontier.robotsTimeoutMs
+        // The extra byte shows that the file is longer than the parser reads.
+        request.bodyBytesMax = RobotsParser.bytesMax + 1
+        return request
+    }
+
+    /// Tells the frontier when the request has left, so that the host's other origins can proceed.
+    private func departure(of ticket: RobotsTicket, on lane: isolated CrawlLane) -> (@Sendable () -> Void)? {
+        guard lane.frontier.isPaced(hostOf: ticket.url) else { return nil }
+        return { [weak lane] in
+            lane?.assumeIsolated { lane in
+                lane.frontier.robotsRequestLeft(ticket, at: .now())
+                lane.pump()
+            }
+        }
+    }
+
+    private func perform(
+        _ step: OriginRobotsMachine.Step, _ ticket: RobotsTicket, _ found: Found, on lane: isolated CrawlLane
+    ) {
+        let outcome: RobotsOutcome
+        switch step {
+        case .readRules: outcome = .rules(found.rules)
+        case .allowAll: outcome = .allowAll
+        case .disallowAll: outcome = .disallowAll
+        case .failed(let failure): outcome = .failed(failure)
+        case .fetch(let next, let afterMs, let blocksHost):
+            let now = LoopInstant.now()
+            if next.url == ticket.url { lane.statistics.counters.retries += 1 }
+            if blocksHost { lane.hold(ticket.url, forMs: afterMs, from: now) }
+            let message = LaneMessage.ticket(next, notBefore: now.advanced(byMs: afterMs))
+            return lane.send(message, to: lane.owner(of: next.url))
+        }
+        lane.send(
+            .robotsKnown(outcome, home: ticket.home, freshMs: found.freshMs, ageMs: found.ageMs),
+            to: lane.owner(of: ticket.home))
+    }
+
+    /// Applies an origin's robots.txt on the lane that owns the origin, and stores its crawl delay.
+    func apply(
+        _ outcome: RobotsOutcome, of home: WebURL, freshMs: Int?, ageMs: Int, on lane: isolated CrawlLane
+    ) {
+        lane.frontier.robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, at: LoopInstant.now())
+        guard case .rules(let rules) = outcome, let delay = rules.crawlDelay else { return }
+        let ms = min(delay.millisecondsRoundedUp, context.limits.frontier.crawlDelayMaxMs)
+        lane.commitPath.updateHost(String(home.host), &lane.frontier) {
+            $0.crawlDelayMs = max($0.crawlDelayMs, ms)
+        }
+    }
+
+    // MARK: Reading responses
+
+    func answer(_ download: borrowing Download, _ url: WebURL) -> OriginRobotsMachine.Answer {
+        var location: WebURL?
+        if Redirects.statuses.contains(download.status), let field = download.header("location") {
+            location = Redirects.target(of: field, from: url)
+        }
+        return .status(
+            download.status, location: location,
+            retryAfterMs: RetryAfter.waitMs(status: download.status, download.header("retry-after")))
+    }
+
+    func freshMs(_ download: borrowing Download) -> Int? {
+        RobotsFreshness.freshMs(
+            cacheControl: download.header("cache-control"), expires: download.header("expires"),
+            date: download.header("date"), age: download.header("age"), now: .now())
+    }
+
+    func readRules(_ download: borrowing Download) -> RobotsRules {
+        download.withBody { body in
+            unsafe body.withUnsafeBytes { bytes in
+                unsafe RobotsRules.parse(
+                    bytes.bindMemory(to: UInt8.self).span, productToken: context.politeness.productToken)
+            }
+        }
+    }
+}

@@ -1,0 +1,70 @@
+package import MocraFastPath
+
+/// URLs that an operator adds to a run.
+package struct AddedRequest: Sendable {
+    package var urls: [WebURL]
+    /// Nil for the first module.
+    package var module: String?
+    /// Nil for the module's first step.
+    package var node: String?
+    /// Whether URLs that were fetched are fetched again.
+    package var isAgain = false
+
+    package init(_ urls: [WebURL]) { self.urls = urls }
+}
+
+/// What operators read and change in an active run. A change returns nil if the run is in memory or has
+/// ended.
+struct RunHandle: Sendable {
+    let lanes: [CrawlLane]
+    let context: RunContext
+
+    func loops() async -> [LoopStatistics] {
+        await context.laneWatch.unlessStuck {
+            var all: [LoopStatistics] = []
+            for lane in lanes {
+                if let statistics = await lane.lane.statistics() { all.append(statistics) }
+            }
+            return all
+        } ?? []
+    }
+
+    func hosts(_ query: HostQuery) async -> [HostLook] {
+        await context.laneWatch.unlessStuck {
+            var all: [HostLook] = []
+            for lane in lanes { all += await lane.hosts(query) }
+            return query.rank.first(query.limit, of: all)
+        } ?? []
+    }
+
+    func apply(_ orders: [String: HostOrder]) {
+        for lane in lanes { lane.post(.orders(orders)) }
+    }
+
+    /// Also nil if the run has no such module or step.
+    func add(_ request: AddedRequest) async throws(StoreError) -> AddedURLs? {
+        let module = request.module.map { name in context.modules.firstIndex { $0.name == name } } ?? 0
+        guard let module, context.durable != nil else { return nil }
+        let node = request.node.map { key in
+            context.modules[module].nodes.firstIndex { $0.key.name == key }
+        }
+        guard let node = node ?? 0, context.coordinator.addOutstandingFromOutside() else { return nil }
+        defer { context.coordinator.removeOutstanding(1) }
+        return try await lanes[0].add(request.urls, module: module, node: node, refetches: request.isAgain)
+    }
+
+    func requeue(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+        // The run must not complete before the requeued work counts as outstanding.
+        guard let durable = context.durable, context.coordinator.addOutstandingFromOutside() else {
+            return nil
+        }
+        defer { context.coordinator.removeOutstanding(1) }
+        let workflows = WorkflowDriver(lanes: lanes, context: context)
+        return try await durable.requeue(ids) { workflows.begin($0.map { ($0.0, $0.1) }) }
+    }
+
+    func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
+        guard let durable = context.durable else { return nil }
+        return try await durable.frontier.letters.remove(ids, by: durable.writer)
+    }
+}

@@ -1,0 +1,87 @@
+import MocraFastPath
+
+/// What a run is made of: its configuration, its modules, and where their requests and items go. It never
+/// changes.
+final class RunPlan: Sendable {
+    /// What an engine collects before its run.
+    struct Parts: Sendable {
+        var modules: [CompiledModule] = []
+        var sinks: [any Sink] = []
+        var routing = SinkRouting()
+        /// With the modules that they are for; nil for all.
+        var middleware: [(any Middleware, modules: Set<String>?)] = []
+        var responseCache: (cache: ResponseCache, isShared: Bool)?
+        var proxies: ProxyPool?
+        var downloaders: [String: FetchRouter.Route] = [:]
+    }
+
+    let configuration: EngineConfiguration
+    /// With the run's task, their rate limits and their middleware.
+    let modules: [CompiledModule]
+    let sinks: [any Sink]
+    let routing: SinkRouting
+    let fetchRouter: FetchRouter
+    /// The modules' `context.cache`. A local one persists if the run does.
+    let cache: ModuleCache
+
+    /// Errors: `moduleStep` if a module cannot take the task; `sink` if one names an unknown sink.
+    init(_ parts: Parts, _ configuration: EngineConfiguration, _ options: RunOptions) throws(EngineError) {
+        let directory = configuration.node.dataDirectory + "/" + SharedCache.directoryName
+        let cache = ModuleCache(
+            options.cache, configuration.cache,
+            directory: configuration.channel.backend == .rocksdb ? directory : nil)
+        modules = try parts.modules.map { module throws(EngineError) in
+            let middleware = parts.middleware.filter { $0.modules?.contains(module.name) ?? true }
+            return options.paced(try module.starting(with: options.task), by: configuration.download)
+                .behind(middleware.map(\.0), cache)
+        }
+        (self.configuration, self.cache, sinks, routing) = (configuration, cache, parts.sinks, parts.routing)
+        fetchRouter = FetchRouter(
+            modules, downloaders: parts.downloaders, proxies: parts.proxies,
+            timeoutMs: configuration.download.fetch.timeoutMs)
+    }
+
+    func checkRoutes() throws(EngineError) {
+        do throws(SinkError) {
+            for module in modules { try routing.check(module) }
+        } catch {
+            throw .sink(error)
+        }
+    }
+
+    func hooks(run: RunIdentifier, isResumed: Bool) -> ModuleHooks {
+        ModuleHooks(
+            modules: modules, run: run, isResumed: isResumed, cache: cache,
+            timeoutMs: configuration.crawler.moduleTurnMs)
+    }
+
+    /// Tells each module how a sharded run ended. Returns the failures.
+    ///
+    /// - Parameter preparation: The node's. Without a shard of the run, it prepares the modules first.
+    func postProcess(_ summary: RunSummary, after preparation: RunPreparation) async throws(EngineError)
+        -> [RunNotice]
+    {
+        let hooks = hooks(run: summary.run, isResumed: true)
+        if let error = await preparation.preProcess(hooks) { throw error }
+        return await hooks.postProcess(summary)
+    }
+}
+
+extension EngineConfiguration {
+    var loopCount: Int {
+        guard node.ioThreads <= 0 else { return node.ioThreads }
+        return LoopCount.automatic(cpus: ProcessorCount.available, memoryBytes: UsableMemory.bytes)
+    }
+
+    var parserCount: Int { node.parserThreads > 0 ? node.parserThreads : max(1, ProcessorCount.available) }
+
+    /// Connections per loop.
+    func poolSize(loops: Int) -> Int { download.poolSize ?? PoolSize.automatic(loops: loops) }
+
+    /// The settings of the fetch client on each of `loops` loops.
+    func fetchSettings(loops: Int) -> FetchConfiguration {
+        var fetch = download.fetch
+        (fetch.userAgent, fetch.poolSize) = (download.effectiveUserAgent, poolSize(loops: loops))
+        return fetch
+    }
+}

@@ -1,0 +1,71 @@
+import MocraFastPath
+
+/// Hands the work in a run's store to its lanes: that of an earlier process, or the seeds of a new run.
+struct RunResumption: Sendable {
+    /// With more queued URLs, only `mocra verify` counts their rows.
+    private static let rowsCountedMax = 1_000_000
+
+    let state: RunState
+    let lanes: [CrawlLane]
+    let context: RunContext
+
+    /// The caller counts one unit of outstanding work for it.
+    func begin() {
+        state.writer.perform {
+            do throws(StoreError) {
+                try restore()
+            } catch {
+                context.coordinator.end(.failed(.store(error)))
+            }
+            context.durable?.open()
+        }
+    }
+
+    private func restore() throws(StoreError) {
+        let (opening, coordinator) = (state.opening, context.coordinator)
+        for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
+            coordinator.addStartOrigins(try state.frontier.origins(module: index), module: index)
+        }
+        if let domains = context.politeness.domains { try FrontierReader(state.frontier).restore(domains) }
+        var items: [(sequence: UInt64, items: ItemBatch)] = []
+        try opening.forEachItem { items.append(($0, $1)) }
+        context.durable?.outbox.restore(items)
+        let held = try state.frontier.held().get()
+        context.storage.suspensions.began(Array(held.values))
+        if context.waitsForDecisions {
+            // Nobody can decide on an input whose step is gone.
+            coordinator.addOutstanding(
+                held.values.count { state.frontier.modules.isRegistered($0.task.node) })
+        }
+        let tasks = try opening.tasks()
+        let queued = state.ledger.queued - opening.absent.queued
+        coordinator.addOutstanding(queued + tasks.count)
+        if coordinator.isByteBudgetUsed, queued + tasks.count > 0 {
+            _ = coordinator.noteStop(.maxBytes)
+            for lane in lanes { lane.requestStop() }
+            return
+        }
+        // A shard pauses meanwhile, and its rows come from a journal with checksums.
+        if queued <= Self.rowsCountedMax, context.part == nil {
+            try FrontierReader(state.frontier).checkRowCount(queued)
+        }
+        if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
+        for (place, task) in tasks { try restore(task, at: place) }
+        if let part = context.part, let outbox = state.frontier.outbox.remote?.outbox {
+            part.resumed(context, outbox, bytesMax: context.plan.configuration.frontier.maxBytes)
+        } else {
+            coordinator.removeOutstanding(1)
+        }
+    }
+
+    private func restore(_ task: StoredTask, at place: StoredTask.Place) throws(StoreError) {
+        do {
+            // `StepInput` traps on a step that is not registered.
+            _ = try state.opening.modules.position(task.node)
+            let input = try StepInput(task, at: place, context)
+            lanes[input.moduleIndex % lanes.count].post(.input(input))
+        } catch {
+            throw .corrupt(path: state.store.path, reason: "a queued step input: \(error)")
+        }
+    }
+}

@@ -1,0 +1,210 @@
+import MocraFastPath
+
+/// A run's store while it is open.
+struct RunState: Sendable {
+    let store: any Store
+    let names: SinkNames
+    let opening: RunOpening
+    /// One for each lane.
+    let partitions: [StorePartition]
+    /// The ledger at the opening.
+    let ledger: LedgerCounts
+    /// The URLs that had ended with a fetch by then.
+    let fetched: Int
+    /// Nil for a store that is no directory.
+    let board: LeaseBoard?
+    /// Set for a shard of a run with module code.
+    let crashWatch: CrashWatch?
+    /// The run has sent no request for at least this long.
+    let restedMs: Int
+    /// Nil for a store that is no directory.
+    let intake: DiskIntake?
+    /// Deletes expired rows. Nil if none expire.
+    let retention: Task<Void, Never>?
+    /// Nil where no module has sessions.
+    let sessions: SessionCookies?
+    /// Nil for a run with legacy defaults.
+    let seedScope: SeedScope?
+
+    var writer: StoreWriter { partitions[0].writer }
+    var frontier: FrontierStore { partitions[0].frontier }
+
+    /// Hosts' delays count from this time. Nil for a new run.
+    var hostsLeftAt: LoopInstant? {
+        guard !opening.isNew else { return nil }
+        let now = LoopInstant.now().nanoseconds
+        return LoopInstant(nanoseconds: now - min(now, UInt64(restedMs) * 1_000_000))
+    }
+
+    func durableRun(
+        _ sinks: [any Sink], _ routing: SinkRouting, _ tracer: (any StageTracer)?,
+        _ coordinator: RunCoordinator
+    ) -> DurableRun {
+        let outbox = Outbox(
+            sinks, of: opening.run, writer: writer, from: opening.outbox,
+            openedAt: opening.counts.outboxSequence, names: names, routing: routing, tracer: tracer)
+        return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
+    }
+
+    func close() async {
+        intake?.stop()
+        retention?.cancel()
+        await retention?.value
+        crashWatch?.close()
+        // Partition 0 last, since the others write cookies through it.
+        for partition in partitions.reversed() { await partition.writer.stop() }
+        store.close()
+    }
+}
+
+/// Opens a run's store, recovers what an earlier process left there, and rewinds the sinks to match.
+struct RunStateOpener {
+    let plan: RunPlan
+    let options: RunOptions
+    let laneCount: Int
+
+    private var configuration: EngineConfiguration { plan.configuration }
+
+    /// Nil for an in-memory run.
+    ///
+    /// - Parameter given: Nil for the store that the configuration names.
+    func open(_ given: (any Store)?, freeBytes: @escaping DiskIntake.FreeBytes) async throws(EngineError)
+        -> RunState?
+    {
+        let sinks = plan.sinks
+        if !configuration.csv.escapeFormulas {
+            for case let sink as CSVSink in sinks { sink.escapesFormulas = false }
+            for case let sink as any ItemUploadingSink in sinks { sink.setEscapesFormulas(false) }
+        }
+        let isOnDisk = configuration.channel.backend == .rocksdb
+        guard given != nil || isOnDisk else { return nil }
+        let store: any Store
+        let intake =
+            isOnDisk
+            ? DiskIntake(
+                configuration.node.dataDirectory, reserveBytes: configuration.store.diskReserveBytes,
+                freeBytes: freeBytes) : nil
+        do throws(StoreError) {
+            try intake?.check()
+            if let given { store = given } else { store = try openStore(in: options.runtime?.store) }
+        } catch {
+            throw DescriptorLimit.cause(of: error)
+        }
+        let state: RunState
+        do throws(StoreError) {
+            try SinkResumption.restore(sinks, from: store)
+            state = try await prepare(store, intake)
+        } catch {
+            store.close()
+            throw DescriptorLimit.cause(of: error)
+        }
+        do throws(SinkError) {
+            for case let sink as any ServerSink in sinks {
+                try sink.sender.refused.restore(state.opening.run)
+            }
+            for (sink, name) in zip(sinks, state.names.names(of: sinks)) {
+                guard let position = state.opening.outbox.sinks[name]?.position else { continue }
+                try await sink.rewind(to: position)
+            }
+        } catch {
+            await state.close()
+            throw .sink(error)
+        }
+        return state
+    }
+
+    private func openStore(in shared: SharedStore?) throws(StoreError) -> any Store {
+        try RunDirectory(configuration.node.dataDirectory)
+            .openForWriting(in: shared, options: StoreOptions(configuration.store))
+    }
+
+    private func prepare(_ store: any Store, _ intake: DiskIntake?) async throws(StoreError) -> RunState {
+        let modules = plan.modules
+        var system = SystemRandomNumberGenerator()
+        let names = SinkNames(beside: store, below: options.dataRoot)
+        let opening = try RunOpening(
+            store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
+            separatesWork: options.part?.separatesWork ?? true,
+            storesHostLogs: options.part?.storesHostLogs ?? true)
+        let frontier = FrontierStore(
+            opening, maxDepth: configuration.frontier.maxDepth,
+            ordersByDepth: configuration.frontier.strategy == .breadth)
+        let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
+        (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
+        frontier.maxURLLength = configuration.frontier.maxURLLength
+        let budgetBytes = configuration.frontier.memoryBudgetMb << 20
+        frontier.seen.bytesMax = max(2 << 20, budgetBytes / 2 / (options.part?.node.sharers ?? 1))
+        let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
+        do throws(StoreError) {
+            try opening.absent.requireNoPartialImport(in: store.path)
+            if let part = options.part {
+                let steps = opening.modules.digest
+                let outbox = try ShardOutbox(
+                    run: part.run, part.shards, steps: steps, sequenceBase: part.linkBase, store: store
+                ) { changes in
+                    // Rows that stay are sent again by the next engine, and skipped by their receiver.
+                    writer.submit {
+                        $0.append(contentsOf: changes)
+                    } then: { _ in
+                    }
+                }
+                frontier.outbox.remote = RemoteShards(map: part.shards, outbox: outbox)
+            }
+            try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
+            if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
+            if !configuration.frontier.trapGuard {
+                try await DeferredURLs(frontier: frontier).requeue(writer)
+            }
+            try await LostNodes(frontier)?.bury(writer)
+            let (board, restedMs, counted) = try await board(opening, writer, frontier)
+            let watchesCrashes = options.part != nil && options.needsOwnLoops
+            let crashWatch = watchesCrashes ? try await CrashWatch(writer, frontier, except: counted) : nil
+            let sessions = try await SessionCookies.restored(
+                modules, isDefault: configuration.download.enableSession, from: store, writer)
+            let seedScope = opening.hasLegacyDefaults ? nil : SeedScope(modules)
+            try seedScope?.restore(from: store)
+            let partitions = frontier.split(into: laneCount).enumerated().map { index, part in
+                StorePartition(
+                    writer: index == 0
+                        ? writer
+                        : StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: index),
+                    frontier: part)
+            }
+            // Nobody else changes them before the lanes begin.
+            return RunState(
+                store: store, names: names, opening: opening, partitions: partitions,
+                ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
+                crashWatch: crashWatch, restedMs: restedMs,
+                intake: intake,
+                retention: Retention.begin(writer, frontier, configuration.store), sessions: sessions,
+                seedScope: seedScope)
+        } catch {
+            await writer.stop()
+            throw error
+        }
+    }
+
+    /// How long after its last heartbeat a process may still have sent a request.
+    private static let aliveMs: Int64 = 5_000
+
+    /// Counts the crash marks of the previous process, and begins a new board. Also returns how long that
+    /// process has been gone, and the marks that were counted.
+    private func board(_ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore)
+        async throws(StoreError) -> (LeaseBoard?, restedMs: Int, counted: [[UInt8]])
+    {
+        let part = options.part
+        guard configuration.channel.backend == .rocksdb else { return (nil, 0, []) }
+        let path = part?.node.leaseBoardPath ?? configuration.node.dataDirectory + "/leases"
+        let remains = try LeaseBoard.remains(path)
+        try await opening.countDeaths(remains, writer, frontier)
+        let board = try LeaseBoard(
+            path: path, slots: laneCount * RunContext.leaseSlots,
+            epoch: max(1, max(remains.epoch, opening.countedEpoch) &+ 1))
+        let now = WallClockInstant.now()
+        board.beat(at: now)
+        let goneMs = remains.aliveAt.map { now.milliseconds - $0.milliseconds - Self.aliveMs } ?? 0
+        // Another node may have had the shard since this board was used.
+        let restedMs = part?.node.idleSince.milliseconds(to: .now()) ?? Int(max(0, goneMs))
+        return (board, restedMs, remains.epoch == opening.countedEpoch ? [] : remains.marks)
+    }
+}

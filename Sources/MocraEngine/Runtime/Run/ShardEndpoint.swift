@@ -1,0 +1,102 @@
+/// What one shard of a run receives from the other shards and from the run's coordinator.
+struct ShardEndpoint: Sendable {
+    private let lane: CrawlLane
+    private let context: RunContext
+    private let part: RunPart
+    private let durable: DurableRun
+
+    private var workflows: WorkflowDriver { WorkflowDriver(lanes: [lane], context: context) }
+
+    /// Nil unless the run is a shard's.
+    init?(_ lanes: [CrawlLane], _ context: RunContext) {
+        guard let part = context.part, let durable = context.durable else { return nil }
+        (lane, self.context, self.part, self.durable) = (lanes[0], context, part, durable)
+    }
+
+    func setPageCeiling(_ ceiling: Int) {
+        if context.allowance?.setCeiling(ceiling) == true { lane.resume() }
+    }
+
+    func respond(to request: [UInt8]) async -> [UInt8]? {
+        await context.shardCalls?.respond(to: request) { await lane.shards.fetchForOtherShard($0, on: lane) }
+    }
+
+    func exportRobots() -> [UInt8]? {
+        context.politeness.robotsCache.flatMap { RobotsHandover.export(from: $0, part.shards) }
+    }
+
+    /// Commits another shard's links. Returns false if the run cannot take them now.
+    func receive(_ batch: LinkBatch) async throws(StoreError) -> Bool {
+        let (frontier, coordinator) = (durable.frontier, context.coordinator)
+        guard batch.steps == frontier.modules.digest else {
+            throw .io(
+                path: frontier.store.path,
+                reason: "shard \(batch.sender) has other steps for this run: the module's steps changed"
+                    + " during the run, or differ between nodes. Give all nodes the same modules, then cancel"
+                    + " the run and dispatch it again")
+        }
+        var messages: [(sequence: UInt64, message: ShardMessage)] = []
+        do throws(RowError) {
+            for row in batch.rows {
+                messages.append((row.sequence, try ShardMessage(row.value, for: frontier)))
+            }
+        } catch {
+            throw .io(
+                path: frontier.store.path, reason: "cannot read links from shard \(batch.sender): \(error)")
+        }
+        guard !context.storage.isPaused, coordinator.addOutstandingFromOutside() else { return false }
+        defer { coordinator.removeOutstanding(1) }
+        for case (_, .origins(let origins, let module)) in messages {
+            coordinator.addStartOrigins(Set(origins), module: module)
+        }
+        for index in messages.indices {
+            guard case .work(let links, let steps, let log, let areKeysChecked) = messages[index].message,
+                links.contains(where: context.isInExtendedScope)
+            else { continue }
+            messages[index].message = .work(
+                links: await lane.reconsider(links), steps: steps, parentLog: log,
+                areKeysChecked: areKeysChecked)
+        }
+        do throws(StoreError) {
+            let started = try await durable.receive(messages, from: batch.sender)
+            workflows.begin(started.map { ($0.task, $0.place) })
+            return true
+        } catch {
+            coordinator.end(.failed(.store(error)))
+            return false
+        }
+    }
+
+    func startRemainingSteps() async {
+        let rest = workflows.rest.without(context.errorWatch.heldModules)
+        guard !rest.isEmpty || durable.suspensions.waiting > 0 else { return }
+        // The part is busy until the result is committed. A failed commit ends the engine instead.
+        context.coordinator.addOutstanding(1)
+        durable.takeRest(rest) { tasks in
+            if !tasks.isEmpty { context.coordinator.countArrival() }
+            workflows.begin(tasks.map { ($0.0, $0.1) })
+            context.coordinator.removeOutstanding(1)
+        }
+        _ = await durable.counts()
+    }
+}
+
+extension RunContext {
+    /// A seed's redirect extends the scope only in its own shard, so others refuse links to its target.
+    fileprivate func isInExtendedScope(_ link: FrontierStore.Found) -> Bool {
+        link.refusal == .scope
+            && urlRules.seedScope?.allows(link.candidate.url, module: link.candidate.payload.moduleIndex)
+                == true
+    }
+}
+
+extension CrawlLane {
+    fileprivate func reconsider(_ links: [FrontierStore.Found]) -> [FrontierStore.Found] {
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        return links.map { link in
+            guard context.isInExtendedScope(link) else { return link }
+            let candidate = builder.candidate(link.candidate.payload, depth: link.candidate.depth)
+            return (candidate, frontier.refusal(of: candidate))
+        }
+    }
+}

@@ -1,0 +1,116 @@
+import MocraFastPath
+import Synchronization
+
+/// Starts the step inputs that no page starts: joins that are still open at the end of a run, and inputs that
+/// waited for approval.
+struct WorkflowDriver: Sendable {
+    let lanes: [CrawlLane]
+    let context: RunContext
+
+    /// The joins and steps that start when nothing else is left.
+    var rest: WorkflowRest { WorkflowRest(context.modules) { context.steps.number(module: $0, node: $1) } }
+
+    /// Counts inputs as outstanding, and sends them to their lanes.
+    func begin(_ tasks: [(StoredTask, StoredTask.Place?)]) {
+        context.coordinator.addOutstanding(tasks.count)
+        for (task, place) in tasks {
+            do {
+                let input = try StepInput(task, at: place, context)
+                lanes[input.moduleIndex % lanes.count].post(.input(input))
+            } catch {
+                context.coordinator.end(
+                    .failed(.store(.corrupt(path: "", reason: "a queued step input: \(error)"))))
+            }
+        }
+    }
+
+    // MARK: The end of a run
+
+    /// Makes the run start `rest` before it completes.
+    func startRestBeforeCompletion() {
+        let rest = rest
+        let isEmpty = Atomic(false)
+        // A concurrent check must find the inputs of the first one counted.
+        let check = Mutex(())
+        context.coordinator.beforeCompletion {
+            let rest = rest.without(context.errorWatch.heldModules)
+            switch context.storage {
+            case .inMemory(let workflow):
+                return check.withLock { _ in
+                    // Approvals come first, because more parts may follow from them.
+                    var tasks = workflow.release(.due(.now())).tasks
+                    if tasks.isEmpty, workflow.suspensions.waiting == 0, !rest.isEmpty {
+                        tasks = workflow.takeRest(rest)
+                    }
+                    begin(tasks.map { ($0, nil) })
+                    return !tasks.isEmpty
+                }
+            case .persistent(let durable, _):
+                if isEmpty.exchange(false, ordering: .relaxed) { return false }
+                if rest.isEmpty, durable.suspensions.waiting == 0 { return false }
+                context.coordinator.addOutstanding(1)
+                durable.takeRest(rest) { tasks in
+                    isEmpty.store(tasks.isEmpty, ordering: .relaxed)
+                    begin(tasks.map { ($0.0, $0.1) })
+                    // If nothing began, this repeats the check, which then finds `isEmpty`.
+                    context.coordinator.removeOutstanding(1)
+                    isEmpty.store(false, ordering: .relaxed)
+                }
+                return true
+            }
+        }
+    }
+
+    // MARK: Approvals
+
+    /// The inputs that wait for approval, oldest first.
+    func suspensions() async -> [Suspension] {
+        let held: [Int: HeldInput]
+        do throws(StoreError) {
+            switch context.storage {
+            case .inMemory(let workflow): held = workflow.held()
+            case .persistent(let durable, _): held = try await durable.held()
+            }
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
+            return []
+        }
+        return held.sorted { $0.key < $1.key }.map { number, input in
+            let names = context.steps.names(input.task.node)
+            return input.suspension(number, module: names.module, node: names.node)
+        }
+    }
+
+    /// Returns whether the input was waiting.
+    func decide(_ id: Suspension.ID, _ decision: Decision) async -> Bool {
+        await withCheckedContinuation { continuation in
+            release(.one(id, decision)) { continuation.resume(returning: $0) }
+        }
+    }
+
+    /// Applies the default decision to the inputs whose approval has timed out.
+    func releaseExpired() {
+        if context.storage.suspensions.isDue(at: .now()) { release(.due(.now())) }
+    }
+
+    /// `then` receives whether the named input was waiting.
+    private func release(_ choice: HeldChoice, then: @escaping @Sendable (Bool) -> Void = { _ in }) {
+        // The run must not complete between the decision and the start of its input.
+        guard context.coordinator.addOutstandingFromOutside() else { return then(false) }
+        @Sendable func finish(_ release: HeldRelease?, _ tasks: [(StoredTask, StoredTask.Place?)]) {
+            begin(tasks)
+            if let release, context.waitsForDecisions {
+                context.coordinator.removeOutstanding(release.tasks.count + release.rejected)
+            }
+            context.coordinator.removeOutstanding(1)
+            then(release?.isFound ?? false)
+        }
+        switch context.storage {
+        case .inMemory(let workflow):
+            let release = workflow.release(choice)
+            finish(release, release.tasks.map { ($0, nil) })
+        case .persistent(let durable, _):
+            durable.release(choice) { release, tasks in finish(release, tasks.map { ($0.0, $0.1) }) }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+import MocraFastPath
+
+/// Sends subrequests under their hosts' robots.txt, concurrency and Retry-After.
+///
+/// Isolation: the lane that owns it.
+final class SubrequestClient {
+    private struct Waiter {
+        let id: Int
+        let url: WebURL
+        let turn: AsyncStream<Void>.Continuation
+    }
+
+    /// A longer backoff fails the subrequest instead of holding up its page.
+    private static let backoffMsMax = 10_000
+
+    private let context: RunContext
+    private lazy var robots = SubrequestRobots()
+    /// Oldest first.
+    private var waiters: [Waiter] = []
+    private var lastWaiter = 0
+    /// By host: the subrequests in flight, less the pages that lend their slot to a downloader's requests.
+    private var used: [Substring: Int] = [:]
+
+    init(_ context: RunContext) { self.context = context }
+
+    /// Sends a subrequest on the lane that owns its host, which need not be `lane`.
+    static func fetch(_ subrequest: Subrequest, from lane: isolated CrawlLane) async throws(FetchError)
+        -> OwnedAnswer
+    {
+        guard !lane.isClosing else { throw .cancellation }
+        return try await fetchIfAllowed(subrequest, on: lane.owner(of: subrequest.request.url))
+    }
+
+    private static func fetchIfAllowed(_ subrequest: Subrequest, on lane: isolated CrawlLane)
+        async throws(FetchError) -> OwnedAnswer
+    {
+        guard lane.context.politeness.obeysRobots(subrequest.module) else {
+            return try await send(subrequest, on: lane)
+        }
+        switch try await lane.subrequests.robots.outcome(for: subrequest, on: lane) {
+        case .allowAll: break
+        case .rules(let rules) where rules.allows(subrequest.request.url.requestTarget): break
+        case .rules, .disallowAll: throw Subrequest.refusal("robots.txt disallows it")
+        case .failed(let failure):
+            throw FetchError(
+                kind: FetchErrorKind(rawValue: failure.kind.rawValue) ?? .connect, code: "ROBOTS_UNAVAILABLE",
+                message: failure.message, isRetryable: failure.isRetryable)
+        }
+        return try await send(subrequest, on: lane)
+    }
+
+    /// Call it on the lane that owns the host. It does not ask robots.txt.
+    static func send(_ subrequest: Subrequest, on lane: isolated CrawlLane) async throws(FetchError)
+        -> OwnedAnswer
+    {
+        let (url, client) = (subrequest.request.url, lane.subrequests)
+        guard !lane.isClosing else { throw .cancellation }
+        lane.frontier.addSubrequests(1, to: url)
+        defer {
+            lane.frontier.addSubrequests(-1, to: url)
+            lane.pump()
+        }
+        try await client.takeSlot(at: url, on: lane)
+        defer { client.use(-1, of: url.host) }
+        try await client.waitForHost(of: url, keepsDelay: subrequest.kind == .navigation, on: lane)
+        lane.statistics.counters.requests += 1
+        // The task may have inherited the number of a worker, whose module deadline is not its own.
+        let answer = try await LaneWorker.$number.withValue(-1) { await transmit(subrequest, on: lane) }.get()
+        if subrequest.kind == .navigation { lane.frontier.noteNavigation(to: url, at: .now()) }
+        if !lane.context.coordinator.takeBytes(answer.wireBytes) { lane.stopRun(.maxBytes) }
+        if let waitMs = RetryAfter.waitMs(
+            status: answer.status, CacheRules.value("retry-after", answer.headers))
+        {
+            // A shard stores only its own hosts.
+            if lane.shards.otherShard(for: url) == nil {
+                lane.hold(url, forMs: waitMs, from: .now())
+            } else {
+                lane.frontier.block(hostOf: url, until: LoopInstant.now().advanced(byMs: waitMs))
+            }
+        }
+        return answer
+    }
+
+    private static func transmit(_ subrequest: Subrequest, on lane: isolated CrawlLane) async -> Result<
+        OwnedAnswer, FetchError
+    > {
+        let context = lane.context
+        var (request, page, module) = (subrequest.request, subrequest.page, subrequest.module)
+        do throws(FetchError) {
+            guard subrequest.kind != .downloader else {
+                if let fence = context.fence { request.maySend = { fence.holdsLease() } }
+                let download = try await context.fetchRouter.send(
+                    request, for: page, of: module, on: lane.lane, requested: nil
+                ) {}
+                return .success(download.owned())
+            }
+            let pending = PendingRequest(request: page, moduleIndex: module, nodeIndex: 0, parent: nil)
+            let download = try await lane.fetcher.fetchPage(
+                request, for: pending, saver: nil, requested: nil, on: lane)
+            let answer = download.owned()
+            for receipt in context.archive?.add(download, awaiting: request) ?? [] {
+                guard let failure = await receipt.wait() else { continue }
+                context.coordinator.end(.failed(.sink(failure)))
+                lane.stopRun()
+                throw FetchError.cancellation
+            }
+            return .success(answer)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    // MARK: Host slots
+
+    /// Changes the number of a host's slots that subrequests use.
+    func use(_ count: Int, of host: Substring) {
+        let total = used[host, default: 0] + count
+        used[host] = total == 0 ? nil : total
+    }
+
+    private func takeSlot(at url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) {
+        let (turns, turn) = AsyncStream.makeStream(of: Void.self)
+        lastWaiter += 1
+        let id = lastWaiter
+        waiters.append(Waiter(id: id, url: url, turn: turn))
+        lane.pump()
+        for await _ in turns {}
+        guard let index = waiters.firstIndex(where: { $0.id == id }) else { return }
+        waiters.remove(at: index)
+        throw .cancellation
+    }
+
+    /// Gives free slots to the subrequests that wait.
+    func admitWaiters(on lane: isolated CrawlLane) {
+        guard !waiters.isEmpty else { return }
+        var full: Set<Substring> = []
+        var waiting: [Waiter] = []
+        for waiter in waiters {
+            let name = waiter.url.host
+            if !full.contains(name) {
+                let host = lane.frontier.hostIndex(of: waiter.url)
+                let politeness = lane.frontier.hosts[host].politeness
+                // A stopping lane no longer loads what the store knows about a host.
+                if !lane.frontier.hosts[host].isLoading || lane.isStopping,
+                    politeness.active + used[name, default: 0] < politeness.concurrency
+                {
+                    use(1, of: name)
+                    waiter.turn.finish()
+                    continue
+                }
+                full.insert(name)
+            }
+            waiting.append(waiter)
+        }
+        waiters = waiting
+    }
+
+    private func waitForHost(of url: WebURL, keepsDelay: Bool, on lane: isolated CrawlLane)
+        async throws(FetchError)
+    {
+        var turn = keepsDelay ? lane.frontier.reserveNavigation(to: url, at: .now()) : .now()
+        while true {
+            let (host, now) = (lane.frontier.hostIndex(of: url), LoopInstant.now())
+            let shared = context.politeness.sharedHosts?.hosts.blockedUntil(String(url.host))
+            let blockEnd = max(lane.frontier.hosts[host].politeness.blockEnd, shared ?? now)
+            guard !lane.frontier.hosts[host].isDropped, now.milliseconds(to: blockEnd) <= Self.backoffMsMax
+            else {
+                throw FetchError(
+                    kind: .internal, code: "HOST_BLOCKED", message: "the host is paused", isRetryable: true)
+            }
+            turn = max(turn, blockEnd)
+            guard turn > now else { return }
+            do {
+                try await Task.sleep(for: .nanoseconds(turn.nanoseconds - now.nanoseconds))
+            } catch {
+                throw .cancellation
+            }
+        }
+    }
+}
