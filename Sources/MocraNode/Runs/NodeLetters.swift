@@ -6,7 +6,7 @@ import MocraFastPath
 
 /// Isolation: any thread; what reads the disk runs on the shared pool.
 struct NodeLetters: Sendable {
-    let office: RunOffice
+    let office: RunManager
     let shards: ShardHost?
 
     /// A letter with the run that it is of.

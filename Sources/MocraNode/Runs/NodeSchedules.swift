@@ -19,7 +19,7 @@ final class NodeSchedules: Sendable {
     /// Nil where no module has times.
     ///
     /// Errors: `configuration`, for an expression that is none.
-    init?(_ modules: [NodeModule], _ office: RunOffice, _ path: String, _ log: Logger) throws(NodeError) {
+    init?(_ modules: [NodeModule], _ office: RunManager, _ path: String, _ log: Logger) throws(NodeError) {
         let timed = modules.filter { $0.cron != nil }
         guard !timed.isEmpty else { return nil }
         self.log = log
@@ -44,11 +44,11 @@ final class NodeSchedules: Sendable {
         }
     }
 
-    private func add(_ module: NodeModule, _ office: RunOffice) throws(NodeError) {
+    private func add(_ module: NodeModule, _ office: RunManager) throws(NodeError) {
         guard let cron = try module.schedule() else { return }
         do {
             try scheduler.add(module.name, cron: cron) { run in
-                var order = RunOffice.Order(modules: [run.schedule], origin: .schedule)
+                var order = RunOrder(modules: [run.schedule], origin: .schedule)
                 // A run that a crash broke off is asked for again, and is the same.
                 order.idempotencyKey = "schedule \(run.schedule) \(run.timeText)"
                 do throws(NodeError) {

@@ -22,13 +22,13 @@ final class NodeWarmup: Sendable {
 
     private static let pauseMsMax = 30_000
 
-    private let office: RunOffice
+    private let office: RunManager
     private let log: Logger
     private let failures = Mutex<[Component: Int]>([:])
     /// How long the latest check of each component took.
     private let checkMs = Mutex<[Component: Int]>([:])
 
-    init(_ office: RunOffice, _ log: Logger) {
+    init(_ office: RunManager, _ log: Logger) {
         self.office = office
         self.log = log
     }

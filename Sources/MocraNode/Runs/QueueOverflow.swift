@@ -36,7 +36,7 @@ struct QueueOverflow: Sendable {
     }
 }
 
-extension RunOffice {
+extension RunManager {
     /// Counts a caller that waits for space in a run queue, until `waiterLeft`.
     ///
     /// - Parameter fullModules: The modules whose own queues are full. Empty if only the node's is.
@@ -75,12 +75,12 @@ extension ClusterControl {
     /// The check reads this node's replica, one submission at a time. Submissions through different nodes at
     /// the same moment can therefore exceed a module's depth by one run for each further node.
     func withinModuleQueues(
-        _ record: RunRecord, _ order: RunOffice.Order, submit: () async throws(NodeError) -> RunRecord
+        _ record: RunRecord, _ order: RunOrder, submit: () async throws(NodeError) -> RunRecord
     ) async throws(NodeError) -> RunRecord {
         let limits = RunTableMachine.Limits(office.setup)
         let limited = record.modules.filter { limits.moduleQueues.depths[$0] != nil }
         guard !limited.isEmpty else { return try await submit() }
-        let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
+        let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
         while true {
             while await !office.beginSubmission(of: limited) { try await pause(.milliseconds(2), deadline) }
             var full: [String] = []

@@ -1,23 +1,21 @@
 import MocraEngine
 import MocraFastPath
 
-extension RunOffice {
-    /// A request for a run.
-    struct Order: Sendable {
-        var modules: [String]
-        var origin = RunRecord.Origin.api
-        /// A fixed run id, which makes the request idempotent. Nil generates one.
-        var id: UUIDv7?
-        var account = ""
-        var platform = ""
-        var priority = 0
-        var meta: [String: String] = [:]
-        var idempotencyKey: String?
-        var traceparent: String?
-        /// Replaces the modules' own seed URLs or first step.
-        var task: TaskInput?
-        var scrapeJob: ScrapeJob?
-    }
+/// A request for a run.
+struct RunOrder: Sendable {
+    var modules: [String]
+    var origin = RunRecord.Origin.api
+    /// A fixed run id, which makes the request idempotent. Nil generates one.
+    var id: UUIDv7?
+    var account = ""
+    var platform = ""
+    var priority = 0
+    var meta: [String: String] = [:]
+    var idempotencyKey: String?
+    var traceparent: String?
+    /// Replaces the modules' own seed URLs or first step.
+    var task: TaskInput?
+    var scrapeJob: ScrapeJob?
 }
 
 /// Accepts runs: the node's own queue, or the cluster's.
@@ -32,14 +30,14 @@ protocol RunDispatcher: Sendable {
     ///
     /// Errors: `noModule` and `state` for a bad request; `full`, `tooOften`, `stopping` and `store` if the
     /// same request may succeed later.
-    func dispatch(_ order: RunOffice.Order) async throws(NodeError) -> RunRecord
+    func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord
 
     /// Returns the run once it is over; nil if the node stops first or the run is unknown.
     func waitForEnd(_ id: String) async -> RunRecord?
 }
 
 extension RunRecord {
-    init(_ order: RunOffice.Order, id: UUIDv7) {
+    init(_ order: RunOrder, id: UUIDv7) {
         self.init(id: id.description, modules: order.modules, origin: order.origin, createdAt: .now())
         account = order.account
         platform = order.platform

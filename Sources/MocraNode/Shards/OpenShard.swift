@@ -136,7 +136,8 @@ actor OpenShard {
     }
 
     private func start(_ run: ControlRun, _ part: inout Part) {
-        if let problem = context.client.replica.read({ context.office.missingModule(for: run, in: $0) }) {
+        if let problem = context.client.replica.read({ context.office.setup.missingModule(for: run, in: $0) })
+        {
             return postpone(run.id, problem, &part)
         }
         guard let record = RunRecord(run), let view = store.view(of: run.id) else {
@@ -161,7 +162,7 @@ actor OpenShard {
         }
         (part.session, part.isClosed, part.activity) = ((session, task), false, nil)
         part.starts += 1
-        if case let changed = context.office.changedModules(of: run), !changed.isEmpty {
+        if case let changed = context.office.setup.changedModules(of: run), !changed.isEmpty {
             part.changedModules = changed
         }
     }

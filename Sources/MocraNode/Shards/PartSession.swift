@@ -62,8 +62,8 @@ final class PartSession: Sendable {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
             context.copyOverrides()
-            let engine = try await office.engine(for: record, sinks: sinks)
-            var options = await office.options(for: record)
+            let engine = try office.factory.engine(for: record, sinks: sinks)
+            var options = office.factory.options(for: record)
             (options.part, options.lease, options.sharedHosts) = (part, lease, hosts)
             let reason = state.withLock { state in
                 state.engine = engine
@@ -77,7 +77,7 @@ final class PartSession: Sendable {
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
         } catch {
-            end = RunOffice.end(error)
+            end = RunTableMachine.End(error)
             // A cancelled engine stops waiting for its shared sinks, which it sees as closed.
             if case .sink(.closed)? = error as? EngineError, stop == .cancel { end = .outcome(.cancelled) }
             // An engine that has not resumed its work knows no totals.

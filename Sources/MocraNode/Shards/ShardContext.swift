@@ -10,7 +10,7 @@ import Synchronization
 final class ShardContext: Sendable {
     let count: Int
     let client: ControlClient
-    let office: RunOffice
+    let office: RunManager
     let lease: NodeLease
     /// The node's copies of shards.
     let cache: any Store
@@ -34,7 +34,7 @@ final class ShardContext: Sendable {
 
     /// Nil without `raft.shards`.
     init?(
-        name: String, _ client: ControlClient, _ office: RunOffice, _ lease: NodeLease,
+        name: String, _ client: ControlClient, _ office: RunManager, _ lease: NodeLease,
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
         let configuration = office.setup.configuration

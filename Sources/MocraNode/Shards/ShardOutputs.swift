@@ -18,12 +18,12 @@ actor ShardOutputs {
     private static let unclosed: [UInt8] = Array("unclosed".utf8)
     private static let recoveryInterval: Duration = .seconds(2)
 
-    private let office: RunOffice
+    private let office: RunManager
     private let client: ControlClient
     private var open: [String: (handle: Handle, users: Int)] = [:]
     private var closing: [String: Task<Closing, Never>] = [:]
 
-    init(_ office: RunOffice, _ client: ControlClient) { (self.office, self.client) = (office, client) }
+    init(_ office: RunManager, _ client: ControlClient) { (self.office, self.client) = (office, client) }
 
     /// The caller awaits the handle, and passes it to `release` in any case.
     func acquire(_ record: RunRecord) -> Handle {
@@ -133,8 +133,8 @@ actor ShardOutputs {
         } catch {
             throw NodeError.store(error)
         }
-        let configuration = office.configuration(of: record)
-        let sinks = try await office.openSinks(of: record, configuration, appending: true) {
+        let configuration = office.factory.configuration(of: record)
+        let sinks = try office.factory.openSinks(of: record, configuration, appending: true) {
             [client, id = record.id] in
             client.replica.read { $0.runs[id]?.cancellation != nil || $0.runs[id]?.phase == .ended }
         }

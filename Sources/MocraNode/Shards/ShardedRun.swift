@@ -46,14 +46,14 @@ struct ShardedRun {
         letterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
-        let frontier = context.office.configuration(of: record).frontier
+        let frontier = context.office.factory.configuration(of: record).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
         bytesMax = frontier.maxBytes
     }
 
     /// Returns when the run has ended or the task is cancelled.
     mutating func coordinate() async {
-        let (id, log) = (record.id, context.office.log(of: record))
+        let (id, log) = (record.id, context.log.about(record))
         log.info("run \(id) \(record.starts > 1 ? "resumed" : "started") on \(context.count) shards")
         await report(.active)
         var reportedAt = LoopInstant.now()
@@ -100,7 +100,7 @@ struct ShardedRun {
 
     /// Calls the modules' hook at most once, since it may crash the node. False if the task is cancelled.
     private mutating func postProcess(_ end: PartEnd) async -> Bool {
-        guard await context.office.options(for: record).needsOwnLoops else { return true }
+        guard context.office.factory.hasCode(record) else { return true }
         defer { context.forgetPreparations { $0 == record.id } }
         guard record.isInPostProcess != true else {
             record.figures.notices.append("module: a node was lost during postProcess, which is not repeated")
@@ -110,7 +110,7 @@ struct ShardedRun {
         guard await insist(on: .active) else { return false }
         var ended = record
         (ended.state, ended.reason) = (end.state, end.reason)
-        record.figures.notices += await context.office.postProcess(
+        record.figures.notices += await context.office.factory.postProcess(
             ended, after: context.preparation(of: record.id))
         return true
     }

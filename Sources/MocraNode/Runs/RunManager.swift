@@ -1,51 +1,37 @@
-// Carries out what RunTableMachine says: an engine for each run, a record on the disk for each change.
-// Must not know who asks: an API, a schedule or a program.
-
 import Logging
 import MocraCluster
 import MocraEngine
 import MocraFastPath
-import Synchronization
 
-/// The runs of a node.
+typealias RunOffice = RunManager
+
+/// Accepts, starts and ends a node's runs as `RunTableMachine` decides, and stores a record for each change.
 ///
 /// Isolation: an actor on a thread of its own, since it writes to the disk.
-actor RunOffice: RunDispatcher {
-    /// How long whoever asks waits for room. Units: milliseconds.
+actor RunManager: RunDispatcher {
+    typealias Setup = NodeSetup
+    typealias Order = RunOrder
+
+    /// How long a dispatch waits for space in the queue.
     static let roomMs = 10_000
-    /// How long runs may finish what they fetch when the node stops. Units: milliseconds.
+    /// How long runs may finish their fetches when the node stops.
     static let drainMs = 25_000
 
-    /// A run that ends sooner has no `run.json` that says it is running. Units: milliseconds.
+    /// A run that ends sooner never has a `run.json` that says it is running.
     private static let publishAfterMs = 250
-    /// No host is owed a longer delay. Units: milliseconds.
-    private static let owedMsMax: Int64 = 3_600_000
 
-    private let current: Mutex<Setup>
-
+    let factory: EngineFactory
     let files: NodeFiles
     let runtime: CrawlRuntime
     let records: RunRecords
-    let cache: NodeCache
-    let sharedCache: SharedCache
     let pulse: NodePulse
-    /// What operators want of hosts, in all runs.
-    let orders: HostOrders
-    let settings: NodeSettings
     let gates: NodeGates
     let scrapes = ScrapeSlots()
-    /// By name.
-    let middleware: [String: any Middleware]
-    /// Nil where nobody wants traces.
-    private let tracer: RunTracer?
     let log: Logger
     private let onStuck: @Sendable (String) -> Void
     private let thread = NamedThread(name: "mocra-runs")
     private let identifiers = UUIDv7Generator()
-    private let hosts: SharedHosts
-    private let paces = ModulePaces()
     var table: RunTableMachine
-    private(set) var modulesByName: [String: NodeModule]
     /// What the cluster lets this node run; nil on a standalone node.
     var grants: RunGrants?
     /// Pauses that were set on this node. The table also has the cluster's.
@@ -57,51 +43,42 @@ actor RunOffice: RunDispatcher {
     /// New runs whose first record is being written, with the repeated requests that wait for that.
     private var unconfirmed: [String: [CheckedContinuation<Void, Never>]] = [:]
     private var waitersMade = 0
-    /// False while the node warms up: runs are taken, and none begins.
+    /// False while the node warms up: runs are accepted, but none starts.
     private var isOpen = false
     private var isStopping = false
-    /// When what holds runs up may be over, and who sleeps until then.
+    /// When a blocked run may be able to start, and the task that sleeps until then.
     private var waking: (at: WallClockInstant, task: Task<Void, Never>)?
     private var rates = RateLimitMachine<String>()
     /// When a run ended last.
     private var endedAt = LoopInstant.now()
-    private var proxies: (declared: ProxyDeclaration?, pool: ProxyPool?)?
     var overflow = QueueOverflow()
-    /// Runs whose stores could not be read, and of which the log has heard.
+    /// Runs whose stores could not be read, once that has been logged.
     private var unreadable: Set<String> = []
 
     nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
 
-    /// Reads what an earlier process left.
+    /// Reads the runs that an earlier process left.
     ///
-    /// - Parameter onStuck: Hears that the process has to end, since module code has a thread for good.
+    /// - Parameter onStuck: Called when the process has to end, because module code has blocked a loop.
     init(
         _ setup: Setup, _ files: NodeFiles, _ runtime: CrawlRuntime, _ pulse: NodePulse, _ log: Logger,
         middleware: [String: any Middleware] = [:], tracer: RunTracer? = nil, sharedCache: SharedCache,
-        grants: RunGrants?,
-        onStuck: @escaping @Sendable (String) -> Void
+        grants: RunGrants?, onStuck: @escaping @Sendable (String) -> Void
     ) throws(NodeError) {
-        current = Mutex(setup)
         self.files = files
         self.runtime = runtime
         self.records = RunRecords(files, runtime.store) { log.error("\($0)") }
-        modulesByName = setup.modulesByName
-        cache = NodeCache(files, log)
-        self.sharedCache = sharedCache
         self.grants = grants
         self.pulse = pulse
         self.log = log
         self.onStuck = onStuck
-        self.middleware = middleware
-        self.tracer = tracer
-        orders = HostOrders(try files.orders())
-        settings = try NodeSettings(files)
         gates = try NodeGates(files)
         let records = try self.records.load()
         try files.checkFormats(of: records)
-        let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - Self.owedMsMax)
-        let isRecent = records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description }
-        hosts = SharedHosts(isRestart: isRecent || grants != nil)
+        factory = try EngineFactory(
+            setup, files, runtime, pulse, log, middleware: middleware, tracer: tracer,
+            sharedCache: sharedCache,
+            isInCluster: grants != nil, after: records)
         let paused = try files.paused()
         ownPauses = paused
         table = RunTableMachine(RunTableMachine.Limits(setup), records, paused: paused)
@@ -115,25 +92,28 @@ actor RunOffice: RunDispatcher {
     /// Cheaper than reading `table`: while a caller holds that, the next change copies every record.
     var counts: (running: Int, waiting: Int) { (table.runningCount, table.waitingCount) }
 
-    /// What runs are made of that begin now.
-    nonisolated var setup: Setup { current.withLock { $0 } }
+    /// The setup of the runs that start now.
+    nonisolated var setup: Setup { factory.setup }
+    nonisolated var modulesByName: [String: NodeModule] { factory.modulesByName }
+    nonisolated var settings: NodeSettings { factory.settings }
+    nonisolated var orders: HostOrders { factory.orders }
+    nonisolated var middleware: [String: any Middleware] { factory.middleware }
+    nonisolated var cache: NodeCache { factory.cache }
+    nonisolated var sharedCache: SharedCache { factory.sharedCache }
 
-    /// Runs that begin, or go on, from now on are made of this.
+    /// Runs that start or resume from now on use this setup.
     func take(_ setup: Setup) async {
         await runtime.reload()
-        current.withLock { $0 = setup }
-        modulesByName = setup.modulesByName
+        factory.replace(setup)
         table.limits = RunTableMachine.Limits(setup)
-        // Passwords in files may be others.
-        proxies = nil
         if isOpen { dropOldRuns() }
         resumeForRoom()
         beginNext()
     }
 
-    // MARK: Asking for runs
+    // MARK: Dispatching
 
-    /// Begins what was left, and from then on what is asked for.
+    /// Resumes the unfinished runs, and starts new ones from now on.
     func open() {
         isOpen = true
         let left = table.waitingCount
@@ -143,9 +123,9 @@ actor RunOffice: RunDispatcher {
         beginNext()
     }
 
-    /// Takes a run in; it is on the disk when this returns. One that was asked for before is the same run.
+    /// Accepts a run, which is durable when this returns. A repeated request returns the earlier run.
     func dispatch(_ order: Order) async throws(NodeError) -> RunRecord {
-        // Also where another one would be refused by now.
+        // A repeated request succeeds even if a new one would be refused.
         if let known = await acceptedRun(order.idempotencyKey, id: order.id?.description) { return known }
         let record = try makeRecord(for: order, knownModules: modulesByName.keys)
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
@@ -168,7 +148,7 @@ actor RunOffice: RunDispatcher {
                     resumeWaiters(of: dropped)
                     log.warning("run \(dropped) was dropped: the run queue is full")
                 }
-                log(of: record).info(
+                log.about(record).info(
                     "run \(record.id) queued: \(order.modules.joined(separator: ", "))")
                 beginNext()
                 return table.runs[record.id] ?? record
@@ -212,13 +192,13 @@ actor RunOffice: RunDispatcher {
         if let entry = settings.disables(NodeSettings.Subject(record)) {
             throw .state("\(entry) is disabled: see GET /config/\(entry)")
         }
-        try checkTask(of: record)
-        // What comes by itself has been thought of.
+        try factory.checkTask(of: record)
+        // Scheduled runs are exempt.
         if order.origin == .api { try pace(order.account) }
         return record
     }
 
-    /// Errors: `tooOften`, for an account that asks for more than it may.
+    /// Errors: `tooOften`, for an account above its rate limit.
     private func pace(_ account: String) throws(NodeError) {
         guard let limit = table.limits.limit(of: account), let rate = limit.rate else { return }
         let now = LoopInstant.now()
@@ -227,14 +207,14 @@ actor RunOffice: RunDispatcher {
         throw .tooOften(account, retryAfterS: max(1, (now.milliseconds(to: until) + 999) / 1_000))
     }
 
-    /// Returns whether there may be room now; false when the time was over.
+    /// Returns true when the queue may have space, and false at the deadline.
     private func waitForRoom(until: LoopInstant) async -> Bool {
         let leftMs = LoopInstant.now().milliseconds(to: until)
         guard leftMs > 0 else { return false }
         waitersMade += 1
         let number = waitersMade
         let limit = Task {
-            // Cancelled when there is room.
+            // The sleep fails when the queue has space.
             guard (try? await Task.sleep(for: .milliseconds(leftMs))) != nil else { return false }
             roomWaiters.removeValue(forKey: number)?.resume()
             return true
@@ -260,13 +240,13 @@ actor RunOffice: RunDispatcher {
             let limitMs = setup.configuration.crawler.idleStopMs
             if !tasks.isEmpty || table.waitingCount > 0 { since = .now() }
             if limitMs > 0, await expectsWork() { since = .now() }
-            // One may have come and gone between two looks.
+            // A run may have started and ended between two checks.
             since = max(since, endedAt)
             if limitMs > 0, since.milliseconds(to: .now()) >= limitMs {
                 log.info("the node has been idle for \(limitMs / 1_000) s (crawler.idle_stop_secs)")
                 return true
             }
-            // Cancelled, it does not sleep, and the loop ends.
+            // A cancelled task does not sleep, and the loop ends.
             try? await Task.sleep(for: .seconds(1))
         }
         return false
@@ -277,7 +257,7 @@ actor RunOffice: RunDispatcher {
     func beginNext() {
         guard isOpen, !isStopping else { return }
         let now = WallClockInstant.now()
-        // Many runs wait for the same.
+        // Many queued runs have the same subject.
         var heldBack: [NodeSettings.Subject: Bool] = [:]
         while let record = table.next(
             at: now,
@@ -292,38 +272,37 @@ actor RunOffice: RunDispatcher {
         {
             grants?.recordChanged(record.id)
             resumeForRoom()
-            tasks[record.id] = Task { await self.carryOut(record) }
+            tasks[record.id] = Task { await self.execute(record) }
         }
-        lookAgain()
+        scheduleWakeUp()
     }
 
-    /// Why operators let no run like it begin; nil: they do.
+    /// The gate or disabled setting that blocks such runs, if any.
     private nonisolated func holdUp(of subject: NodeSettings.Subject, at now: WallClockInstant) -> String? {
         gates.refusal(of: subject.modules, at: now)
             ?? settings.disables(subject).map { "\($0) is disabled" }
     }
 
-    /// Why a run that waits does not begin, beside pauses and its turn; nil: nothing else holds it up.
+    /// What blocks a queued run, other than a pause or its place in the queue.
     nonisolated func holdUp(of record: RunRecord, _ table: RunTableMachine) -> String? {
         let now = WallClockInstant.now()
         return holdUp(of: NodeSettings.Subject(record), at: now) ?? table.holdUp(of: record, at: now)
     }
 
-    /// Settings or gates are others now, or a module is known to work again.
+    /// Settings or gates have changed, or a module is known to work again.
     func reconsider(wellAgain module: String? = nil) {
         if let module { table.closeBreakers(of: module) }
         beginNext()
     }
 
-    /// Looks again once what holds runs up may be over: a breaker, a gate, or a fault of this machine.
-    private func lookAgain() {
+    /// Tries to start runs again when a circuit breaker, a gate or this machine's backoff ends.
+    private func scheduleWakeUp() {
         guard !isStopping, table.waitingCount > 0 else { return }
         let now = WallClockInstant.now()
         let moments = [table.wakesAt(after: now), gates.nextEnd(after: now)].compactMap(\.self)
         guard let at = moments.min(), at < waking?.at ?? WallClockInstant(milliseconds: .max) else { return }
         waking?.task.cancel()
         let task = Task {
-            // Cancelled, another one does it, or nobody wants it any more.
             let waitMs = at.milliseconds - now.milliseconds + 100
             guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
             waking = nil
@@ -332,7 +311,7 @@ actor RunOffice: RunDispatcher {
         waking = (at, task)
     }
 
-    private func carryOut(_ record: RunRecord) async {
+    private func execute(_ record: RunRecord) async {
         var end: RunTableMachine.End
         var progress: RunProgress?
         var tracing: Task<Void, Never>?
@@ -343,22 +322,22 @@ actor RunOffice: RunDispatcher {
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
             let engine = try engine(for: record)
-            tracing = tracer?.follow(record, engine.events(buffering: RunTracer.eventsMax))
+            tracing = factory.tracer?.follow(record, engine.events(buffering: RunTracer.eventsMax))
             engines[record.id] = engine
             if isStopping || table.isToRest(record.id) { engine.stop() }
             pulse.began(
                 record, engine, key: record.id, isNew: record.starts <= 1,
                 deadLetters: record.deadLetters)
-            log(of: record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
+            log.about(record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
             let summary = try await Self.run(engine, options(for: record))
             end = .outcome(summary.outcome)
             progress = summary.progress
         } catch {
-            end = Self.end(error)
-            // What it came to before counts all the same.
+            end = RunTableMachine.End(error)
+            // The progress before the error still counts.
             if let last = await engines[record.id]?.progress(), last.elapsedMs > 0 { progress = last }
             if case .stuck? = error as? EngineError {
-                // The next process goes on with it, and counts what it did to this one.
+                // The next process resumes the run, and counts the crash.
                 isStopping = true
                 onStuck("run \(record.id): \(error)")
             }
@@ -373,7 +352,7 @@ actor RunOffice: RunDispatcher {
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
         grants?.recordChanged(record.id)
-        tell(end, record.id)
+        log.report(end, of: table.runs[record.id] ?? record)
         resumeWaiters(of: record.id)
         tasks[record.id] = nil
         dropOldRuns()
@@ -404,23 +383,28 @@ actor RunOffice: RunDispatcher {
         table.ended(id, end, figures, isStopping: resumesLater, at: now)
     }
 
+    /// As `EngineFactory.engine`. The run's record notes which settings apply.
+    func engine(for record: RunRecord, sinks: [any Sink]? = nil, scrape: ScrapeModule? = nil) throws -> Engine
+    {
+        table.note(record.id, settings: settings.resolve(setup.configuration, .init(record)).entries)
+        return try factory.engine(for: record, sinks: sinks, scrape: scrape)
+    }
+
     func options(for record: RunRecord) -> RunOptions {
-        var options = RunOptions()
-        options.runtime = runtime
-        options.needsOwnLoops =
-            !middleware.isEmpty || record.modules.contains { modulesByName[$0]?.isDeclared != true }
-        options.sharedHosts = hosts
-        options.paces = paces
-        options.cache = sharedCache
-        options.task = record.task
+        var options = factory.options(for: record)
         options.lease = grants?.lease(for: record.id)
-        options.dataRoot = files.path
-        options.hostOrders = orders
-        options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
-        options.tracer = tracer?.stages(of: record)
-        options.settingsVersions = settings.resolve(setup.configuration, .init(record)).versions
-        options.run = record.identifier
         return options
+    }
+
+    @concurrent private nonisolated func letterCount(of id: String) async -> Int {
+        do throws(StoreError) {
+            let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
+            defer { store.close() }
+            return try DeadLetterStore(store).counts().values.reduce(0, +)
+        } catch {
+            // A run that never began has no rows.
+            return 0
+        }
     }
 
     private func resumeWaiters(of id: String) {
@@ -436,17 +420,9 @@ actor RunOffice: RunDispatcher {
         try await engine.run(options)
     }
 
-    /// One for all runs, which then know together which proxies are well.
-    func proxyPool() throws -> ProxyPool? {
-        let declared = setup.proxy
-        if let proxies, proxies.declared == declared { return proxies.pool }
-        proxies = (declared, try declared?.pool())
-        return proxies?.pool
-    }
-
     // MARK: What operators do
 
-    /// Takes an order for a host, in the place of the one before; it holds over restarts.
+    /// Replaces a host's override. The change persists across restarts.
     func order(_ order: HostOrder, for host: String) async throws(NodeError) {
         let next = order.isEmpty(at: .now()) ? nil : order
         var all = orders.all
@@ -454,7 +430,7 @@ actor RunOffice: RunDispatcher {
         try files.write(all)
         orders.set(host, next)
         log.info("override changed for host \(host)")
-        // Each time what counts by then, so that the last of two is the last everywhere.
+        // Each engine reads the current override, so concurrent changes end alike in all of them.
         for engine in engines.values { await engine.order(changed: host, in: orders) }
     }
 
@@ -493,16 +469,16 @@ actor RunOffice: RunDispatcher {
         log.info("run \(id) cancelled")
     }
 
-    /// A run was left out of an answer about all runs, since its store cannot be read.
+    /// A run was left out of a response about all runs, because its store cannot be read.
     func leftOut(_ id: String, _ error: StoreError) {
         if unreadable.insert(id).inserted { log.error("run \(id) cannot be read: \(error)") }
     }
 
-    /// The engine of a run that goes on.
+    /// The engine of a running run.
     func engine(of id: String) -> Engine? { engines[id] }
 
-    /// Lets `body` at the directory of a run that does not run, which does not begin meanwhile. `body` says
-    /// whether there is more to do in it now. `goesOn`: there may be, so it must not be given up.
+    /// Passes the directory of a run that is not running to `body`. The run does not start meanwhile.
+    /// `body` returns whether it has added work. `goesOn`: it may add some, so the run must not be cancelled.
     func withDirectory<Value: Sendable>(
         of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
     ) async throws -> Value {
@@ -511,8 +487,8 @@ actor RunOffice: RunDispatcher {
             throw NodeError.state("run \(id) was cancelled and cannot be resumed")
         }
         guard table.hold(id) else { throw NodeError.state("run \(id) is starting or stopping: try again") }
-        // What comes of it may be on the disk when something fails, or the process ends: a run that goes on
-        // in vain ends at once, one that does not go on would be lost.
+        // The work may be stored even if `body` fails or the process ends. A run that resumes needlessly ends
+        // at once, whereas work in a run that never resumes would be lost.
         var hasMore = goesOn
         let result: Result<Value, any Error>
         do {
@@ -533,8 +509,7 @@ actor RunOffice: RunDispatcher {
 
     // MARK: The end
 
-    /// Begins nothing more, and lets what runs finish what it fetches, for so long at most. What is left goes
-    /// on with the next process.
+    /// Starts no more runs, and gives fetches in flight `drainMs` to finish. The next process resumes.
     func stop() async {
         isStopping = true
         waking?.task.cancel()
@@ -543,7 +518,7 @@ actor RunOffice: RunDispatcher {
         endWaiters = [:]
         for engine in engines.values { engine.stop() }
         let limit = Task {
-            // Cancelled when all ended in time.
+            // The sleep fails if all runs end in time.
             guard (try? await Task.sleep(for: .milliseconds(Self.drainMs))) != nil else { return }
             breakOff()
         }
@@ -555,7 +530,7 @@ actor RunOffice: RunDispatcher {
         await sharedCache.close()
     }
 
-    /// Breaks off what runs; what it did not come to goes on with the next process.
+    /// Aborts the running runs, which the next process resumes.
     func breakOff() {
         isStopping = true
         for engine in engines.values { engine.cancel() }

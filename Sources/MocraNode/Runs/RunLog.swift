@@ -1,11 +1,10 @@
 import Logging
 import MocraEngine
 
-extension RunOffice {
-    /// For programs that read the log: which run it is about, of which module, in which trace.
-    nonisolated func log(of record: RunRecord?) -> Logger {
-        guard let record else { return log }
-        var own = log
+extension Logger {
+    /// Adds a run's id, modules and trace, for programs that read the log.
+    func about(_ record: RunRecord) -> Logger {
+        var own = self
         own[metadataKey: "run"] = "\(record.id)"
         own[metadataKey: "module"] = "\(record.modules.joined(separator: "+"))"
         if let trace = record.traceparent?.split(separator: "-"), trace.count > 1 {
@@ -14,23 +13,24 @@ extension RunOffice {
         return own
     }
 
-    func tell(_ end: RunTableMachine.End, _ id: String) {
-        let log = log(of: table.runs[id])
+    /// Logs how a run's engine has ended.
+    ///
+    /// - Parameter record: As the end has left it.
+    func report(_ end: RunTableMachine.End, of record: RunRecord) {
+        let (log, id) = (about(record), record.id)
         switch end {
         case .outcome(let outcome):
-            let (figures, letters) = (
-                table.runs[id]?.figures ?? RunFigures(), table.runs[id]?.deadLetters ?? 0
-            )
+            let (figures, letters) = (record.figures, record.deadLetters)
             for warning in figures.warnings ?? [] { log.warning("run \(id): \(warning)") }
-            let isInterrupted = outcome == .cancelled && table.runs[id]?.state == .queued
+            let isInterrupted = outcome == .cancelled && record.state == .queued
             var line = "run \(id): \(isInterrupted ? "interrupted" : "\(outcome)"),"
             line += " \(figures.pages) pages, \(figures.items) items"
             if letters > 0 { line += ", \(letters) dead letter\(letters == 1 ? "" : "s")" }
-            // Nobody looks for the reason of something that says that it is well.
+            // A run without items would otherwise look successful.
             guard figures.items == 0, let notice = figures.notices.first else { return log.info("\(line)") }
             log.warning("\(line); \(notice)")
         case .failed(let reason): log.error("run \(id) failed: \(reason)")
-        case .waits(let reason) where table.runs[id]?.state == .cancelled:
+        case .waits(let reason) where record.state == .cancelled:
             log.warning("run \(id) was cancelled, and some of its output may not be delivered: \(reason)")
         case .waits(let reason): log.error("run \(id) will be retried: \(reason)")
         }

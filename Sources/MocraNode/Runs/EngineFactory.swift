@@ -1,0 +1,217 @@
+import Logging
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// Builds the engine, options and sinks of a run from the node's setup.
+///
+/// Isolation: any thread.
+final class EngineFactory: Sendable {
+    /// One version of the setup, with what is derived from it.
+    private final class Version: Sendable {
+        let setup: NodeSetup
+        let modules: [String: NodeModule]
+        /// One pool for all runs, so that they share what is known about each proxy. Nil until its first use.
+        let proxies = Mutex<ProxyPool??>(nil)
+
+        init(_ setup: NodeSetup) { (self.setup, modules) = (setup, setup.modulesByName) }
+    }
+
+    /// No host is owed a longer delay from an earlier process.
+    private static let owedMsMax: Int64 = 3_600_000
+
+    let cache: NodeCache
+    /// The operators' host overrides, for all runs.
+    let orders: HostOrders
+    let settings: NodeSettings
+    /// By name.
+    let middleware: [String: any Middleware]
+    let sharedCache: SharedCache
+    /// Nil unless runs are traced.
+    let tracer: RunTracer?
+    private let current: Mutex<Version>
+    private let files: NodeFiles
+    private let runtime: CrawlRuntime
+    private let pulse: NodePulse
+    private let log: Logger
+    private let isInCluster: Bool
+    private let hosts: SharedHosts
+    private let paces = ModulePaces()
+
+    /// - Parameter records: The runs that an earlier process left.
+    init(
+        _ setup: NodeSetup, _ files: NodeFiles, _ runtime: CrawlRuntime, _ pulse: NodePulse, _ log: Logger,
+        middleware: [String: any Middleware], tracer: RunTracer?, sharedCache: SharedCache, isInCluster: Bool,
+        after records: [RunRecord]
+    ) throws(NodeError) {
+        current = Mutex(Version(setup))
+        (self.files, self.runtime, self.pulse, self.log) = (files, runtime, pulse, log)
+        (self.middleware, self.tracer, self.sharedCache) = (middleware, tracer, sharedCache)
+        self.isInCluster = isInCluster
+        cache = NodeCache(files, log)
+        orders = HostOrders(try files.orders())
+        settings = try NodeSettings(files)
+        let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - Self.owedMsMax)
+        let isRecent = records.contains { $0.starts > 0 && ($0.endedAt ?? "~") > moment.description }
+        hosts = SharedHosts(isRestart: isRecent || isInCluster)
+    }
+
+    var setup: NodeSetup { current.withLock { $0 }.setup }
+    var modulesByName: [String: NodeModule] { current.withLock { $0 }.modules }
+
+    /// Runs that start or resume from now on use this setup. Proxy passwords are read again.
+    func replace(_ setup: NodeSetup) {
+        let version = Version(setup)
+        current.withLock { $0 = version }
+    }
+
+    /// Refuses a task that its modules cannot take. A module that only other nodes have is checked there.
+    func checkTask(of record: RunRecord) throws(NodeError) {
+        let version = current.withLock { $0 }
+        let modules = record.modules.compactMap { version.modules[$0] }
+        if record.scrapeJob == nil, modules.contains(where: \.isScrapeAPI) {
+            throw .state("the runs of module \(ScrapeModule.name) start through the routes under /v2")
+        }
+        guard let task = record.task else { return }
+        do throws(EngineError) {
+            let engine = try Engine(configuration: version.setup.configuration.withoutClusterSettings)
+            for module in modules { try module.register(engine) }
+            try engine.check(task)
+        } catch {
+            throw .state("\(error)")
+        }
+    }
+
+    /// Whether the run has code of the node's author, which could block a loop.
+    func hasCode(_ record: RunRecord) -> Bool {
+        let modules = modulesByName
+        return !middleware.isEmpty || record.modules.contains { modules[$0]?.isDeclared != true }
+    }
+
+    /// The options have no lease.
+    func options(for record: RunRecord) -> RunOptions {
+        var options = RunOptions()
+        options.runtime = runtime
+        options.needsOwnLoops = hasCode(record)
+        options.sharedHosts = hosts
+        options.paces = paces
+        options.cache = sharedCache
+        options.task = record.task
+        options.dataRoot = files.path
+        options.hostOrders = orders
+        options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
+        options.tracer = tracer?.stages(of: record)
+        options.settingsVersions = settings.resolve(setup.configuration, .init(record)).versions
+        options.run = record.identifier
+        return options
+    }
+
+    /// The node's settings with those for the run's account, platform and modules.
+    func configuration(of record: RunRecord) -> EngineConfiguration {
+        let setup = setup
+        var configuration = settings.resolve(setup.configuration, .init(record)).configuration
+        let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
+        if let most = account?.pagesMax {
+            configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
+        }
+        return configuration
+    }
+
+    /// - Parameters:
+    ///   - sinks: Nil opens the run's own.
+    ///   - scrape: The module of a scrape or a map, which runs in memory.
+    func engine(for record: RunRecord, sinks: [any Sink]? = nil, scrape: ScrapeModule? = nil) throws -> Engine
+    {
+        let version = current.withLock { $0 }
+        let setup = version.setup
+        var configuration = configuration(of: record).withoutClusterSettings
+        // As in a crawl, the environment's proxy applies unless the configuration has one.
+        if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
+        configuration.node.dataDirectory = files.directory(of: record.id)
+        configuration.channel.backend = .rocksdb
+        var scrape = try scrape ?? record.scrapeJob?.module(in: configuration.node.dataDirectory)
+        scrape?.restrict(&configuration)
+        let engine = try Engine(configuration: configuration)
+        for name in record.modules {
+            guard let module = version.modules[name] else {
+                throw NodeError.noModule(name, nearest: nil)
+            }
+            if let scrape { try engine.register(scrape) } else { try module.register(engine) }
+        }
+        try use(middleware, in: engine)
+        if let headers = scrape.flatMap({ CallerHeaders($0.request) }) { try engine.use(headers) }
+        if let most = setup.configuration.limits.accounts.first(where: { $0.matches(record.account) })?
+            .itemBytesMax
+        {
+            try engine.use(ItemSizeLimit(bytesMax: most))
+        }
+        try engine.use(setup.downloaders)
+        let pool = try version.proxies.withLock { known in
+            let pool = try known ?? setup.proxy?.pool()
+            known = .some(pool)
+            return pool
+        }
+        if let pool { try engine.use(pool) }
+        if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
+        try engine.allowIdleSinks(zip(setup.sinks.names, setup.sinks).filter { !$1.isEnabled }.map(\.0))
+        if let sinks {
+            // A share has its sink's configured name. An archive is not shared, and has only its path.
+            try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.format == "warc" }.map(\.name))
+            for sink in sinks { try engine.add(sink, named: sink.name) }
+        } else {
+            let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
+            for (name, sink) in try openSinks(of: record, configuration, appending: isBegun) {
+                try engine.add(sink, named: name)
+            }
+        }
+        return engine
+    }
+
+    private func use(_ all: [String: any Middleware], in engine: Engine) throws(EngineError) {
+        let entries = settings.all(.middlewares)
+        for (name, middleware) in all.sorted(by: { $0.key < $1.key }) where entries[name]?.enabled ?? true {
+            let entry = entries[name]
+            try engine.use(
+                entry?.weight.map { PlacedMiddleware(base: middleware, weight: $0) } ?? middleware,
+                for: entry?.modules.map { Set($0) })
+        }
+    }
+
+    /// Opens the sinks that the run's modules use.
+    func openSinks(
+        of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool,
+        isCancelled: @escaping @Sendable () -> Bool = { false }
+    ) throws -> [(name: String, sink: any Sink)] {
+        let (setup, modulesByName) = current.withLock { ($0.setup, $0.modules) }
+        var context = SinkContext(directory: files.directory(of: record.id), isResuming: appending)
+        (context.runID, context.modules) = (record.id, record.modules)
+        (context.isInCluster, context.isRunCancelled) = (isInCluster || record.shards != nil, isCancelled)
+        context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
+        let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0
+        context.time = ScheduledRun.text(of: WallClockInstant(milliseconds: createdMs))
+        // CSV columns follow the order in which the modules are declared.
+        let modules =
+            record.modules.count == 1
+            ? record.modules.compactMap { modulesByName[$0] }
+            : setup.modules.filter { record.modules.contains($0.name) }
+        context.fieldTypes = modules.flatMap(\.fieldTypes)
+        context.capacity = configuration.channel.capacity
+        context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
+        context.onWarning = { [log] in log.warning("\($0)") }
+        if record.scrapeJob != nil { return [(ScrapeModule.name, try ConfiguredSink.standard.open(context))] }
+        return try setup.usedSinks.enumerated().compactMap { index, used in
+            guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
+                return nil
+            }
+            context.index = index
+            let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
+            context.columns = CSVColumns(
+                declared: modules.map(\.itemFields) + (hasIDs ? [["_mocra_id"]] : []))
+            context.reportTrouble = { [log, pulse, name = used.name] reason in
+                pulse.sink(name, of: record.id, isFailing: reason != nil)
+                log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")
+            }
+            return (used.name, try used.sink.open(context))
+        }
+    }
+}

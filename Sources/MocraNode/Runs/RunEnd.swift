@@ -1,0 +1,21 @@
+import MocraEngine
+import MocraFastPath
+
+extension RunTableMachine.End {
+    /// The end of a run that could not start or continue.
+    init(_ error: any Error) {
+        switch error as? EngineError {
+        case .store(.corrupt), .store(.foreign), .store(.format): self = .failed("\(error)")
+        // No retry brings a deleted or shortened output file back.
+        case .sink(.changed): self = .failed("\(error)")
+        case .store, .descriptors, .fetcher, .sink, .stuck: self = .waits("\(error)")
+        case .configuration, .module, .noModules, .moduleStep, .ledger, .alreadyRun:
+            self = .failed("\(error)")
+        case nil:
+            // A password file or a sink may soon be available again.
+            var isTransient = error is SinkError || error is FetchError
+            if case .store? = error as? NodeError { isTransient = true }
+            self = isTransient ? .waits("\(error)") : .failed("\(error)")
+        }
+    }
+}
