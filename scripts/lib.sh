@@ -189,6 +189,8 @@ format_tests() {
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py; }
+account_tests() { process_test Accounts/quick.py; }
+region_tests() { process_test Accounts/regions.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests
@@ -200,6 +202,7 @@ process_test_steps() {
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "rendering" browser_tests
     step "scrape API and MCP" scrape_api_tests
+    step "accounts and regions" side_by_side account_tests region_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

@@ -7,6 +7,8 @@ public struct AccountLimit: Sendable, Equatable {
     public var match: String
     /// Maximum concurrent runs.
     public var runsMax: Int?
+    /// Maximum queued runs of each matching account.
+    public var queuedMax: Int?
     /// Maximum dispatches per second.
     public var rate: Double?
     /// Maximum URLs per run. A lower `frontier.max_pages` still applies.
@@ -32,6 +34,7 @@ extension AccountLimit {
         let before = faults.faults.count
         self.init(match: table.text("match") ?? "")
         runsMax = table.count("max_runs", 1...1_000_000)
+        queuedMax = table.count("max_queued", 1...1_000_000)
         rate = table.read("rate", "a number above 0, at most \(Int(Self.rateMax))") { kind in
             switch kind {
             case .integer(let value) where value > 0 && value <= Int(Self.rateMax): Double(value)

@@ -12,7 +12,8 @@ extension EngineConfiguration {
             "API key with write access. Prefer an environment variable or api_key_file.", isSecret: true),
         ConfigurationKey(
             "api.api_key_file", .optionalText(\.api.apiKeyFile, lengthMax: 4_096),
-            "File with one API key per line, optionally followed by a role: read, or write (the default)."),
+            "File with one API key per line, optionally followed by a role (read, or write by default) and"
+                + " by accounts=NAME,NAME."),
         ConfigurationKey(
             "api.rate_limit", .number(\.api.rateLimit, 1...1_000_000, .count),
             "Maximum requests/s per client."),
@@ -49,6 +50,9 @@ extension EngineConfiguration {
         ConfigurationKey(
             "limits.max_queue_depth", .number(\.limits.maxQueueDepth, 1...1_000_000, .count),
             "Maximum queued runs."),
+        ConfigurationKey(
+            "limits.max_accounts", .optionalNumber(\.limits.maxAccounts, 1...1_000_000, .count),
+            "Maximum accounts with queued or running runs. Dispatches for further accounts get 429."),
         ConfigurationKey(
             "limits.max_inflight", .number(\.limits.maxInflight, 1...100_000, .count),
             "Maximum clients waiting for space in the run queue, capped at half of"

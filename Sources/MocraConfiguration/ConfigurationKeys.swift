@@ -22,6 +22,12 @@ extension EngineConfiguration {
         ConfigurationKey(
             "node.data_dir", .text(\.node.dataDirectory, lengthMax: 4_096),
             "Directory for persistent state."),
+        ConfigurationKey(
+            "node.region", .optionalText(\.node.region, lengthMax: 63),
+            "The node's region. Sinks, data and cluster members of another region are refused."),
+        ConfigurationKey(
+            "node.region_directory", .optionalText(\.node.regionDirectory, lengthMax: 4_096),
+            "File that maps accounts to regions, and regions to API addresses. Reloaded on SIGHUP."),
     ]
 
     private static let downloadKeys: [ConfigurationKey] = [

@@ -39,6 +39,10 @@ public struct NodeConfiguration: Sendable, Equatable {
     public var parserThreads = 0
     /// The directory for persistent state.
     public var dataDirectory = "./data"
+    /// The region that the node and its data belong to.
+    public var region: String?
+    /// The path of the file that maps accounts to regions, and regions to API addresses.
+    public var regionDirectory: String?
 
     public init() {}
 }

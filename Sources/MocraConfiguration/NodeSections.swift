@@ -56,6 +56,8 @@ public struct LimitsConfiguration: Sendable, Equatable {
     public var breakerOpenMs = 30_000
     /// Maximum concurrent trial runs while the circuit breaker is half open.
     public var halfOpenProbes = 1
+    /// Maximum accounts with queued or running runs.
+    public var maxAccounts: Int?
     public var accounts: [AccountLimit] = []
     /// The node is not ready while less memory is available. 0 turns the check off.
     public var memoryReserveBytes = 32 << 20

@@ -43,6 +43,7 @@ public struct NodeReload: Sendable, Equatable {
             applied.append("logger.outputs")
         }
         if old.downloaderKeys != new.downloaderKeys { applied.append("downloaders") }
+        if old.regions != new.regions { applied.append("regions") }
         if old.proxy != new.proxy { applied.append("proxy") }
         if old.configuration.limits.accounts != new.configuration.limits.accounts {
             applied.append("limits.accounts")

@@ -31,6 +31,7 @@ public final class NodeService: Service {
         var port: Int?
         var isCancelled = false
         var office: RunOffice?
+        var runIndex: RunIndex?
         var server: APIServer?
         var certificate: APICertificate?
         /// Where a reload that nobody brings settings for gets them.
@@ -125,6 +126,7 @@ public final class NodeService: Service {
     }
 
     private func serve(on runtime: CrawlRuntime) async throws {
+        try RegionRules.claimDataDirectory(configuration)
         let logger = log.logger
         let pulse = NodePulse(logger, loops: runtime.loops)
         let files = NodeFiles(path: configuration.node.dataDirectory)
@@ -143,11 +145,13 @@ public final class NodeService: Service {
         let schedules =
             cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
-        let tasks = try TaskQueue(name: name, office, cluster?.control ?? office, logger)
+        let gate = AccountGate(office, cluster?.control)
+        state.withLock { $0.runIndex = gate.runIndex }
+        let tasks = try TaskQueue(name: name, office, gate, logger)
         let health = NodeHealth(office, warmup, cluster, tasks)
         var listeners: [APIListener] = []
         do {
-            try await openAPI(office, cluster, schedules, health, &listeners)
+            try await openAPI(office, cluster, schedules, gate, health, &listeners)
             try await cluster?.start(health)
         } catch {
             await tasks?.close()
@@ -248,6 +252,7 @@ public final class NodeService: Service {
                 ($0.office, $0.server, $0.certificate)
             })
         else { throw NodeError.state("the node has not started yet") }
+        try await RegionRules.checkReload(from: office.setup, to: setup, state.withLock { $0.runIndex })
         try certificate?.read(again: setup.configuration.api)
         var result = NodeReload(from: office.setup, to: &setup)
         if name != self.name { result.needsRestart.append("name") }
@@ -293,21 +298,22 @@ public final class NodeService: Service {
     }
 
     private func openAPI(
-        _ office: RunOffice, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ health: NodeHealth,
-        _ listeners: inout [APIListener]
+        _ office: RunOffice, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ gate: AccountGate,
+        _ health: NodeHealth, _ listeners: inout [APIListener]
     ) async throws {
         let logger = office.log
         let keys = try APIKeys(configuration.api)
         let certificate = try APICertificate(configuration.api)
         let meter = health.meter
-        let routes = NodeRoutes(
-            name: name, office: office, cluster: cluster, schedules: schedules, health: health, log: log,
-            meter: meter, certificate: certificate,
+        let node = NodeContext(
+            name: name, office: office, cluster: cluster, schedules: schedules, gate: gate, health: health,
+            log: log, certificate: certificate,
             startedAt: Date.now.timeIntervalSince1970,
-            reloadsNode: { [weak self] in
+            reload: { [weak self] in
                 guard let self else { throw NodeError.stopping }
                 return try await self.reload()
             })
+        let routes = RouteTable(node)
         let audit = AuditLog(path: office.files.audit, logger)
         if let text = configuration.telemetry.metricsBind {
             let (bind, port) = try NodeValidation.address(text)
@@ -319,7 +325,7 @@ public final class NodeService: Service {
         // Peers forward requests to this node even if it has no API of its own.
         cluster?.peers.serve(routes.local, cluster?.shards, logger)
         guard let port = configuration.api.port else { return }
-        let server = APIServer(routes.all(), keys, meter, configuration.api, audit, logger)
+        let server = APIServer(routes.all, keys, meter, configuration.api, audit, logger)
         let api = try await APIListener(server, bind: configuration.api.bind, port: port, certificate, logger)
         state.withLock { ($0.port, $0.server, $0.certificate) = (api.port, server, certificate) }
         let scheme = certificate == nil ? "http" : "https"

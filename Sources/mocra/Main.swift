@@ -45,7 +45,8 @@ struct Mocra: AsyncParsableCommand {
                 subcommands: [
                     RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
                     RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
-                    ClusterCommand.self, ServeCommand.self, MCPCommand.self,
+                    AccountsCommand.self, ClusterCommand.self, RegionsCommand.self, ServeCommand.self,
+                    MCPCommand.self,
                 ]),
             CommandGroup(
                 name: "Maintenance",

@@ -33,10 +33,10 @@ struct NodeAddress: ParsableArguments {
     var isGiven: Bool { api != nil || ProcessInfo.processInfo.environment["MOCRA_API"] != nil }
 
     /// Asks one thing. An answer that is an error comes out as the command's.
-    func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil) async throws
-        -> NodeAnswer
+    func ask(_ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false)
+        async throws -> NodeAnswer
     {
-        let (status, bytes) = try await answer(path, method: method, body: body)
+        let (status, bytes) = try await answer(path, method: method, body: body, isSlow: isSlow)
         let answer = NodeAnswer(bytes: bytes)
         guard answer.isObject else {
             throw Ending(
@@ -46,7 +46,7 @@ struct NodeAddress: ParsableArguments {
             Terminal.printError(
                 "warning: the result is incomplete; unavailable: \(missing.joined(separator: ", "))")
         }
-        guard status >= 400 else { return answer }
+        guard status >= 300 else { return answer }
         let fault = answer["error"]
         let hint = fault["hint"].text
         throw Ending(
@@ -57,14 +57,60 @@ struct NodeAddress: ParsableArguments {
 
     /// As above, whatever the answer is.
     ///
-    /// - Parameter isScrape: The node may take minutes to respond, with a large body.
+    /// - Parameter isSlow: The node may take minutes to respond, with a large body.
     func answer(
-        _ path: String, method: String = "GET", body: [String: Any]? = nil, isScrape: Bool = false
+        _ path: String, method: String = "GET", body: [String: Any]? = nil, isSlow: Bool = false
     ) async throws -> (status: Int, bytes: [UInt8]) {
         let environment = ProcessInfo.processInfo.environment
         guard let base = api ?? environment["MOCRA_API"] else {
             throw Ending(Ending.wrongUse, "no node specified: use --api URL or set MOCRA_API")
         }
+        let response = try await send(path, method, body, to: base, environment, isSlow: isSlow)
+        guard response.status == 307, let location = response.location else {
+            return (response.status, response.bytes)
+        }
+        let target = try await regionAddress(of: location, path: path, from: base, environment)
+        let followed = try await send(path, method, body, to: target, environment, isSlow: isSlow)
+        guard followed.status != 307 else {
+            throw Ending(
+                Ending.failed, "\(target) redirects the request again: the regions' directories disagree")
+        }
+        Terminal.printError("mocra: the account's region is at \(target)")
+        return (followed.status, followed.bytes)
+    }
+
+    private struct Response {
+        let status: Int
+        let bytes: [UInt8]
+        let retryAfter: String?
+        let location: String?
+    }
+
+    /// The address in the node's region directory that a redirect leads to. The key goes to no other.
+    private func regionAddress(
+        of location: String, path: String, from base: String, _ environment: [String: String]
+    ) async throws -> String {
+        let directory = try await send("/regions/directory", "GET", nil, to: base, environment, isSlow: false)
+        let addresses = NodeAnswer(bytes: directory.bytes)["regions"].list.flatMap { $0["api"].texts }
+        let shown = HumanText.printable(Redaction.text(location))
+        guard let url = try? WebURL(location),
+            let address = addresses.first(where: { (try? WebURL($0 + path)) == url })
+        else {
+            throw Ending(
+                Ending.failed, "the redirect to \(shown) was not followed: it is not in the region directory")
+        }
+        guard url.isSecure || (try? WebURL(base))?.isSecure != true else {
+            throw Ending(
+                Ending.failed, "the redirect to \(shown) was not followed: it would send the key without TLS")
+        }
+        return address
+    }
+
+    private func send(
+        _ path: String, _ method: String, _ body: [String: Any]?, to base: String,
+        _ environment: [String: String],
+        isSlow: Bool
+    ) async throws -> Response {
         let url: WebURL
         do throws(MocraFastPath.URLError) {
             url = try WebURL(base.hasSuffix("/") ? base.dropLast() + path : base + path)
@@ -79,10 +125,8 @@ struct NodeAddress: ParsableArguments {
         // A command may ask more often than `api.rate_limit` allows; what is refused so was not done.
         var waitsLeft = 10
         while true {
-            let answer = try await fetch(request, base, environment, isScrape: isScrape)
-            guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else {
-                return (answer.status, answer.bytes)
-            }
+            let answer = try await fetch(request, base, environment, isSlow: isSlow)
+            guard answer.status == 429, answer.retryAfter == "1", waitsLeft > 0 else { return answer }
             waitsLeft -= 1
             try await Task.sleep(for: .seconds(1))
         }
@@ -103,11 +147,11 @@ struct NodeAddress: ParsableArguments {
     }
 
     private func fetch(
-        _ request: FetchRequest, _ base: String, _ environment: [String: String], isScrape: Bool
-    ) async throws -> (status: Int, bytes: [UInt8], retryAfter: String?) {
+        _ request: FetchRequest, _ base: String, _ environment: [String: String], isSlow: Bool
+    ) async throws -> Response {
         var configuration = FetchConfiguration()
         configuration.usesSearchDomains = true
-        if isScrape {
+        if isSlow {
             (configuration.timeoutMs, configuration.firstByteTimeoutMs) = (330_000, 330_000)
             configuration.maxResponseSizeBytes = 64 << 20
         }
@@ -125,13 +169,16 @@ struct NodeAddress: ParsableArguments {
         } catch {
             throw Ending(error.kind == .config ? Ending.wrongUse : Ending.failed, error.message)
         }
-        let result: Result<(Int, [UInt8], String?), FetchError>
+        let result: Result<Response, FetchError>
         do throws(FetchError) {
             let response = try await fetcher.fetch(request)
             if response.header("mocra-stale") != nil {
                 Terminal.printError("warning: the cluster has no quorum, so this result may be out of date")
             }
-            result = .success((response.status, response.bodyCopy(), response.header("retry-after")))
+            result = .success(
+                Response(
+                    status: response.status, bytes: response.bodyCopy(),
+                    retryAfter: response.header("retry-after"), location: response.header("location")))
         } catch {
             result = .failure(error)
         }

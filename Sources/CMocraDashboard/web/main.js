@@ -1,6 +1,6 @@
 // Starts the dashboard: polls the public metrics, and follows the event stream once it has an API key.
 
-import { isKeyRejected, post, readEvents, request, setKey } from './api.js';
+import { get, isKeyRejected, post, readEvents, request, setKey } from './api.js';
 import { byId, setBanner } from './dom.js';
 import { refreshMetrics, refreshStatus } from './metrics.js';
 import { action, appendLog, refreshLists, reloadLog, renderEngine } from './operations.js';
@@ -33,6 +33,8 @@ async function followEvents() {
   const connection = new AbortController();
   try {
     const response = await request('/events', { signal: connection.signal });
+    // The lists depend on whether the key is bound to accounts, which this response says.
+    renderEngine(await get('/observability/engine'));
     byId('inside').hidden = false;
     setBanner('message');
     await reloadLog();

@@ -12,6 +12,7 @@ import { formatDateTime, formatDuration, formatNumber } from './format.js';
  * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
  *   queued: number, ledger: Counts, waits_for?: string, trouble?: string, forecast?: string}} ActiveRun
  * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
+ *   accounts?: string[],
  *   queues: {name: string, unit: string, depth: number, watermark?: number}[],
  *   slowest_hosts: {host: string, fetches: number, mean_ms: number, max_ms: number}[]}} Engine
  * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
@@ -33,6 +34,10 @@ const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', fa
 /** @type {Record<string, string>} */
 const LEVEL_COLORS = { warning: 'warn', error: 'bad' };
 
+/** Whether the API key is bound to accounts, so that node-wide routes refuse it. */
+let isBound = false;
+/** @type {string[]} */
+let localRuns = [];
 let lastLogNumber = 0;
 /** @type {LogLine[]} */
 let events = [];
@@ -57,7 +62,11 @@ const button = (text, perform) => ({ ...numeric(text), onClick: action(perform) 
 /** @type {(engine: Engine) => void} */
 export function renderEngine(engine) {
   const isPaused = engine.paused.includes('node');
-  setText(byId('name'), `/ ${engine.name}`);
+  isBound = Boolean(engine.accounts);
+  localRuns = engine.runs.map(({ id }) => id);
+  setText(byId('name'), `/ ${engine.name}${engine.accounts ? ` / ${engine.accounts.join(', ')}` : ''}`);
+  byId('pause').hidden = isBound;
+  if (isBound) byId('cluster').hidden = byId('sharding').hidden = true;
   setText(byId('pause'), isPaused ? 'Resume node' : 'Pause node');
   byId('pause').onclick = action(() => post(`/control/${isPaused ? 'resume' : 'pause'}`, { scope: 'node' }));
   renderTable('runs', engine.runs.map(run => [run.id, [
@@ -160,14 +169,15 @@ function recentRunRow(run) {
 
 /** @type {() => Promise<void>} */
 async function refreshRuns() {
-  const localNode = await refreshCluster();
+  const localNode = isBound ? undefined : await refreshCluster();
   /** @type {{runs: Run[]}} */
   const { runs: active } = await get('/runs?state=running');
   /** @type {{runs: Run[]}} */
   const { runs } = await get(`/runs?limit=${active.length + ROWS_MAX}`);
   const recent = runs.filter(run => !active.some(({ id }) => id === run.id)).slice(0, ROWS_MAX);
   // The event stream has only this node's active runs.
-  const remote = active.filter(run => localNode && run.node !== localNode);
+  const remote = active.filter(({ id, node }) =>
+    (isBound ? node && !localRuns.includes(id) : localNode && node !== localNode));
   const warnings = [...active, ...recent].flatMap(warningRows);
   renderTable('ended', [...remote, ...recent].map(recentRunRow));
   renderTable('warnings', warnings);

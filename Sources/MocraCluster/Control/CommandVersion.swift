@@ -14,6 +14,8 @@ package enum CommandVersion {
     package static let faults: UInt8 = 2
     /// Introduced the hosts' logs of seen URLs in shard journals, for runs that are submitted from then on.
     package static let hostLogs: UInt8 = 3
+    /// Introduced bound keys in forwarded requests, idempotency keys by account, and erasing runs.
+    package static let accounts: UInt8 = 3
     /// The newest version that this build understands.
     package static let supported: UInt8 = 3
 
@@ -32,6 +34,7 @@ extension ControlCommand {
             CommandVersion.initial
         case .raiseVersion(let version): version
         case .setFault, .journal: CommandVersion.faults
+        case .erase: CommandVersion.accounts
         }
     }
 }

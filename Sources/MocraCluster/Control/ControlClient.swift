@@ -35,7 +35,16 @@ package struct ControlClient: Sendable {
     }
 }
 
-extension ControlClient: CacheBackend {
+extension ControlClient: ListableCacheBackend {
+    package func keys(withPrefix prefix: String) async throws(SharedCacheError) -> [String] {
+        do throws(ClusterError) {
+            try await raft.readBarrier()
+        } catch {
+            throw .unavailable(error.description)
+        }
+        return replica.cacheKeys(withPrefix: prefix)
+    }
+
     package func perform(_ operation: CacheOperation) async throws(SharedCacheError) -> CacheResult {
         do throws(ClusterError) {
             if operation.isRead {

@@ -34,6 +34,8 @@ package enum ControlCommand: Codable, Sendable, Equatable {
     case raiseVersion(to: UInt8)
     case setFault(member: MemberID, fault: ControlNode.Fault?)
     case journal(JournalCommand)
+    /// Forgets runs before their retention time, unless one of them has not ended.
+    case erase(runs: [String])
 }
 
 /// What a command did.

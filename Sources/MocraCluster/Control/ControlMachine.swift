@@ -114,6 +114,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             guard let node = nodes[member], node.fault != fault else { return .stale }
             nodes[member]?.fault = fault
             nodes[member]?.faultChangedAtMs = nowMs
+        case .erase(let ids): return runs.erase(ids) ? .done : .stale
         case .journal(let change):
             return perform(change)
         }

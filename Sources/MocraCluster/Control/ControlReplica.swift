@@ -54,6 +54,10 @@ package final class ControlReplica: ReplicatedState {
         }
     }
 
+    func cacheKeys(withPrefix prefix: String) -> [String] {
+        state.withLock { $0.cache.keys(withPrefix: prefix) }
+    }
+
     package func apply(_ command: [UInt8], index: UInt64) throws(ClusterError) -> [UInt8] {
         let entry = try ControlCodec.entry(from: command)
         switch entry.kind {

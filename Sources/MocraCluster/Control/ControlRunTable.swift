@@ -59,6 +59,13 @@ package struct ControlRunTable: Sendable, Equatable {
         }
     }
 
+    /// Drops ended runs. Drops none, and returns false, if one of them has not ended.
+    mutating func erase(_ ids: [String]) -> Bool {
+        guard openIDs.isDisjoint(with: ids) else { return false }
+        for id in ids { remove(id) }
+        return true
+    }
+
     mutating func takeChanged() -> Set<String> {
         defer { changed = [] }
         return changed

@@ -183,7 +183,7 @@ final class RaftDriver: PeerTransportDelegate, @unchecked Sendable {
             lane: .raft, clusterName: options.clusterName, nodeName: options.nodeName,
             address: options.advertised, incarnation: incarnation,
             electionTimeoutMs: options.electionTimeoutMs, hasPeers: !options.peers.isEmpty,
-            member: identity?.member)
+            member: identity?.member, region: options.region)
         return HandshakeMachine(
             own: own, retirement: identity?.retirement,
             membership: replica?.applied.membership ?? Membership(), appliedIndex: replica?.applied.index ?? 0

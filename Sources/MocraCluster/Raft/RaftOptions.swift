@@ -20,6 +20,8 @@ package struct RaftOptions: Sendable {
     package var tlsKey: String?
     package var tlsCA: String?
     package var allowsPlaintext = false
+    /// `node.region`; empty if it is not set.
+    package var region = ""
 
     package init(clusterName: String, nodeName: String, address: String, directory: String) {
         self.clusterName = clusterName

@@ -104,6 +104,7 @@ struct FileSinkFactory: SinkFactory {
         if isTemplate {
             path = path.replacing("{run}", with: context.runID ?? "")
                 .replacing("{module}", with: context.modules.joined(separator: "+"))
+                .replacing("{account}", with: context.accountSegment)
                 .replacing("{time}", with: context.time)
                 .replacing("{directory}", with: context.directory ?? ".")
             try Self.makeDirectory(of: path)

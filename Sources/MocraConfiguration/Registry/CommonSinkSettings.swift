@@ -1,9 +1,11 @@
 /// The keys that every entry of `[[sinks]]` has, whatever its type. The registry reads them.
 package struct CommonSinkSettings: Sendable, Equatable {
-    private static let placeholders = ["run", "module", "time", "directory"]
+    private static let placeholders = ["run", "module", "time", "account", "directory"]
 
     /// What modules route to, and what metrics and readiness call the sink.
     package private(set) var name: String?
+    /// The region of the sink's destination, which must be the node's.
+    package private(set) var dataRegion: String?
     /// What is doubtful about the entry, each with its key.
     package private(set) var warnings: [String] = []
     private var warmupAttempts: Int?
@@ -18,6 +20,7 @@ package struct CommonSinkSettings: Sendable, Equatable {
         name = table.read("name", ConfigurationLayers.nameAccepted) { kind in
             if case .text(let text) = kind, ConfigurationLayers.isName(text) { text } else { nil }
         }
+        dataRegion = table.text("data_region")
         if let value = table.value("warmup"), var warmup = table.table("warmup", value) {
             warmupAttempts = warmup.count("attempts", 1...1_000)
             warmupTimeoutMs = warmup.count("timeout_ms", 1...3_600_000)
@@ -27,7 +30,7 @@ package struct CommonSinkSettings: Sendable, Equatable {
         warnings = Self.unknownPlaceholders(in: table.peek("path")?.string ?? "").map { word in
             let nearest = EditDistance.nearest(to: word, among: Self.placeholders)
             return "\(table.path(of: "path")): {\(word)} is not a placeholder, so it stays in the name; "
-                + (nearest.map { "did you mean {\($0)}?" } ?? "accepted: {run}, {module}, {time}")
+                + (nearest.map { "did you mean {\($0)}?" } ?? "accepted: {run}, {module}, {time}, {account}")
         }
     }
 
@@ -50,7 +53,9 @@ package struct CommonSinkSettings: Sendable, Equatable {
 
 extension TableReader {
     /// Keeps `finish` from reporting the keys of `CommonSinkSettings`.
-    mutating func acceptCommonSinkKeys() { for key in ["name", "warmup"] { _ = value(key) } }
+    mutating func acceptCommonSinkKeys() {
+        for key in ["name", "warmup", "data_region"] { _ = value(key) }
+    }
 
     /// Reads `retry_base_ms` and `retry_max_ms`.
     mutating func backoff() -> (baseMs: Int?, maxMs: Int?) {

@@ -20,6 +20,8 @@ public struct SinkContext: Sendable {
     public package(set) var runID: String?
     /// The names of the run's modules on a node, and empty elsewhere.
     public package(set) var modules: [String] = []
+    /// The run's account on a node, which a caller may have chosen. Empty if it has none.
+    public package(set) var account: String = ""
     /// The run's state directory, where a sink may keep files. Nil if the run has none.
     public let directory: String?
     /// Whether the run has delivered items before. The sink must then keep what its destination holds.

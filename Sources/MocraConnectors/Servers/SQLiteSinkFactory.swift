@@ -40,6 +40,7 @@ struct SQLiteSinkFactory: LocalSinkFactory {
         if isTemplate {
             path = path.replacing("{run}", with: context.runID ?? "")
                 .replacing("{module}", with: context.modules.joined(separator: "+"))
+                .replacing("{account}", with: context.accountSegment)
                 .replacing("{time}", with: context.time)
                 .replacing("{directory}", with: context.directory ?? ".")
         }

@@ -4,7 +4,7 @@ import Synchronization
 /// The backend `local`: a `CacheMachine` in this process, optionally mirrored to disk.
 ///
 /// A persistent cache responds only after everything that the response depends on is on disk.
-final class LocalCache: CacheBackend {
+final class LocalCache: ListableCacheBackend {
     private typealias Outcome = Result<CacheResult, SharedCacheError>
 
     private struct State {
@@ -40,6 +40,11 @@ final class LocalCache: CacheBackend {
             state.withLock { apply(operation, &$0, awaiter) }
         }
         return try outcome.get()
+    }
+
+    func keys(withPrefix prefix: String) async throws(SharedCacheError) -> [String] {
+        if let error = await openIfNeeded()?.value { throw .unavailable(error.description) }
+        return state.withLock { $0.machine?.keys(withPrefix: prefix) ?? [] }
     }
 
     func close() async {

@@ -32,8 +32,8 @@ public final class SharedCache: Sendable {
     package static let directoryName = "cache"
     package static let lifetimeMsMax = 3_650 * 86_400_000
 
-    private let backend: any CacheBackend
-    private let configuration: CacheConfiguration
+    let backend: any CacheBackend
+    let configuration: CacheConfiguration
     private let l1: Mutex<L1Cache?>
 
     package init(_ backend: any CacheBackend, _ configuration: CacheConfiguration) {

@@ -60,7 +60,8 @@ final class APIAdmission: Sendable {
     /// Lets a request in, at the cost of a token.
     ///
     /// Errors: 401, 403 and 429.
-    func admit(_ credentials: Credentials, to access: APIRoute.Access) throws(APIFault) -> APICaller {
+    func admit(_ credentials: Credentials, to route: APIRoute) throws(APIFault) -> APICaller {
+        let access = route.access
         let (verdict, bucket) = identify(credentials, access)
         countGuess(credentials, bucket)
         guard state.withLock({ $0.rates.acquire(CollectionOfOne(bucket), at: .now()) }) == .go else {
@@ -79,7 +80,12 @@ final class APIAdmission: Sendable {
         case .caller(let caller):
             guard access != .everybody else { return caller }
             let isAllowed = access == .read || caller.role == .write
-            meter.authenticated(method: credentials.method, isAllowed ? "accepted" : "forbidden")
+            let isInScope = route.scope != .node || !caller.accounts.isBound
+            meter.authenticated(method: credentials.method, isAllowed && isInScope ? "accepted" : "forbidden")
+            guard isInScope else {
+                throw APIFault(
+                    403, "key_scope", "the API key is bound to accounts, and this route is node-wide")
+            }
             guard isAllowed else {
                 throw APIFault(403, "key_role", "the API key is read-only, and this route needs write access")
             }

@@ -37,6 +37,7 @@ enum APIDescription {
         writer.beginObject()
         defer { writer.endObject() }
         writer.field("summary", route.text)
+        writer.field("x-account-scope", route.scope.rawValue)
         if route.access != .everybody {
             writer.key("security")
             writer.beginArray()

@@ -15,6 +15,7 @@ struct APICaller: Sendable, Equatable {
     var role: Role?
     /// What a log may say of them: the beginning of the key's hash, or an address.
     var name: String
+    var accounts: AccountScope = .all
 }
 
 /// A file of keys, as a node and the commands that ask it read it.
@@ -33,6 +34,7 @@ struct APIKeys: Sendable, Equatable {
         let bytes: [UInt8]
         let role: APICaller.Role
         let name: String
+        let accounts: AccountScope
     }
 
     /// What a key comes to.
@@ -43,6 +45,8 @@ struct APIKeys: Sendable, Equatable {
         case noneKnown
     }
 
+    private static let accountsOption = "accounts="
+
     private let keys: [Key]
     /// Of a file that others can read.
     let warning: String?
@@ -50,7 +54,7 @@ struct APIKeys: Sendable, Equatable {
     /// Errors: `keys`, for a file that cannot be read or has a line that is none.
     init(_ configuration: APIConfiguration) throws(NodeError) {
         var keys: [Key] = []
-        if let key = configuration.apiKey { keys.append(Self.key(key, .write)) }
+        if let key = configuration.apiKey { keys.append(Self.key(key, .write, .all)) }
         guard let path = configuration.apiKeyFile else {
             (self.keys, warning) = (keys, nil)
             return
@@ -61,15 +65,18 @@ struct APIKeys: Sendable, Equatable {
         } catch {
             throw .keys(path: path, reason: error.reason)
         }
+        var scopes = Dictionary(uniqueKeysWithValues: keys.map { ($0.bytes, $0.accounts) })
         for (number, words) in APIKeyFile.lines(file.text) {
-            guard words.count <= 2,
-                let role = words.count == 2 ? APICaller.Role(rawValue: "\(words[1])") : .write
-            else {
+            guard let key = Self.key(words[...]) else {
                 throw .keys(
                     path: path,
-                    reason: "line \(number): accepted: a key, optionally followed by read or write")
+                    reason: "line \(number): accepted: a key, optionally followed by read or write,"
+                        + " and by accounts=NAME,NAME")
             }
-            keys.append(Self.key(String(words[0]), role))
+            guard scopes.updateValue(key.accounts, forKey: key.bytes) ?? key.accounts == key.accounts else {
+                throw .keys(path: path, reason: "line \(number): the key is also listed with other accounts")
+            }
+            keys.append(key)
         }
         guard !keys.isEmpty else { throw .keys(path: path, reason: "the file contains no keys") }
         self.keys = keys
@@ -81,10 +88,28 @@ struct APIKeys: Sendable, Equatable {
             ? nil : "the API key file \(path) is world-readable: run chmod 600 \(path)"
     }
 
-    private static func key(_ text: String, _ role: APICaller.Role) -> Key {
+    /// Reads `KEY [read|write] [accounts=NAME,NAME]`.
+    private static func key(_ line: ArraySlice<Substring>) -> Key? {
+        var (words, accounts) = (line, AccountScope.all)
+        if let last = words.last, last.hasPrefix(accountsOption) {
+            let names = last.dropFirst(accountsOption.count).split(
+                separator: ",", omittingEmptySubsequences: false)
+            // Other files take a final * as a wildcard, which it would not be here.
+            guard names.allSatisfy({ 1...APIBody.textMax ~= $0.unicodeScalars.count && !$0.contains("*") })
+            else { return nil }
+            accounts = AccountScope(names: Set(names.map { String($0) }).sorted())
+            words = words.dropLast()
+        }
+        guard let text = words.popFirst(), words.count <= 1,
+            let role = APICaller.Role(rawValue: String(words.first ?? "write"))
+        else { return nil }
+        return key(String(text), role, accounts)
+    }
+
+    private static func key(_ text: String, _ role: APICaller.Role, _ accounts: AccountScope) -> Key {
         let bytes = Array(text.utf8)
         let hash = "\(ContentHash(of: bytes.span))"
-        return Key(bytes: bytes, role: role, name: "key-" + hash.prefix(8))
+        return Key(bytes: bytes, role: role, name: "key-" + hash.prefix(8), accounts: accounts)
     }
 
     /// Looks at all keys, whichever it is.
@@ -93,7 +118,7 @@ struct APIKeys: Sendable, Equatable {
         let bytes = Array(given.utf8)
         var found: Key?
         for key in keys where Self.isEqual(key.bytes, bytes) { found = key }
-        return found.map { .caller(APICaller(role: $0.role, name: $0.name)) } ?? .wrong
+        return found.map { .caller(APICaller(role: $0.role, name: $0.name, accounts: $0.accounts)) } ?? .wrong
     }
 
     /// Takes as long for a key that is nearly right as for any other of its length.

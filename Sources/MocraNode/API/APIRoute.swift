@@ -37,6 +37,8 @@ struct APIAnswer: Sendable {
     var headers = HTTPFields()
     var content: Content
 
+    static let done = APIAnswer(content: .bytes(Array("{\"done\":true}".utf8)))
+
     static func json(_ value: some Encodable, status: Int = 200) throws -> APIAnswer {
         APIAnswer(status: status, content: .bytes(Array(try NodeFiles.encoder.encode(value))))
     }
@@ -58,6 +60,8 @@ struct APIFault: Error, Sendable {
     var retryAfterS: Int?
     /// The methods that there are.
     var allow: [String] = []
+    /// The API address at which the same request belongs.
+    var redirectBase: String?
 
     init(_ status: Int, _ code: String, _ message: String, hint: String = "", retryAfterS: Int? = nil) {
         self.status = status
@@ -94,6 +98,18 @@ struct APIRoute: Sendable {
         case write
     }
 
+    /// What the route does for a key that is bound to accounts. The names appear in the OpenAPI document.
+    enum Scope: String, Sendable {
+        /// It has no account's data, and is the same for every key.
+        case shared
+        /// It concerns the whole node or cluster, and refuses a bound key.
+        case node
+        /// It concerns the run `APICall.runID`, whose account `AccountGuard` checks.
+        case run
+        /// Its handler limits itself to `APICaller.accounts`.
+        case accounts
+    }
+
     /// In the query.
     struct Parameter: Sendable {
         let name: String
@@ -113,6 +129,7 @@ struct APIRoute: Sendable {
     /// As `/runs/{id}`.
     let pattern: String
     let access: Access
+    let scope: Scope
     /// One sentence.
     let text: String
     var parameters: [Parameter] = []

@@ -31,6 +31,9 @@ indirect enum APISchema: Sendable {
     /// One or several, none twice; one alone may stand without its array.
     case several(APISchema)
 
+    /// Of `APIAnswer.done`.
+    static let done = APISchema.object([.init("done", .boolean)])
+
     /// An identifier as mocra makes them.
     static let identifier = APISchema.pattern(
         "^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$")

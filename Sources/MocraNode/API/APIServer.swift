@@ -115,6 +115,7 @@ final class APIServer: Sendable {
             fault = found
             answer =
                 request.head.path?.hasPrefix(ScrapeRoutes.prefix) == true ? found.scrapeAnswer : found.answer
+            if let base = found.redirectBase { answer.headers[.location] = base + (request.head.path ?? "/") }
             if let limit = Self.limits[found.code] { meter.enforced(limit) }
         }
         log.trace("API request: \(request.method) \(exchange.route?.pattern ?? "none") \(answer.status)")
@@ -157,7 +158,7 @@ final class APIServer: Sendable {
             address: channel.callerAddress, authorization: request.headers[.authorization],
             apiKey: HTTPField.Name("x-api-key").flatMap { request.headers[$0] })
         var call = APICall(
-            place: place, headers: request.headers, caller: try admission.admit(credentials, to: route.access)
+            place: place, headers: request.headers, caller: try admission.admit(credentials, to: route)
         )
         call.query = try Self.query(target.query)
         if let name = call.query.keys.sorted().first(where: { name in

@@ -35,6 +35,26 @@ struct ClusterControl: RunDispatcher {
 
     func runID(forKey key: String?) -> String? { client.replica.read { $0.runs.id(forKey: key) } }
 
+    /// The run that an earlier request with the same id, or the same account and idempotency key, created.
+    func knownRun(_ order: RunOffice.Order) -> RunRecord? {
+        for case let id? in [order.id?.description, runID(forKey: order.scopedKey)] {
+            if let known = record(id) { return known }
+        }
+        // Before the cluster supported accounts, it stored keys as callers gave them.
+        let earlier = runID(forKey: order.idempotencyKey).flatMap { record($0) }
+        return earlier?.account == order.account && earlier?.idempotencyKey == order.idempotencyKey
+            ? earlier : nil
+    }
+
+    private var supportsAccounts: Bool { client.replica.read(\.commandVersion) >= CommandVersion.accounts }
+
+    func requireAccountSupport() throws(APIFault) {
+        guard !supportsAccounts else { return }
+        throw APIFault(
+            503, "command_version", "accounts need command version \(CommandVersion.accounts) in the cluster",
+            hint: "finish upgrading its nodes; see mocra cluster status", retryAfterS: 2)
+    }
+
     func unfinishedRuns(of module: String) -> Int {
         client.replica.read { $0.runs.open.count { $0.isUnfinished && $0.versions[module] != nil } }
     }
@@ -51,9 +71,7 @@ struct ClusterControl: RunDispatcher {
     // MARK: Runs
 
     func dispatch(_ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
-        for case let id? in [order.id?.description, runID(forKey: order.idempotencyKey)] {
-            if let known = self.record(id) { return known }
-        }
+        if let known = knownRun(order) { return known }
         let record = sharded(try await office.makeRecord(for: order, knownModules: moduleNames))
         return try await withinModuleQueues(record, order) { () throws(NodeError) in
             try await submit(record, order)
@@ -62,7 +80,9 @@ struct ClusterControl: RunDispatcher {
 
     private func submit(_ record: RunRecord, _ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
         let limits = office.setup.configuration.limits
-        let run = ControlRun(record, office)
+        var run = ControlRun(record, office)
+        // An older member that gets the repeated request looks for the key as it was given.
+        if !supportsAccounts { run.idempotencyKey = record.idempotencyKey }
         let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
         while true {
             let command = ControlCommand.submit(

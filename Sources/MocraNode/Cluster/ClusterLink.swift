@@ -19,11 +19,12 @@ struct ClusterLink: Sendable {
     ) throws(NodeError) {
         let raft = setup.configuration.raft
         let directory = raft.dataDirectory ?? setup.configuration.node.dataDirectory + "/raft"
-        guard let options = RaftOptions(raft, clusterName: name, nodeName: setup.nodeID, directory: directory)
+        guard var options = RaftOptions(raft, clusterName: name, nodeName: setup.nodeID, directory: directory)
         else {
             try Self.refuseMember(in: directory)
             return nil
         }
+        options.region = setup.configuration.node.region ?? ""
         let (stream, continuation) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
         changes = stream
         wake = { continuation.yield() }

@@ -20,6 +20,8 @@ struct ClusterPeers: Sendable {
         var query: [String: String]
         var body: Data?
         var origin: String?
+        /// Those of a bound key.
+        var accounts: [String]?
     }
 
     private static let readTimeoutMs = 5_000
@@ -52,7 +54,7 @@ struct ClusterPeers: Sendable {
     ) async throws -> [Reply] {
         let request = Request(
             method: method.rawValue, pattern: pattern, place: call.place, query: call.query,
-            body: call.body.map { Data($0.bytes) }, origin: call.origin)
+            body: call.body.map { Data($0.bytes) }, origin: call.origin, accounts: call.caller.accounts.names)
         let payload = Array(try JSONEncoder().encode(request))
         let timeoutMs = timeoutMs ?? (method == .get ? Self.readTimeoutMs : Self.writeTimeoutMs)
         let status = client.raft.status
@@ -86,6 +88,7 @@ struct ClusterPeers: Sendable {
             })
         else { throw APIFault(404, "no_route", "route not found on another node", hint: "upgrade all nodes") }
         var call = APICall(place: request.place, query: request.query, caller: APICaller(name: "cluster"))
+        call.caller.accounts = AccountScope(names: request.accounts)
         (call.isFromPeer, call.origin) = (true, request.origin)
         if case .object(let members)? = route.body {
             call.body = try APIBody(Array(request.body ?? Data()), known: members.map(\.name))

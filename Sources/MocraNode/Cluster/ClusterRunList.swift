@@ -13,7 +13,7 @@ struct ClusterRunList: Sendable {
     }
 
     private struct Shown: Encodable {
-        var view: NodeRoutes.RunView
+        var view: RunRoutes.RunView
         /// The owner's current view of the same run, which replaces `view`.
         var live: APIValue?
 
@@ -26,9 +26,9 @@ struct ClusterRunList: Sendable {
     private static let ownerTimeoutMs = 500
 
     private let cluster: ClusterMember
-    private let node: NodeRoutes
+    private let node: NodeContext
 
-    init(_ cluster: ClusterMember, _ node: NodeRoutes) {
+    init(_ cluster: ClusterMember, _ node: NodeContext) {
         self.cluster = cluster
         self.node = node
     }
@@ -43,12 +43,13 @@ struct ClusterRunList: Sendable {
     }
 
     @Sendable func list(_ call: APICall) async throws -> APIAnswer {
-        let (limit, state) = (try node.limit(call), try node.stateFilter(call))
-        let (before, module) = (try node.cursor(call)?.description, call.query["module"])
+        let (limit, state) = (try call.limit(), try RunRoutes.stateFilter(call))
+        let (before, module) = (try call.cursor()?.description, call.query["module"])
+        let visible = await node.runIndex.filter(for: call.caller.accounts)
         let candidates = cluster.control.client.replica.read { control in
             control.runs.all.values.filter { run in
                 (before.map { run.id < $0 } ?? true) && (module.map { run.versions[$0] != nil } ?? true)
-                    && (state.map { $0.isOver != run.isUnfinished } ?? true)
+                    && (state.map { $0.isOver != run.isUnfinished } ?? true) && visible.includes(run.id)
             }
         }
         var found: [(ControlRun, RunRecord)] = []
@@ -76,7 +77,7 @@ struct ClusterRunList: Sendable {
                 {
                     waitsFor = "node \(owner.profile.name) is down: the run moves after raft.grace_ms"
                 }
-                return NodeRoutes.RunView(
+                return RunRoutes.RunView(
                     record: record, paused: pause, waitsFor: pause == nil ? waitsFor : nil)
             }
         }
@@ -97,7 +98,7 @@ struct ClusterRunList: Sendable {
         let replies = try await cluster.peers.ask(
             .get, "/runs", call, of: owners, timeoutMs: Self.ownerTimeoutMs)
         var found: [[String?]: APIValue] = [:]
-        for answer in [try await node.runs(call)] + replies.compactMap(\.answer) {
+        for answer in [try await RunRoutes(node: node).runs(call)] + replies.compactMap(\.answer) {
             guard case .array(let runs)? = answer.json?["runs"] else { continue }
             for run in runs { found[[run["id"]?.string, run["node"]?.string]] = run }
         }

@@ -9,9 +9,9 @@ struct ClusterWideRoutes: Sendable {
     private typealias Handler = @Sendable (APICall) async throws -> APIAnswer
 
     private let cluster: ClusterMember
-    private let node: NodeRoutes
+    private let node: NodeContext
 
-    init(_ cluster: ClusterMember, _ node: NodeRoutes) {
+    init(_ cluster: ClusterMember, _ node: NodeContext) {
         self.cluster = cluster
         self.node = node
     }
@@ -26,7 +26,7 @@ struct ClusterWideRoutes: Sendable {
         case (.post, "/runs/{id}/cancel"):
             route.handle = { call in
                 try await cluster.control.cancel(call.place["id"] ?? "")
-                return NodeRoutes.doneAnswer
+                return .done
             }
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
@@ -74,8 +74,7 @@ struct ClusterWideRoutes: Sendable {
     }
 
     private func askOwner(_ route: APIRoute, _ call: APICall) async throws -> APIAnswer {
-        // A suspension's id starts with its run's.
-        let id = String(try (call.place["id"] ?? call.body?.text("run") ?? "").prefix { $0 != "." })
+        let id = try call.runID()
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
         }
@@ -144,14 +143,14 @@ struct ClusterWideRoutes: Sendable {
             return own
         }
         if case .array(let messages)? = merged["messages"] {
-            let limit = try node.limit(call)
+            let limit = try call.limit()
             let page = messages.sorted { $0["id"]?.string ?? "" > $1["id"]?.string ?? "" }.prefix(limit)
             merged["next"] = merged["next"] != nil || messages.count > limit ? page.last?["id"] : nil
             merged["messages"] = .array(Array(page))
         }
         if case .array(let fetches)? = merged["fetches"] {
             let sorted = fetches.sorted { $0["at"]?.string ?? "" < $1["at"]?.string ?? "" }
-            merged["fetches"] = .array(sorted.suffix(try node.limit(call)))
+            merged["fetches"] = .array(sorted.suffix(try call.limit()))
         }
         if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
         return try .json(merged)

@@ -22,7 +22,7 @@ extension ControlRun {
         self.init(id: record.id, versions: Dictionary(versions) { first, _ in first }, record: json(record))
         priority = record.priority
         if record.shards != nil { isSharded = true }
-        idempotencyKey = record.idempotencyKey
+        idempotencyKey = record.scopedKey
         if let seeds = record.task?.seeds, !seeds.isEmpty { seedDomains = ModuleTraits.domains(of: seeds) }
         if let job = record.scrapeJob { seedDomains = job.domains }
         let configuration = office.settings.resolve(setup.configuration, .init(record)).configuration

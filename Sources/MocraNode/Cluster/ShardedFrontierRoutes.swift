@@ -5,29 +5,29 @@ import MocraEngine
 /// Combines the nodes' responses to the frontier routes, in a cluster with shards.
 struct ShardedFrontierRoutes: Sendable {
     private struct Hosts: Codable {
-        var hosts: [NodeRoutes.FrontierHost]
+        var hosts: [FrontierRoutes.FrontierHost]
         var unavailable: [String]?
     }
 
     let cluster: ClusterMember
-    let node: NodeRoutes
+    let node: NodeContext
     let route: APIRoute
 
     @Sendable func list(_ call: APICall) async throws -> APIAnswer {
-        let query = try node.hostQuery(call)
+        let query = try FrontierRoutes.hostQuery(call)
         let (answers, missing) = try await askAll(call)
         let all = try answers.flatMap { try Self.decode(Hosts.self, $0).hosts }
         // Every node lists a host that has an override.
         let distinct = Dictionary(all.map { ($0.host, $0) }) { $0.runs.count >= $1.runs.count ? $0 : $1 }
         return try .json(
             Hosts(
-                hosts: NodeRoutes.first(of: Array(distinct.values), query),
+                hosts: FrontierRoutes.first(of: Array(distinct.values), query),
                 unavailable: missing.isEmpty ? nil : missing))
     }
 
     @Sendable func host(_ call: APICall) async throws -> APIAnswer {
         let (answers, missing) = try await askAll(call)
-        let hosts = try answers.map { try Self.decode(NodeRoutes.FrontierHost.self, $0) }
+        let hosts = try answers.map { try Self.decode(FrontierRoutes.FrontierHost.self, $0) }
         if let active = hosts.first(where: { !$0.runs.isEmpty }) { return try .json(active) }
         guard missing.isEmpty else { throw ClusterWideRoutes.unreachable(missing) }
         return try await route.handle(call)
@@ -35,11 +35,11 @@ struct ShardedFrontierRoutes: Sendable {
 
     /// Each node takes the URLs of its own shards.
     func add(_ call: APICall) async throws -> APIAnswer {
-        var total = try Self.decode(NodeRoutes.ShownAddition.self, await route.handle(call))
+        var total = try Self.decode(FrontierRoutes.ShownAddition.self, await route.handle(call))
         for reply in try await cluster.peers.ask(route.method, route.pattern, call) {
             guard let answer = reply.answer, answer.status < 500 else { continue }
             guard answer.status == 200 else { return answer }
-            let part = try Self.decode(NodeRoutes.ShownAddition.self, answer)
+            let part = try Self.decode(FrontierRoutes.ShownAddition.self, answer)
             total.queued += part.queued
             total.known += part.known
             total.refused += part.refused

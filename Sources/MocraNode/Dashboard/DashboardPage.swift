@@ -21,7 +21,7 @@ enum DashboardPage {
             let isAsset = path != "/"
             routes.append(
                 APIRoute(
-                    method: .get, pattern: path, access: .everybody,
+                    method: .get, pattern: path, access: .everybody, scope: .shared,
                     text: isAsset ? "Get a static asset of the dashboard." : "Get the dashboard.",
                     isProbe: isAsset, type: response.type, handle: { _ in response }))
         }

@@ -95,7 +95,7 @@ final class EngineFactory: Sendable {
         options.needsOwnLoops = hasCode(record)
         options.sharedHosts = hosts
         options.paces = paces
-        options.cache = sharedCache
+        options.cache = sharedCache.scoped(to: record.account)
         options.task = record.task
         options.dataRoot = files.path
         options.hostOrders = orders
@@ -124,6 +124,7 @@ final class EngineFactory: Sendable {
     {
         let version = current.withLock { $0 }
         let setup = version.setup
+        if let reason = setup.regions?.refusal(of: record.account) { throw NodeError.configuration(reason) }
         var configuration = configuration(of: record).withoutClusterSettings
         // As in a crawl, the environment's proxy applies unless the configuration has one.
         if setup.proxy == nil { configuration.download.fetch.proxy = try FetchProxy.fromEnvironment() }
@@ -152,7 +153,9 @@ final class EngineFactory: Sendable {
             return pool
         }
         if let pool { try engine.use(pool) }
-        if engine.wantsCache, let cache = cache.open() { try engine.use(cache, isShared: true) }
+        if engine.wantsCache, let cache = cache.open() {
+            try engine.use(cache.scoped(to: record.account), isShared: true)
+        }
         try engine.allowIdleSinks(zip(setup.sinks.names, setup.sinks).filter { !$1.isEnabled }.map(\.0))
         if let sinks {
             // A share has its sink's configured name. An archive is not shared, and has only its path.
@@ -184,7 +187,7 @@ final class EngineFactory: Sendable {
     ) throws -> [(name: String, sink: any Sink)] {
         let (setup, modulesByName) = current.withLock { ($0.setup, $0.modules) }
         var context = SinkContext(directory: files.directory(of: record.id), isResuming: appending)
-        (context.runID, context.modules) = (record.id, record.modules)
+        (context.runID, context.modules, context.account) = (record.id, record.modules, record.account)
         (context.isInCluster, context.isRunCancelled) = (isInCluster || record.shards != nil, isCancelled)
         context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
         let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0

@@ -1,5 +1,6 @@
 // Answers of sites that a node keeps from one run to the next, for modules that want it.
 
+import Foundation
 import Logging
 import MocraEngine
 import MocraFastPath
@@ -53,9 +54,15 @@ final class NodeCache: Sendable {
     }
 
     /// What is kept of a page; nil: nothing, or nobody has asked for a cache since the node began.
-    func answer(of url: WebURL) async -> KeptAnswer? {
+    func answer(of url: WebURL, account: String) async -> KeptAnswer? {
         let cache = state.withLock { $0.cache }
-        return await cache?.answer(of: url)
+        return await cache?.scoped(to: account).answer(of: url)
+    }
+
+    func erase(account: String) async throws {
+        guard FileManager.default.fileExists(atPath: path) else { return }
+        guard let cache = open() else { throw StoreError.io(path: path, reason: "it cannot be opened") }
+        try await cache.scoped(to: account).eraseScope()
     }
 
     /// Once no run goes on.

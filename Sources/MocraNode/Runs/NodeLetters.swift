@@ -8,6 +8,8 @@ import MocraFastPath
 struct NodeLetters: Sendable {
     let office: RunManager
     let shards: ShardHost?
+    /// The runs of other accounts are left out.
+    let accounts: AccountScope
 
     /// A letter with the run that it is of.
     struct Found: Sendable {
@@ -139,7 +141,8 @@ struct NodeLetters: Sendable {
             let mayHave = record.deadLetters > 0 || (!record.state.isOver && record.starts > 0)
             return (only ?? record.id) == record.id && mayHave
         }
-        return await (own + (shards?.runsWithLetters(only: only) ?? [])).sorted { $0.id > $1.id }
+        return await (own + (shards?.runsWithLetters(only: only) ?? []))
+            .filter { accounts.includes($0.account) }.sorted { $0.id > $1.id }
     }
 
     /// `isOne`: it alone was asked for. Of many, one that cannot be read must not hide the others.

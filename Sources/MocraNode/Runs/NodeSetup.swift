@@ -9,6 +9,7 @@ struct NodeSetup: Sendable {
     /// The source of each value that is not a default, by key.
     var sources: [String: String] = [:]
     var proxy: ProxyDeclaration?
+    var regions: RegionDirectory?
     var downloaders: [String: any NamedDownloader] = [:]
     /// The content of `[downloaders]`, which a reload compares.
     var downloaderKeys: String?

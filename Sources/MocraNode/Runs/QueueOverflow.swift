@@ -109,7 +109,7 @@ extension ClusterControl {
 
     private func fullModules(for record: RunRecord, _ limits: RunTableMachine.Limits) -> [String] {
         // A repeated request adds no run.
-        guard runID(forKey: record.idempotencyKey) == nil else { return [] }
+        guard runID(forKey: record.scopedKey) == nil else { return [] }
         let waiting = waitingByModule
         return limits.moduleQueues.full(among: record.modules) { waiting[$0] ?? 0 }
     }

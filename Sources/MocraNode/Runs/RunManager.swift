@@ -126,7 +126,7 @@ actor RunManager: RunDispatcher {
     /// Accepts a run, which is durable when this returns. A repeated request returns the earlier run.
     func dispatch(_ order: Order) async throws(NodeError) -> RunRecord {
         // A repeated request succeeds even if a new one would be refused.
-        if let known = await acceptedRun(order.idempotencyKey, id: order.id?.description) { return known }
+        if let known = await acceptedRun(order.scopedKey, id: order.id?.description) { return known }
         let record = try makeRecord(for: order, knownModules: modulesByName.keys)
         let until = LoopInstant.now().advanced(byMs: Self.roomMs)
         while true {

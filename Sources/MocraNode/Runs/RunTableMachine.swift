@@ -132,7 +132,7 @@ struct RunTableMachine: Sendable {
     // MARK: Events
 
     mutating func admit(_ record: RunRecord) -> Admission {
-        if let known = known(record.idempotencyKey, id: record.id) { return .known(known.id) }
+        if let known = known(record.scopedKey, id: record.id) { return .known(known.id) }
         let full = fullModules(for: record)
         guard waitingCount >= limits.waitingMax || !full.isEmpty else {
             put(record)
@@ -395,13 +395,13 @@ struct RunTableMachine: Sendable {
         if let old = runs.removeValue(forKey: id) {
             if old.state == .queued { queue.remove(at: position(of: QueueKey(old))) }
             running.remove(id)
-            if let key = old.idempotencyKey, idsByKey[key] == id { idsByKey[key] = nil }
+            if let key = old.scopedKey, idsByKey[key] == id { idsByKey[key] = nil }
         }
         guard let record else { return }
         runs[id] = record
         if record.state == .queued { queue.insert(QueueKey(record), at: position(of: QueueKey(record))) }
         if record.state == .running { running.insert(id) }
-        if let key = record.idempotencyKey { idsByKey[key] = id }
+        if let key = record.scopedKey { idsByKey[key] = id }
         if let end = Self.droppableEnd(of: record) { oldestEnd = min(oldestEnd ?? end, end) }
     }
 

@@ -14,9 +14,9 @@ struct JobStatus {
     private var warnings: [String] = []
     private let expiresAt: WallClockInstant
 
-    init(_ stored: RunRecord, _ node: NodeRoutes) {
+    init(_ stored: RunRecord, _ node: NodeContext) {
         (id, limit, record) = (stored.id, stored.scrapeJob?.limit ?? .max, stored)
-        if !record.state.isOver, let run = node.pulse.last.runs[id], run.progress.elapsedMs > 0 {
+        if !record.state.isOver, let run = node.office.pulse.last.runs[id], run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress)
             if let reason = run.waitsFor { warnings.append(reason) }
         }

@@ -22,7 +22,7 @@ struct ScrapeJobs: Sendable {
 
     private static let errorBytesMax = 8 << 20
 
-    let node: NodeRoutes
+    let node: NodeContext
     let kind: ScrapeRequest.Kind
     let path: String
 
@@ -31,7 +31,7 @@ struct ScrapeJobs: Sendable {
         if let key = HTTPField.Name("x-idempotency-key").flatMap({ call.headers[$0] }), !key.isEmpty {
             order.idempotencyKey = "\(path) \(order.account) \(ContentHash(of: Array(key.utf8).span))"
         }
-        let id = try await node.dispatcher.dispatch(order).id
+        let id = try await node.gate.dispatch(order).id
         return .scrapeAPI { writer in
             writer.field("id", id)
             writer.field("url", "\(call.origin ?? "")\(path)/\(id)")
@@ -55,7 +55,7 @@ struct ScrapeJobs: Sendable {
             throw APIFault(
                 400, "cursor", "cursor: accepted: the value in the `next` URL of the previous page")
         }
-        let limit = call.query["limit"] == nil ? nil : try node.limit(call)
+        let limit = call.query["limit"] == nil ? nil : try call.limit()
         var page: (documents: [[UInt8]], hasMore: Bool) = ([], false)
         var status: JobStatus
         // The record is read first, so that a job that is over has all of its documents in the file.
@@ -143,7 +143,7 @@ struct ScrapeJobs: Sendable {
         } else {
             record = await node.office.record(id)
         }
-        guard let record, record.scrapeJob?.kind == kind else {
+        guard let record, record.scrapeJob?.kind == kind, call.caller.accounts.includes(record.account) else {
             throw APIFault(
                 404, "no_job", "job not found", hint: "finished jobs expire after store.retention.runs")
         }

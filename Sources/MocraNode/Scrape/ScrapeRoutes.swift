@@ -2,12 +2,10 @@ import HTTPTypes
 import MocraEngine
 
 /// Firecrawl's v2 routes, which `api.scrape` enables.
-struct ScrapeRoutes: Sendable {
+struct ScrapeRoutes: RouteGroup {
     static let prefix = "/v2/"
 
-    private let node: NodeRoutes
-
-    init(_ node: NodeRoutes) { self.node = node }
+    let node: NodeContext
 
     private static let unusable = (422, "A URL, selector, pattern, header or action is invalid.")
     private static let disabled = (409, "The account or the module is disabled.")
@@ -17,15 +15,28 @@ struct ScrapeRoutes: Sendable {
         (422, "An option is invalid, or the page is unreachable, too large or unreadable."),
     ]
 
-    var all: [APIRoute] {
+    /// A request that fetches acts as an account.
+    var routes: [APIRoute] {
+        table.map { route in
+            guard route.method == .post else { return route }
+            var route = route
+            route.parameters.append(.account)
+            route.others.append(RegionDirectory.redirection)
+            return route
+        }
+    }
+
+    private var table: [APIRoute] {
         let direct = DirectScrapes(node.office)
         return [
             APIRoute(
-                method: .post, pattern: "/v2/scrape", access: .write, text: "Fetch one page as a document.",
+                method: .post, pattern: "/v2/scrape", access: .write, scope: .accounts,
+                text: "Fetch one page as a document.",
                 body: ScrapeSchemas.scrape, others: Self.fetchFaults, answers: (200, ScrapeSchemas.scraped),
                 handle: { call in try await direct.scrape(try await admit(.scrape, call), call) }),
             APIRoute(
-                method: .post, pattern: "/v2/map", access: .write, text: "List the URLs of a site.",
+                method: .post, pattern: "/v2/map", access: .write, scope: .accounts,
+                text: "List the URLs of a site.",
                 body: ScrapeSchemas.map, others: Self.fetchFaults, answers: (200, ScrapeSchemas.mapped),
                 handle: { call in try await direct.map(try await admit(.map, call), call) }),
         ] + jobRoutes(.crawl, "/v2/crawl", "crawl", ScrapeSchemas.crawl)
@@ -39,12 +50,12 @@ struct ScrapeRoutes: Sendable {
         let missing = (404, "Job not found.")
         return [
             APIRoute(
-                method: .post, pattern: path, access: .write, text: "Start a \(noun).",
+                method: .post, pattern: path, access: .write, scope: .accounts, text: "Start a \(noun).",
                 headers: [.init("x-idempotency-key", .string, "A repeated key returns the same job.")],
                 body: body, others: [Self.disabled, Self.unusable], answers: (200, ScrapeSchemas.started),
                 handle: { call in try await jobs.start(try await admit(kind, call), call) }),
             APIRoute(
-                method: .get, pattern: path + "/{id}", access: .read,
+                method: .get, pattern: path + "/{id}", access: .read, scope: .accounts,
                 text: "Get the status of a \(noun), and a page of its documents.",
                 parameters: [
                     .init("cursor", .pattern(JobResults.Cursor.pattern), "As in the `next` URL."),
@@ -54,11 +65,12 @@ struct ScrapeRoutes: Sendable {
                 answers: (200, ScrapeSchemas.status),
                 handle: jobs.status),
             APIRoute(
-                method: .get, pattern: path + "/{id}/errors", access: .read,
+                method: .get, pattern: path + "/{id}/errors", access: .read, scope: .accounts,
                 text: "List the URLs of a \(noun) that have no document.", others: [missing],
                 answers: (200, ScrapeSchemas.errors), handle: jobs.errors),
             APIRoute(
-                method: .delete, pattern: path + "/{id}", access: .write, text: "Cancel a \(noun).",
+                method: .delete, pattern: path + "/{id}", access: .write, scope: .accounts,
+                text: "Cancel a \(noun).",
                 others: [missing, (409, "The job has already ended.")],
                 answers: (200, ScrapeSchemas.cancelled),
                 handle: jobs.cancel),
@@ -72,6 +84,7 @@ struct ScrapeRoutes: Sendable {
     }
 
     private func admit(_ kind: ScrapeRequest.Kind, _ call: APICall) async throws -> Admitted {
+        let account = try node.account(call.query["account"], for: call.caller, unbound: call.caller.name)
         guard let json = String(validating: call.upload, as: UTF8.self) else {
             throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
         }
@@ -87,8 +100,7 @@ struct ScrapeRoutes: Sendable {
         if let reason = await node.health.refusal(of: [ScrapeModule.name]) {
             throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        // The key is the account, so that a caller cannot choose its own limits.
-        var order = RunOffice.Order(modules: [ScrapeModule.name], account: call.caller.name)
+        var order = RunOffice.Order(modules: [ScrapeModule.name], account: account)
         order.scrapeJob = ScrapeJob(request, json: json)
         return Admitted(request: request, order: order)
     }

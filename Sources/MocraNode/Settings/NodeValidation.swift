@@ -66,6 +66,7 @@ package enum NodeValidation {
         if let target = setup.usedSinks.map(\.sink).repeatedUploadTarget {
             throw NodeError.configuration("two sinks write to \(target): give each its own key")
         }
+        setup.regions = try RegionRules.read(setup)
         setup.proxy = layers.proxy
         (setup.downloaders, setup.downloaderKeys) = (layers.downloaders, layers.downloaderKeys)
         for key in EngineConfiguration.keys where layers.source(of: key.name) != .builtIn {

@@ -154,6 +154,11 @@ actor TaskConsumer {
             fail(ticket, .decode, delivery.task.error)
             return .invalid
         }
+        if let reason = runs.office.setup.regions?.refusal(of: order.account) {
+            deliveries[ticket]?.isForeign = true
+            fail(ticket, .config, reason)
+            return .invalid
+        }
         if let notBefore = delivery.task.envelope?.notBefore, notBefore > Self.nowMs {
             guard notBefore &- Self.nowMs <= Self.delayMsMax else {
                 // It would count as in flight until then, and enough such tasks block their partition.
@@ -208,7 +213,7 @@ actor TaskConsumer {
         }
         counts.deadLettered[letter.kind, default: 0] += 1
         let retriesMax = runs.office.setup.configuration.channel.nackMaxRetries
-        if delivery.task.order != nil, delivery.attempts > retriesMax {
+        if delivery.task.order != nil, !delivery.isForeign, delivery.attempts > retriesMax {
             counts.enforced["nack_max_retries", default: 0] += 1
         }
         let text = HumanText.printable(letter.message.text)

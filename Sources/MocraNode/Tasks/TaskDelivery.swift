@@ -14,6 +14,8 @@ struct TaskDelivery: Sendable {
     var run: RunRecord?
     /// The last error, until the retry that follows it is counted.
     var unretriedError: ErrorKind?
+    /// Whether its account belongs to another region.
+    var isForeign = false
     private(set) var attempts = 0
     private var history: [FailedAttempt] = []
     private var firstFailedMs: UInt64?
@@ -57,7 +59,7 @@ struct TaskDelivery: Sendable {
         carrier.configurationVersion = version(of: "modules") ?? envelope?.configurationVersion ?? 0
         carrier.attempt = UInt32(clamping: attempts)
         var letter = DeadLetterMessage()
-        letter.reason = task.order == nil ? "invalid" : "attempts"
+        letter.reason = task.order == nil ? "invalid" : isForeign ? "region" : "attempts"
         letter.error = history.last?.error ?? ""
         letter.blame = ErrorKind(rawValue: letter.error)?.blame
         letter.text = history.last?.text ?? ""

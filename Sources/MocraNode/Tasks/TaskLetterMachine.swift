@@ -71,11 +71,11 @@ struct TaskLetterMachine: Sendable {
     }
 
     /// The matching dead letters, newest first.
-    func list(_ filter: DeadLetter.Filter) -> [DeadLetter] {
+    func list(_ filter: DeadLetter.Filter, of accounts: AccountScope = .all) -> [DeadLetter] {
         let found = entries.values.map(\.summary).filter { letter in
             let (id, carrier) = (letter.id, letter.carrier)
             return filter.host == nil && (filter.kind ?? letter.kind) == letter.kind
-                && (filter.module ?? carrier.module) == carrier.module
+                && (filter.module ?? carrier.module) == carrier.module && accounts.includes(carrier.account)
                 && (filter.run == nil || filter.run == carrier.run)
                 && id.milliseconds >= filter.sinceMs ?? 0 && id.milliseconds < filter.untilMs ?? .max
                 && (filter.before.map { id < $0 } ?? true)

@@ -53,13 +53,18 @@ actor TaskLetters {
     }
 
     /// The matching dead letters, newest first, without their tasks' messages.
-    func list(_ filter: DeadLetter.Filter, run: String?) -> [DeadLetter] {
+    func list(_ filter: DeadLetter.Filter, run: String?, of accounts: AccountScope) -> [DeadLetter] {
         var filter = filter
         if let run {
             guard let id = UUIDv7(run) else { return [] }
             filter.run = id
         }
-        return index.list(filter)
+        return index.list(filter, of: accounts)
+    }
+
+    /// Whether a dead letter is open, and belongs to one of the accounts.
+    func has(_ id: UUIDv7, of accounts: AccountScope) -> Bool {
+        index.entries[id].map { accounts.includes($0.summary.carrier.account) } ?? false
     }
 
     /// The dead letter with its task's message; nil if there is none.
@@ -111,6 +116,31 @@ actor TaskLetters {
         try await appendTombstones([id])
         await trim()
         return true
+    }
+
+    /// Deletes the dead letters of some accounts, also those beyond the index. Returns their number.
+    func removeAll(of accounts: AccountScope) async throws(BrokerError) -> Int {
+        await lock()
+        defer { unlock() }
+        guard let stored = try await broker.offsets(of: topic)[0] else { return 0 }
+        var (next, open) = (stored.lowerBound, Set<UUIDv7>())
+        while next < stored.upperBound {
+            let page = try await broker.read(topic, partition: 0, from: next, limit: Self.pageMax)
+            guard let last = page.last else { break }
+            next = last.position.offset + 1
+            for message in page {
+                switch Self.record(message) {
+                case .letter(let letter):
+                    if accounts.includes(letter.carrier.account) { open.insert(letter.id) }
+                case .tombstone(let id): open.remove(id)
+                case .unknown: break
+                }
+            }
+        }
+        guard !open.isEmpty else { return 0 }
+        try await appendTombstones(open.sorted())
+        await trim()
+        return open.count
     }
 
     private func catchUp() async throws(BrokerError) {
@@ -207,6 +237,7 @@ actor TaskLetters {
         var carrier = Envelope(
             .deadLetter, namespace: "", module: clipped(full.module), node: clipped(full.node), id: full.id,
             created: full.created)
+        carrier.account = clipped(full.account)
         (carrier.run, carrier.moduleVersion) = (full.run, full.moduleVersion)
         (carrier.profileVersion, carrier.configurationVersion) = (
             full.profileVersion, full.configurationVersion

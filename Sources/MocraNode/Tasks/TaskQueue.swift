@@ -38,8 +38,7 @@ final class TaskQueue: Sendable {
     private let state = Mutex(State())
 
     /// Nil if no broker is configured.
-    init?(name: String, _ office: RunOffice, _ dispatcher: any RunDispatcher, _ log: Logger) throws(NodeError)
-    {
+    init?(name: String, _ office: RunOffice, _ gate: AccountGate, _ log: Logger) throws(NodeError) {
         configuration = office.setup.configuration
         do throws(BrokerError) {
             guard let broker = try Brokers.open(configuration) else { return nil }
@@ -49,7 +48,7 @@ final class TaskQueue: Sendable {
         }
         self.name = name
         self.log = log
-        runs = TaskRuns(office: office, dispatcher: dispatcher)
+        runs = TaskRuns(office: office, gate: gate)
         letters = TaskLetters(name: name, broker, configuration.channel, log)
     }
 

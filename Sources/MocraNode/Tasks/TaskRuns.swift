@@ -13,7 +13,9 @@ struct TaskRuns: Sendable {
     }
 
     let office: RunOffice
-    let dispatcher: any RunDispatcher
+    let gate: AccountGate
+
+    var dispatcher: any RunDispatcher { gate.dispatcher }
 
     /// Dispatches the run and, unless it is replicated, waits for its end. `observe` hears of the run at
     /// both moments.
@@ -36,13 +38,13 @@ struct TaskRuns: Sendable {
 
     private func dispatch(_ order: RunOffice.Order) async throws -> RunRecord {
         var order = order
-        var record = try await dispatcher.dispatch(order)
+        var record = try await gate.dispatch(order)
         if dispatcher.isReplicated { return record }
         // A cancelled run cannot resume. This one never started, so no item has its id yet.
         while record.wasShed {
             order.id = UUIDv7(hashing: "after \(record.id)", milliseconds: order.id?.milliseconds ?? 0)
             order.idempotencyKey = nil
-            record = try await dispatcher.dispatch(order)
+            record = try await gate.dispatch(order)
         }
         guard record.state == .failed else { return record }
         // The same run resumes, so that its items keep their ids.
@@ -56,7 +58,9 @@ struct TaskRuns: Sendable {
     }
 
     private static func result(of error: any Error) -> Result {
-        switch error as? NodeError {
+        // An account's limit must not hold up the tasks of other accounts.
+        if let seconds = (error as? APIFault)?.retryAfterS { return .postponed(ms: seconds * 1_000) }
+        return switch error as? NodeError {
         case .noModule?, .state?, .configuration?: .failed(.config, "\(error)")
         case .tooOften(_, let seconds)?: .postponed(ms: seconds * 1_000)
         case .full?, .stopping?, .store?, .damaged?, .stuck?, .noRun?, .address?, .keys?, nil:

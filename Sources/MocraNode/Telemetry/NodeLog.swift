@@ -20,6 +20,7 @@ public final class NodeLog: Sendable {
         var message: String
         /// Set where the line tells what became of a run.
         var module: String?
+        var run: String?
     }
 
     private struct State {
@@ -96,7 +97,7 @@ public final class NodeLog: Sendable {
             state.count += 1
             let line = Line(
                 number: state.count, time: time, level: event.level.rawValue, message: printable,
-                module: metadata["module"].map { "\($0)" })
+                module: metadata["module"].map { "\($0)" }, run: metadata["run"].map { "\($0)" })
             state.lines.append(line)
             if state.lines.count > Self.linesMax * 2 { state.lines.removeFirst(Self.linesMax) }
             return (line, Array(state.listeners.values))

@@ -132,7 +132,7 @@ final class MCPTools: Sendable {
 
     private func ask(_ path: String, _ body: [String: Any]?) async throws -> JSONNode {
         let (status, bytes) = try await node.answer(
-            path, method: body == nil ? "GET" : "POST", body: body, isScrape: true)
+            path, method: body == nil ? "GET" : "POST", body: body, isSlow: true)
         guard let answer = (try? JSONDocument(String(decoding: bytes, as: UTF8.self)))?.root,
             let isSuccess = answer["success"]?.bool
         else {

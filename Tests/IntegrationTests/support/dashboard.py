@@ -232,7 +232,7 @@ async def look(page):
     assert not page.faults, f"console errors: {page.faults}"
 
 
-async def main():
+async def main(look):
     with tempfile.TemporaryDirectory() as profile:
         arguments = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]
         arguments += ["--no-first-run", "--remote-debugging-port=0", f"--user-data-dir={profile}"]
@@ -253,4 +253,5 @@ async def main():
             browser.wait()
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main(look))

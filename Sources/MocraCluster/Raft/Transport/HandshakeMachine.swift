@@ -28,6 +28,14 @@ struct HandshakeMachine {
                 "\(us) has the cluster name \"\(own.clusterName)\", but \(them) has \"\(peer.clusterName)\":"
                     + " set the same name on all nodes, or correct raft.peers")
         }
+        // Members may lack a region while it is being set on one node after another.
+        let isRollout = own.member != nil && peer.member != nil && (own.region.isEmpty || peer.region.isEmpty)
+        guard own.region == peer.region || isRollout else {
+            let regions = [own.region, peer.region].map { $0.isEmpty ? "no region" : "the region \"\($0)\"" }
+            return refuse(
+                "\(us) has \(regions[0]), but \(them) has \(regions[1]): each region needs its own cluster;"
+                    + " correct node.region or raft.peers")
+        }
         if let retirement { return refuse(retirement) }
         guard let ours = own.member, let theirs = peer.member else { return .accept }
         guard ours.clusterID == theirs.clusterID else {

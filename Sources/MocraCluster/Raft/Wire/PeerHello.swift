@@ -48,6 +48,8 @@ struct PeerHello: Sendable, Equatable {
     var hasPeers: Bool
     /// Nil until the node has joined.
     var member: MemberIdentity?
+    /// Empty without `node.region`, and then not sent.
+    var region = ""
 
     func encode(to encoder: inout RaftEncoder) {
         encoder.text(Self.magic)
@@ -62,6 +64,7 @@ struct PeerHello: Sendable, Equatable {
         encoder.flag(hasPeers)
         encoder.flag(member != nil)
         member?.encode(to: &encoder)
+        if !region.isEmpty { encoder.text(region) }
     }
 }
 
@@ -78,6 +81,7 @@ extension PeerHello {
             address: decoder.text(), incarnation: decoder.number(),
             electionTimeoutMs: decoder.count(max: Int(Int32.max)), hasPeers: decoder.flag(),
             member: decoder.flag() ? MemberIdentity(from: &decoder) : nil)
+        region = (try? decoder.text()) ?? ""
         _ = decoder.rest()
     }
 }

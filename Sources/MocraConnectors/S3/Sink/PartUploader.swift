@@ -89,7 +89,8 @@ final class PartUploader: Sendable {
         let time = context.time.isEmpty ? AWSSigner.timestamp(.now()) : context.time
         var names = destination.names(
             run: context.runID ?? "\(time)-\(Self.randomToken())",
-            module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time)
+            module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time,
+            account: context.accountSegment)
         if context.isInCluster || isShared { names.writer = Self.randomToken() }
         try spool.clear()
         try spool.write(names, to: SpoolDirectory.namesFile)

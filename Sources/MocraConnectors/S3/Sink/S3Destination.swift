@@ -6,7 +6,7 @@ struct S3Destination: Sendable {
         case jsonl, csv, parquet, warc
     }
 
-    private static let placeholders = ["{run}", "{module}", "{time}"]
+    private static let placeholders = ["{run}", "{module}", "{time}", "{account}"]
 
     let location: S3Location
     let format: Format
@@ -49,8 +49,8 @@ struct S3Destination: Sendable {
     var rotateMs: Int { location.rotateMs ?? 300_000 }
 
     /// The names of one run's objects. They contain its id, so that runs never overwrite each other.
-    func names(run: String, module: String, time: String) -> PartNames {
-        var key = zip(Self.placeholders, [run, module, time]).reduce(template) {
+    func names(run: String, module: String, time: String, account: String) -> PartNames {
+        var key = zip(Self.placeholders, [run, module, time, account]).reduce(template) {
             $0.replacing($1.0, with: $1.1)
         }
         if !template.contains("{run}") { key += "-" + run }

@@ -48,7 +48,9 @@ public final class ResponseCache: Sendable {
     private let store: any Store
     private let writer: StoreWriter
     /// Reads may wait for the disk, which a lane must not.
-    private let reader = NamedThread(name: "cache")
+    private let reader: NamedThread
+    /// Set in an account's view, which passes each key on to `base` with this prefix.
+    private let scope: (base: ResponseCache, prefix: [UInt8])?
 
     /// Opens the cache in a directory, or makes one.
     ///
@@ -65,7 +67,29 @@ public final class ResponseCache: Sendable {
         self.store = store
         self.options = options
         writer = StoreWriter(store, syncMode: .async)
+        (reader, scope) = (NamedThread(name: "cache"), nil)
         sweep(now)
+    }
+
+    private init(_ base: ResponseCache, prefix: [UInt8]) {
+        (store, options, writer, reader) = (base.store, base.options, base.writer, base.reader)
+        scope = (base, prefix)
+    }
+
+    /// A view with the account's own entries. Do not close it. The empty account has the cache itself.
+    package func scoped(to account: String) -> ResponseCache {
+        let name = Array(account.utf8)
+        return name.isEmpty ? self : ResponseCache(self, prefix: ContentHash(of: name.span).bytes)
+    }
+
+    /// Deletes the entries of an account's view.
+    package func eraseScope() async throws(StoreError) {
+        guard let prefix = scope?.prefix else { return }
+        // The bound is longer than any key.
+        let end = prefix + [UInt8](repeating: 0xff, count: 32)
+        try await writer.commit { batch throws(StoreError) in
+            batch.deleteRange(.responses, from: prefix, below: end)
+        }
     }
 
     /// Drops what nobody has asked for in a long time; where a cache stays open, now and then.
@@ -96,7 +120,8 @@ public final class ResponseCache: Sendable {
     package func answer(of url: WebURL) async -> KeptAnswer? { await kept(KeptAnswer.key(FetchRequest(url))) }
 
     private func kept(_ key: [UInt8]) async -> KeptAnswer? {
-        await withCheckedContinuation { (continuation: CheckedContinuation<KeptAnswer?, Never>) in
+        if let scope { return await scope.base.kept(scope.prefix + key) }
+        return await withCheckedContinuation { (continuation: CheckedContinuation<KeptAnswer?, Never>) in
             let known = state.withLock { state -> KeptAnswer?? in
                 if state.isClosed { return .some(nil) }
                 if let change = state.unwritten[key] { return change.answer }
@@ -120,6 +145,7 @@ public final class ResponseCache: Sendable {
     func forget(_ request: FetchRequest) { change(KeptAnswer.key(request), nil) }
 
     private func change(_ key: [UInt8], _ answer: KeptAnswer?) {
+        if let scope { return scope.base.change(scope.prefix + key, answer) }
         let bytes = answer?.body.count ?? 0
         let number = state.withLock { state -> Int? in
             guard bytes == 0 || state.unwrittenBytes + bytes <= Self.unwrittenBytesMax else { return nil }

@@ -1,12 +1,13 @@
-// Cluster status and membership by the API.
-
 import HTTPTypes
 import MocraCluster
 import MocraEngine
 import MocraFastPath
 import MocraRaft
 
-extension NodeRoutes {
+/// Cluster status and membership.
+struct ClusterRoutes: RouteGroup {
+    let node: NodeContext
+
     private struct Leader: Encodable {
         var id: String
         var name: String
@@ -20,7 +21,7 @@ extension NodeRoutes {
         var roundTripMs: Double?
     }
 
-    static let clusterSummary: APISchema = .object([
+    static let summary: APISchema = .object([
         .init("cluster_id", .string, isRequired: false), .init("generation", .integer(nil)),
         .init("node", .string), .init("role", .string), .init("term", .integer(nil)),
         .init("commit_index", .integer(nil)), .init("applied_index", .integer(nil)),
@@ -50,12 +51,12 @@ extension NodeRoutes {
     ])
     private static let address: APISchema = .object([.init("address", .text(APIBody.textMax))])
 
-    var clusterRoutes: [APIRoute] {
+    var routes: [APIRoute] {
         ["/cluster/nodes", "/observability/cluster"].map { pattern in
-            clusterRoute(.get, pattern, "List the members of the cluster.", answers: Self.clusterSummary) {
+            clusterRoute(.get, pattern, "List the members of the cluster.", answers: Self.summary) {
                 cluster, _ in
                 var summary = cluster.report.summary
-                summary.warnings += certificate?.expiryWarnings ?? []
+                summary.warnings += node.certificate?.expiryWarnings ?? []
                 return try .json(summary)
             }
         } + [
@@ -71,7 +72,7 @@ extension NodeRoutes {
             clusterRoute(
                 .get, "/cluster/ping", "Measure the round trip from this node to the other members.",
                 answers: .object([.init("nodes", .array(Self.ping))]), handle: Self.ping),
-        ] + shardRoutes + membershipRoutes
+        ] + membershipRoutes
     }
 
     private var membershipRoutes: [APIRoute] {
@@ -79,19 +80,19 @@ extension NodeRoutes {
             clusterRoute(.post, "/cluster/init", "Found a cluster with this node as its first member.") {
                 cluster, _ in
                 try await cluster.raft.found()
-                return Self.doneAnswer
+                return .done
             },
             clusterRoute(.post, "/cluster/join", "Join the cluster of the given peer.", body: Self.address) {
                 try await $0.raft.join(try Self.address($1))
-                return Self.doneAnswer
+                return .done
             },
             clusterRoute(.post, "/cluster/members", "Add the node at a Raft address.", body: Self.address) {
                 try await $0.raft.addMember(address: try Self.address($1))
-                return Self.doneAnswer
+                return .done
             },
             clusterRoute(.delete, "/cluster/members/{id}", "Remove a member, by name or id.") {
                 try await $0.raft.removeMember(try Self.member($1.place["id"] ?? "", of: $0))
-                return Self.doneAnswer
+                return .done
             },
             clusterRoute(
                 .post, "/cluster/transfer-leadership", "Transfer leadership to `to`, or to any other voter.",
@@ -99,35 +100,9 @@ extension NodeRoutes {
             ) { cluster, call in
                 let target = try call.body?.text("to").map { try Self.member($0, of: cluster) }
                 try await cluster.raft.transferLeadership(to: target)
-                return Self.doneAnswer
+                return .done
             },
         ]
-    }
-
-    func clusterRoute(
-        _ method: HTTPRequest.Method, _ pattern: String, _ text: String, body: APISchema? = nil,
-        answers: APISchema = Self.done,
-        handle: @escaping @Sendable (ClusterMember, APICall) async throws -> APIAnswer
-    ) -> APIRoute {
-        APIRoute(
-            method: method, pattern: pattern, access: method == .get ? .read : .write, text: text, body: body,
-            others: [
-                (404, "Member or shard not found."),
-                (409, "Clustering is not configured, or the change was refused."),
-                (503, "The cluster has no quorum."),
-            ], answers: (200, answers),
-            handle: { call in
-                guard let cluster else {
-                    throw APIFault(
-                        409, "not_configured", "this node is not part of a cluster",
-                        hint: "add [raft] to its configuration")
-                }
-                do {
-                    return try await handle(cluster, call)
-                } catch ClusterError.configuration(let reason) {
-                    throw APIFault(409, "refused", reason)
-                }
-            })
     }
 
     private static func address(_ call: APICall) throws(APIFault) -> String {
@@ -164,5 +139,35 @@ extension NodeRoutes {
             }
         }
         return try .json(["nodes": pings])
+    }
+}
+
+extension RouteGroup {
+    /// A route that responds with 409 on a standalone node.
+    func clusterRoute(
+        _ method: HTTPRequest.Method, _ pattern: String, _ text: String, body: APISchema? = nil,
+        answers: APISchema = .done,
+        handle: @escaping @Sendable (ClusterMember, APICall) async throws -> APIAnswer
+    ) -> APIRoute {
+        APIRoute(
+            method: method, pattern: pattern, access: method == .get ? .read : .write, scope: .node,
+            text: text, body: body,
+            others: [
+                (404, "Member or shard not found."),
+                (409, "Clustering is not configured, or the change was refused."),
+                (503, "The cluster has no quorum."),
+            ], answers: (200, answers),
+            handle: { call in
+                guard let cluster else {
+                    throw APIFault(
+                        409, "not_configured", "this node is not part of a cluster",
+                        hint: "add [raft] to its configuration")
+                }
+                do {
+                    return try await handle(cluster, call)
+                } catch ClusterError.configuration(let reason) {
+                    throw APIFault(409, "refused", reason)
+                }
+            })
     }
 }

@@ -1,11 +1,12 @@
-// Runs, modules and schedules by the API.
-
 import HTTPTypes
 import MocraCluster
 import MocraEngine
 import MocraFastPath
 
-extension NodeRoutes {
+/// Dispatches, lists and cancels runs, and reads their fetch logs.
+struct RunRoutes: RouteGroup {
+    let node: NodeContext
+
     /// A run as it is shown: its record, with what it came to since.
     struct RunView: Encodable, Sendable {
         var record: RunRecord
@@ -84,25 +85,26 @@ extension NodeRoutes {
             ])),
     ])
 
-    var runRoutes: [APIRoute] {
+    var routes: [APIRoute] {
         [
             APIRoute(
-                method: .post, pattern: "/tasks/dispatch", access: .write,
+                method: .post, pattern: "/tasks/dispatch", access: .write, scope: .accounts,
                 text: "Queue a run of one or more modules. A repeated idempotency key returns the same run.",
                 body: RunOffice.Order.schema,
                 others: [
-                    (404, "Module not found."),
+                    RegionDirectory.redirection, (404, "Module not found."),
                     (409, "A module is listed twice, is disabled or cannot take the task."),
                 ],
                 answers: (202, .object([.init("run_id", .string)])), handle: dispatch),
             APIRoute(
-                method: .get, pattern: "/runs", access: .read, text: "List runs, newest first.",
+                method: .get, pattern: "/runs", access: .read, scope: .accounts,
+                text: "List runs, newest first.",
                 parameters: [
                     .init("state", .choice(RunRecord.State.allCases.map(\.rawValue)), "Filter by state."),
                     .init("module", .string, "Filter by module."),
-                ] + Self.pages, answers: (200, Self.page(Self.run, "runs")), handle: runs),
+                ] + APIRoute.Parameter.paging, answers: (200, .page(Self.run, "runs")), handle: runs),
             APIRoute(
-                method: .get, pattern: "/runs/{id}", access: .read, text: "Get a run.",
+                method: .get, pattern: "/runs/{id}", access: .read, scope: .run, text: "Get a run.",
                 others: [(404, "Run not found.")], answers: (200, Self.run),
                 handle: { call in
                     let table = await office.table
@@ -111,35 +113,24 @@ extension NodeRoutes {
                     return try .json(shown(record, table, pulse.last))
                 }),
             APIRoute(
-                method: .get, pattern: "/runs/{id}/logs", access: .read, text: "List a run's latest fetches.",
+                method: .get, pattern: "/runs/{id}/logs", access: .read, scope: .run,
+                text: "List a run's latest fetches.",
                 parameters: [
-                    Self.pages[0], .init("failed", .boolean, "Return only failed fetches."),
+                    .limit, .init("failed", .boolean, "Return only failed fetches."),
                     .init("host", .string, "Filter by host."),
                 ], others: [(404, "Run not found.")], handle: fetches),
             APIRoute(
-                method: .post, pattern: "/runs/{id}/cancel", access: .write,
+                method: .post, pattern: "/runs/{id}/cancel", access: .write, scope: .run,
                 text: "Cancel a run. A cancelled run cannot be resumed.",
                 others: [(404, "Run not found."), (409, "The run has already ended.")],
-                answers: (200, Self.done),
+                answers: (200, .done),
                 handle: { call in
                     try await office.cancel(call.place["id"] ?? "")
                     await office.records.flush()
-                    return Self.doneAnswer
+                    return .done
                 }),
             APIRoute(
-                method: .get, pattern: "/modules", access: .read, text: "List modules.",
-                answers: (200, .object([.init("modules", .array(Self.module))])), handle: modules),
-            APIRoute(
-                method: .get, pattern: "/schedules", access: .read, text: "List cron schedules.",
-                answers: (200, .object([.init("schedules", .array(Self.schedule))])),
-                handle: { _ in try .json(["schedules": shownSchedules]) }),
-            APIRoute(
-                method: .post, pattern: "/schedules/{id}/fire", access: .write,
-                text: "Trigger a schedule now.",
-                others: [(404, "Schedule not found."), (409, "The previous run is still active.")],
-                answers: (200, Self.done), handle: fire),
-            APIRoute(
-                method: .get, pattern: "/why", access: .read,
+                method: .get, pattern: "/why", access: .read, scope: .accounts,
                 text: "Explain what happened to a URL in recent runs, or in one run.",
                 parameters: [
                     .init(
@@ -150,31 +141,26 @@ extension NodeRoutes {
         ]
     }
 
-    static let done: APISchema = .object([.init("done", .boolean)])
-    static let doneAnswer = APIAnswer(content: .bytes(Array("{\"done\":true}".utf8)))
-
     // MARK: Handlers
 
     private func dispatch(_ call: APICall) async throws -> APIAnswer {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         var order = try RunOffice.Order(body)
+        order.account = try node.account(try body.text("account"), for: call.caller)
         order.traceparent = HTTPField.Name("traceparent").flatMap { call.headers[$0] }.flatMap {
             TraceContext(parent: $0)?.parent
         }
         // A request that is sent again is no new one.
-        let local = cluster == nil ? await office.acceptedRun(order.idempotencyKey)?.id : nil
-        if let id = local ?? cluster?.control.runID(forKey: order.idempotencyKey) {
-            return try .json(["run_id": id], status: 202)
-        }
+        if let known = await node.gate.knownRun(order) { return try .json(["run_id": known.id], status: 202) }
         if let reason = await health.refusal(of: order.modules) {
             throw APIFault(
                 503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        let record = try await dispatcher.dispatch(order)
+        let record = try await node.gate.dispatch(order)
         return try .json(["run_id": record.id], status: 202)
     }
 
-    func stateFilter(_ call: APICall) throws(APIFault) -> RunRecord.State? {
+    static func stateFilter(_ call: APICall) throws(APIFault) -> RunRecord.State? {
         try call.query["state"].map { text throws(APIFault) in
             guard let state = RunRecord.State(rawValue: text) else {
                 let known = RunRecord.State.allCases.map(\.rawValue).joined(separator: ", ")
@@ -185,20 +171,21 @@ extension NodeRoutes {
     }
 
     func runs(_ call: APICall) async throws -> APIAnswer {
-        let limit = try limit(call)
-        let state = try stateFilter(call)
-        let before = try cursor(call)?.description
+        let limit = try call.limit()
+        let state = try Self.stateFilter(call)
+        let before = try call.cursor()?.description
         let (table, look) = (await office.table, pulse.last)
         let found = table.runs.values.filter { record in
             (state ?? record.state) == record.state && (before.map { record.id < $0 } ?? true)
                 && (call.query["module"].map(record.modules.contains) ?? true)
+                && call.caller.accounts.includes(record.account)
         }.sorted { $0.id > $1.id }
         let page = found.prefix(limit).map { shown($0, table, look) }
         return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
     }
 
     private func fetches(_ call: APICall) async throws -> APIAnswer {
-        let limit = try limit(call)
+        let limit = try call.limit()
         let id = call.place["id"] ?? ""
         let failed = call.query["failed"] ?? "false"
         guard failed == "true" || failed == "false" else {
@@ -218,7 +205,7 @@ extension NodeRoutes {
             rows = try await shards.reading(id, latest).sorted { $0.at < $1.at }.suffix(limit)
         } else {
             guard await office.table.runs[id] != nil else { throw NodeError.noRun(id) }
-            rows = try await reading(id, latest) ?? []
+            rows = try await node.reading(id, latest) ?? []
         }
         var writer = JSONWriter()
         writer.beginObject()
@@ -241,7 +228,8 @@ extension NodeRoutes {
         let whole = await office.table.runs.values.filter {
             $0.starts > 0 && (call.query["run"] ?? $0.id) == $0.id
         }
-        let ids = sharded.union(whole.map(\.id)).sorted(by: >)
+        let visible = await node.runIndex.filter(for: call.caller.accounts)
+        let ids = sharded.union(whole.map(\.id)).filter { visible.includes($0) }.sorted(by: >)
         var runs: [String: [URLHistory]] = [:]
         let rules = office.setup.configuration.frontier.canonicalization
         @Sendable func search(_ run: KeptRun) throws -> [URLHistory] {
@@ -252,7 +240,8 @@ extension NodeRoutes {
         for id in ids.prefix(Self.runsSearchedMax) {
             let histories: [URLHistory]?
             do {
-                histories = try await sharded.contains(id) ? shard?.reading(id, search) : reading(id, search)
+                histories =
+                    try await sharded.contains(id) ? shard?.reading(id, search) : node.reading(id, search)
             } catch let error as StoreError where call.query["run"] == nil {
                 await office.leftOut(id, error)
                 continue
@@ -277,80 +266,4 @@ extension NodeRoutes {
         return APIAnswer(content: .bytes(writer.bytes))
     }
 
-    /// Reads a run's rows, also beside its engine; nil: there is nothing yet.
-    @concurrent func reading<Value: Sendable>(
-        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
-    ) async throws -> Value? {
-        let (directory, store) = (office.files.directory(of: id), office.runtime.store)
-        return try await KeptRun.with(
-            { () throws(StoreError) in try KeptRun(reading: directory, in: store) }, body)
-    }
-
-    // MARK: Modules and schedules
-
-    private static let module: APISchema = .object([
-        .init("name", .string), .init("version", .integer(nil)), .init("paused", .boolean),
-        .init("active_runs", .integer(nil)), .init("cron", .string, isRequired: false),
-        .init("next", .string, isRequired: false), .init("graph", .string),
-    ])
-    private static let schedule: APISchema = .object([
-        .init("id", .string), .init("cron", .string), .init("next", .string, isRequired: false),
-        .init("running", .integer(nil)),
-    ])
-
-    private struct ShownModule: Encodable {
-        var name: String
-        var version: Int
-        var paused: Bool
-        var activeRuns: Int
-        var cron: String?
-        var next: String?
-        var graph: String
-    }
-
-    private struct ShownSchedule: Encodable {
-        var id: String
-        var cron: String
-        var next: String?
-        var running: Int
-    }
-
-    private var shownSchedules: [ShownSchedule] {
-        if let cluster {
-            return cluster.schedules.all.map {
-                ShownSchedule(
-                    id: $0.module, cron: $0.state.cron, next: $0.next?.description, running: $0.isBusy ? 1 : 0
-                )
-            }
-        }
-        return (schedules?.status ?? []).map { status in
-            ShownSchedule(
-                id: status.name, cron: "\(status.cron)", next: status.next?.description,
-                running: status.running.count)
-        }
-    }
-
-    private func modules(_ call: APICall) async throws -> APIAnswer {
-        let (table, schedules) = (await office.table, shownSchedules)
-        let modules = office.setup.modules.map { module in
-            ShownModule(
-                name: module.name, version: module.version,
-                paused: table.paused.contains(.node) || table.paused.contains(.module(module.name)),
-                activeRuns: cluster?.control.unfinishedRuns(of: module.name)
-                    ?? table.runs.values.count { !$0.state.isOver && $0.modules.contains(module.name) },
-                cron: module.cron, next: schedules.first { $0.id == module.name }?.next, graph: module.graph)
-        }
-        return try .json(["modules": modules])
-    }
-
-    private func fire(_ call: APICall) async throws -> APIAnswer {
-        let id = call.place["id"] ?? ""
-        guard shownSchedules.contains(where: { $0.id == id }) else {
-            throw APIFault(404, "no_schedule", "unknown schedule \(id.debugDescription)")
-        }
-        guard try await cluster?.schedules.fireNow(id) ?? schedules?.fire(id) ?? false else {
-            throw APIFault(409, "running", "the previous run is still active")
-        }
-        return Self.doneAnswer
-    }
 }

@@ -1,12 +1,13 @@
-// Dead letters by the API.
-
 import HTTPTypes
 import Logging
 import MocraBrokers
 import MocraEngine
 import MocraFastPath
 
-extension NodeRoutes {
+/// Lists, requeues and deletes the dead letters of runs and of broker tasks.
+struct DeadLetterRoutes: RouteGroup {
+    let node: NodeContext
+
     /// What a list has of a letter; the whole is behind its identifier.
     private struct ShownLetter: Encodable {
         var id: String
@@ -88,35 +89,36 @@ extension NodeRoutes {
         APIRoute.Parameter("until", .integer(0...timeMax), "Created before this Unix time, in ms."),
     ]
 
-    var letterRoutes: [APIRoute] {
+    var routes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/dlq/messages", access: .read,
+                method: .get, pattern: "/dlq/messages", access: .read, scope: .accounts,
                 text: "List dead letters, newest first.",
-                parameters: Self.filters + Self.pages, answers: (200, Self.page(Self.letter, "messages")),
+                parameters: Self.filters + APIRoute.Parameter.paging,
+                answers: (200, APISchema.page(Self.letter, "messages")),
                 handle: messages),
             APIRoute(
-                method: .get, pattern: "/dlq/messages/{id}", access: .read,
+                method: .get, pattern: "/dlq/messages/{id}", access: .read, scope: .accounts,
                 text: "Get a dead letter, including its envelope.",
                 others: [(404, "Not found."), Self.noBroker], handle: message),
             APIRoute(
-                method: .post, pattern: "/dlq/messages/{id}/requeue", access: .write,
+                method: .post, pattern: "/dlq/messages/{id}/requeue", access: .write, scope: .accounts,
                 text: "Requeue a dead letter exactly once.",
                 others: [
                     (409, "The dead letter is unknown, or was already requeued or deleted."), Self.noBroker,
                 ],
-                answers: (200, Self.done),
+                answers: (200, .done),
                 handle: { try await one($0, requeues: true) }),
             APIRoute(
-                method: .delete, pattern: "/dlq/messages/{id}", access: .write,
+                method: .delete, pattern: "/dlq/messages/{id}", access: .write, scope: .accounts,
                 text: "Delete a dead letter without retrying it.",
                 others: [
                     (409, "The dead letter is unknown, or was already requeued or deleted."), Self.noBroker,
                 ],
-                answers: (200, Self.done),
+                answers: (200, .done),
                 handle: { try await one($0, requeues: false) }),
             APIRoute(
-                method: .post, pattern: "/dlq/requeue", access: .write,
+                method: .post, pattern: "/dlq/requeue", access: .write, scope: .accounts,
                 text:
                     "Requeue matching dead letters (default: all); in the background with `per_second`.",
                 body: .object([
@@ -130,7 +132,8 @@ extension NodeRoutes {
                     .init("until", .integer(0...Self.timeMax), isRequired: false),
                 ]), others: [Self.noBroker], answers: (200, Self.change), handle: requeueAll),
             APIRoute(
-                method: .get, pattern: "/dlq/stats", access: .read, text: "Count dead letters by error kind.",
+                method: .get, pattern: "/dlq/stats", access: .read, scope: .accounts,
+                text: "Count dead letters by error kind.",
                 answers: (200, .object([.init("kinds", .map(.integer(nil)))])),
                 handle: counts),
         ]
@@ -140,6 +143,10 @@ extension NodeRoutes {
 
     private static let noLetter = APIFault(
         404, "no_letter", "dead letter not found", hint: "list dead letters with GET /dlq/messages")
+
+    private func letters(_ call: APICall) -> NodeLetters {
+        NodeLetters(office: office, shards: shards, accounts: call.caller.accounts)
+    }
 
     private func kind(_ text: String?) throws(APIFault) -> String? {
         guard let text else { return nil }
@@ -154,7 +161,7 @@ extension NodeRoutes {
     }
 
     private func messages(_ call: APICall) async throws -> APIAnswer {
-        let limit = try limit(call)
+        let limit = try call.limit()
         var filter = DeadLetter.Filter()
         filter.kind = try kind(call.query["kind"])
         filter.module = call.query["module"]
@@ -169,11 +176,11 @@ extension NodeRoutes {
         filter.sinceMs = try time("since")
         filter.untilMs = try time("until")
         filter.limit = limit + 1
-        filter.before = try cursor(call)
+        filter.before = try call.cursor()
         let run = call.query["run"]
-        var found = try await letters.list(filter, run: run).map { ShownLetter($0.letter, run: $0.run) }
+        var found = try await letters(call).list(filter, run: run).map { ShownLetter($0.letter, run: $0.run) }
         if let shared = await taskLetters(call) {
-            found += await shared.list(filter, run: run).map { letter in
+            found += await shared.list(filter, run: run, of: call.caller.accounts).map { letter in
                 ShownLetter(letter, run: letter.carrier.run?.description ?? "", topic: shared.topic)
             }
             found.sort { $0.id > $1.id }
@@ -185,7 +192,7 @@ extension NodeRoutes {
 
     /// All nodes share the tasks' dead letters, so only the node that the client called includes them.
     private func taskLetters(_ call: APICall) async -> TaskLetters? {
-        guard !call.isFromPeer, let tasks else { return nil }
+        guard !call.isFromPeer, let tasks = health.tasks else { return nil }
         // Without the broker, the last state that was read is the best answer.
         if tasks.isConnected { try? await tasks.letters.refresh() }
         return tasks.letters
@@ -201,15 +208,18 @@ extension NodeRoutes {
 
     private func message(_ call: APICall) async throws -> APIAnswer {
         guard let id = UUIDv7(call.place["id"] ?? "") else { throw Self.noLetter }
-        var letter = try await letters.find(id)?.letter
-        if letter == nil { letter = try await withBroker { try await taskLetters(call)?.letter(id) } }
+        var letter = try await letters(call).find(id)?.letter
+        if letter == nil, let shared = await taskLetters(call), await shared.has(id, of: call.caller.accounts)
+        {
+            letter = try await withBroker { try await shared.letter(id) }
+        }
         guard let letter else { throw Self.noLetter }
         return APIAnswer(content: .bytes(letter.record(.json)))
     }
 
     private func counts(_ call: APICall) async throws -> APIAnswer {
-        var counts = try await letters.counts()
-        for letter in await taskLetters(call)?.list(.init(), run: nil) ?? [] {
+        var counts = try await letters(call).counts()
+        for letter in await taskLetters(call)?.list(.init(), run: nil, of: call.caller.accounts) ?? [] {
             counts[letter.kind, default: 0] += 1
         }
         return try .json(["kinds": counts])
@@ -220,17 +230,18 @@ extension NodeRoutes {
             409, "gone", "the dead letter is unknown, or was already requeued or deleted",
             hint: "list dead letters with GET /dlq/messages")
         guard let id = UUIDv7(call.place["id"] ?? "") else { throw gone }
+        let letters = letters(call)
         var isDone = false
         if let run = try await letters.find(id)?.run {
             let change = try await requeues ? letters.requeue([id], of: run) : letters.remove([id], of: run)
             isDone = change.done.contains(id)
-        } else if let shared = await taskLetters(call), await shared.index.entries[id] != nil {
+        } else if let shared = await taskLetters(call), await shared.has(id, of: call.caller.accounts) {
             isDone = try await withBroker {
                 try await requeues ? shared.requeue([id]) == 1 : shared.remove(id)
             }
         }
         guard isDone else { throw gone }
-        return Self.doneAnswer
+        return .done
     }
 
     private func requeue(_ ids: [UUIDv7], in shared: TaskLetters, perSecond rate: Int) async {
@@ -239,13 +250,15 @@ extension NodeRoutes {
                 _ = try await shared.requeue(Array(ids[start...].prefix(rate)))
                 try await Task.sleep(for: .seconds(1))
             } catch {
-                return log.logger.warning("cannot requeue dead letters of \(shared.topic): \(error)")
+                return office.log.warning("cannot requeue dead letters of \(shared.topic): \(error)")
             }
         }
     }
 
     /// What the node's end comes before stays where it is.
-    private func requeue(_ found: [(run: String, ids: [UUIDv7])], perSecond rate: Int) async {
+    private func requeue(
+        _ found: [(run: String, ids: [UUIDv7])], in letters: NodeLetters, perSecond rate: Int
+    ) async {
         for (run, ids) in found {
             for start in stride(from: 0, to: ids.count, by: rate) {
                 guard !health.isStopping else { return }
@@ -259,7 +272,7 @@ extension NodeRoutes {
                         _ = try await letters.requeue(part, of: run)
                     }
                 } catch {
-                    log.logger.warning("cannot requeue dead letters of run \(run): \(error)")
+                    office.log.warning("cannot requeue dead letters of run \(run): \(error)")
                     break
                 }
                 // The pace that was asked for. Nobody cancels this task.
@@ -277,16 +290,17 @@ extension NodeRoutes {
         filter.limit = try body.number("limit", 1...100_000) ?? 100_000
         filter.sinceMs = try body.number("since", 0...Self.timeMax).map { UInt64($0) }
         filter.untilMs = try body.number("until", 0...Self.timeMax).map { UInt64($0) }
+        let letters = letters(call)
         var change = Change(done: 0, gone: 0)
         let (run, shared) = (try body.text("run"), await taskLetters(call))
-        let taskIDs = await shared?.list(filter, run: run).map(\.id) ?? []
+        let taskIDs = await shared?.list(filter, run: run, of: call.caller.accounts).map(\.id) ?? []
         filter.limit = filter.limit.map { $0 - taskIDs.count }
         let found = try await letters.identifiers(filter, run: run)
         for (run, _) in found { try await letters.checkCanRequeue(in: run) }
         if let rate = try body.number("per_second", 1...100_000) {
             Task {
                 if let shared { await requeue(taskIDs, in: shared, perSecond: rate) }
-                await requeue(found, perSecond: rate)
+                await requeue(found, in: letters, perSecond: rate)
             }
             change.scheduled = found.reduce(taskIDs.count) { $0 + $1.ids.count }
             return try .json(change)

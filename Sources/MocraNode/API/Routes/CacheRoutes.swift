@@ -1,9 +1,10 @@
-// The modules' shared cache over HTTP. Values are JSON strings.
-
 import HTTPTypes
 import MocraEngine
 
-extension NodeRoutes {
+/// The modules' shared cache over HTTP. Values are JSON strings.
+struct CacheRoutes: RouteGroup {
+    let node: NodeContext
+
     private static let ttlRange = 0...(SharedCache.lifetimeMsMax / 1_000)
     /// The integers that every JSON parser reads exactly.
     private static let amountRange = (1 - (1 << 53))...((1 << 53) - 1)
@@ -15,10 +16,20 @@ extension NodeRoutes {
         503, "The cluster has no quorum, or the node cannot use its disk. A write may still take effect."
     )
 
-    var cacheRoutes: [APIRoute] {
+    /// Each account has its own keys.
+    var routes: [APIRoute] {
+        (valueRoutes + atomicRoutes).map { route in
+            var route = route
+            route.parameters.append(.account)
+            route.others.append(RegionDirectory.redirection)
+            return route
+        }
+    }
+
+    private var valueRoutes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/cache/{key}", access: .read,
+                method: .get, pattern: "/cache/{key}", access: .read, scope: .accounts,
                 text: "Read a value from the shared cache. The read is linearizable.",
                 others: [(404, "The key is absent."), (409, "The value is not UTF-8."), Self.unavailable],
                 answers: (200, .object([.init("value", .string)])),
@@ -29,27 +40,27 @@ extension NodeRoutes {
                     return try .json(["value": value])
                 }),
             APIRoute(
-                method: .put, pattern: "/cache/{key}", access: .write,
+                method: .put, pattern: "/cache/{key}", access: .write, scope: .accounts,
                 text: "Write a value to the shared cache." + Self.ttlText,
                 body: .object([.init("value", .string), Self.ttl]),
-                others: [Self.full, Self.unavailable], answers: (200, Self.done),
+                others: [Self.full, Self.unavailable], answers: (200, .done),
                 handle: cacheHandler { cache, key, body in
                     try await cache.set(key, Self.cacheValue(body), ttl: Self.lifetime(body))
-                    return Self.doneAnswer
+                    return .done
                 }),
             APIRoute(
-                method: .delete, pattern: "/cache/{key}", access: .write,
+                method: .delete, pattern: "/cache/{key}", access: .write, scope: .accounts,
                 text: "Delete a key from the shared cache. deleted is false if it was absent.",
                 others: [Self.unavailable],
                 answers: (200, .object([.init("deleted", .boolean)])),
                 handle: cacheHandler { cache, key, _ in try .json(["deleted": await cache.delete(key)]) }),
-        ] + atomicCacheRoutes
+        ]
     }
 
-    private var atomicCacheRoutes: [APIRoute] {
+    private var atomicRoutes: [APIRoute] {
         [
             APIRoute(
-                method: .post, pattern: "/cache/{key}/compare-and-set", access: .write,
+                method: .post, pattern: "/cache/{key}/compare-and-set", access: .write, scope: .accounts,
                 text: "Write a value if the key holds expected or, without expected, if the key is absent."
                     + Self.ttlText,
                 body: .object([
@@ -64,7 +75,7 @@ extension NodeRoutes {
                     return try .json(["swapped": isSwapped])
                 }),
             APIRoute(
-                method: .post, pattern: "/cache/{key}/increment", access: .write,
+                method: .post, pattern: "/cache/{key}/increment", access: .write, scope: .accounts,
                 text: "Add to a counter, 1 by default. A new counter starts at 0 and expires after ttl_secs."
                     + Self.ttlText,
                 body: .object([.init("by", .integer(Self.amountRange), isRequired: false), Self.ttl]),
@@ -85,8 +96,10 @@ extension NodeRoutes {
         _ handle: @escaping @Sendable (SharedCache, String, APIBody?) async throws -> APIAnswer
     ) -> @Sendable (APICall) async throws -> APIAnswer {
         { call in
+            let cache = office.sharedCache.scoped(
+                to: try node.account(call.query["account"], for: call.caller))
             do {
-                return try await handle(office.sharedCache, call.place["key"] ?? "", call.body)
+                return try await handle(cache, call.place["key"] ?? "", call.body)
             } catch let error as SharedCacheError {
                 let (status, code) =
                     switch error {

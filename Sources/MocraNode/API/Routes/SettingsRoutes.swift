@@ -1,10 +1,11 @@
-// What is set for some runs beside the file, with versions, and what comes of it.
-
 import HTTPTypes
 import MocraEngine
 import MocraFastPath
 
-extension NodeRoutes {
+/// The versioned entries under `/config`, which override settings for some runs.
+struct SettingsRoutes: RouteGroup {
+    let node: NodeContext
+
     private struct ShownEntry: Encodable {
         var name: String
         var entry: NodeSettings.Entry
@@ -62,11 +63,9 @@ extension NodeRoutes {
     private static let version = APIRoute.Parameter(
         "If-Match", .pattern("^\"?[0-9]{1,18}\"?$"), "The entry's current version, from its ETag.")
 
-    var settingsRoutes: [APIRoute] {
-        NodeSettings.Kind.allCases.flatMap(settingsRoutes) + debugRoutes + [cacheRoute]
-    }
+    var routes: [APIRoute] { NodeSettings.Kind.allCases.flatMap { entryRoutes($0) } }
 
-    private func settingsRoutes(_ kind: NodeSettings.Kind) -> [APIRoute] {
+    private func entryRoutes(_ kind: NodeSettings.Kind) -> [APIRoute] {
         let (pattern, answer) = ("/config/\(kind.rawValue)", Self.schema(kind, isAnswer: true))
         let changes = [
             (404, "Not found."), (412, "If-Match does not match the current version."),
@@ -74,11 +73,13 @@ extension NodeRoutes {
         ]
         return [
             APIRoute(
-                method: .get, pattern: pattern, access: .read, text: "List settings for \(kind.rawValue).",
+                method: .get, pattern: pattern, access: .read, scope: .node,
+                text: "List settings for \(kind.rawValue).",
                 answers: (200, .object([.init(kind.rawValue, .array(answer))])),
                 handle: { _ in try .json([kind.rawValue: entries(kind)]) }),
             APIRoute(
-                method: .get, pattern: pattern + "/{name}", access: .read, text: "Get an entry.",
+                method: .get, pattern: pattern + "/{name}", access: .read, scope: .node,
+                text: "Get an entry.",
                 others: [(404, "Not found.")], answers: (200, answer),
                 handle: { call in
                     guard let found = entries(kind).first(where: { $0.name == call.place["name"] }) else {
@@ -87,18 +88,19 @@ extension NodeRoutes {
                     return try Self.versioned(.json(found), found.entry.version)
                 }),
             APIRoute(
-                method: .put, pattern: pattern + "/{name}", access: .write,
+                method: .put, pattern: pattern + "/{name}", access: .write, scope: .node,
                 text: "Create or replace an entry. It applies to runs that start or resume afterwards.",
                 headers: [Self.version], body: Self.schema(kind, isAnswer: false), others: changes,
                 answers: (200, answer), handle: { try await put($0, kind) }),
             APIRoute(
-                method: .delete, pattern: pattern + "/{name}", access: .write, text: "Delete an entry.",
-                headers: [Self.version], others: changes, answers: (200, Self.done),
+                method: .delete, pattern: pattern + "/{name}", access: .write, scope: .node,
+                text: "Delete an entry.",
+                headers: [Self.version], others: changes, answers: (200, .done),
                 handle: { call in
                     let name = call.place["name"] ?? ""
                     guard office.settings.all(kind)[name] != nil else { throw Self.noEntry(kind) }
                     _ = try await change(kind, name, call, to: nil)
-                    return Self.doneAnswer
+                    return .done
                 }),
         ]
     }
@@ -217,159 +219,4 @@ extension NodeRoutes {
         }
     }
 
-    // MARK: What comes of it
-
-    private struct Value: Encodable {
-        var value: String
-        var source: String
-    }
-
-    private static let subject = "Use - for no account or no platform."
-
-    private struct KeptPage: Encodable {
-        var status: Int
-        var headers: [[String]]
-        var bytes: Int
-        var storedAt: String
-        var freshUntil: String
-
-        init(_ answer: KeptAnswer) {
-            status = answer.status
-            headers = answer.headers.map { [$0.name, $0.value] }
-            bytes = answer.body.count
-            storedAt = answer.storedAt.description
-            freshUntil = answer.freshUntil.description
-        }
-    }
-
-    private func keptPage(_ call: APICall) async throws -> APIAnswer {
-        guard let url = try? WebURL(call.place["key"] ?? "") else {
-            throw APIFault(404, "no_url", "the last path segment must be a URL, with / encoded as %2F")
-        }
-        guard let answer = await office.cache.answer(of: url) else {
-            throw APIFault(
-                404, "no_answer", "no cached response for \(url)",
-                hint: "only modules with response_cache cache their responses")
-        }
-        return try .json(KeptPage(answer))
-    }
-
-    private var cacheRoute: APIRoute {
-        APIRoute(
-            method: .get, pattern: "/debug/cache/response/{key}", access: .read,
-            text: "Get a cached response's metadata by URL, for modules with response_cache.",
-            others: [(404, "The URL is not cached.")],
-            answers: (
-                200,
-                .object([
-                    .init("status", .integer(100...999)), .init("headers", .array(.array(.string))),
-                    .init("bytes", .integer(nil)), .init("stored_at", .string), .init("fresh_until", .string),
-                ])
-            ), handle: keptPage)
-    }
-
-    private var debugRoutes: [APIRoute] {
-        [
-            APIRoute(
-                method: .get, pattern: "/debug/config/{account}/{platform}/{module}", access: .read,
-                text: "Get a run's effective configuration and the source of each value. " + Self.subject,
-                answers: (
-                    200,
-                    .object([
-                        .init("settings", .map(.object([.init("value", .string), .init("source", .string)])))
-                    ])
-                ), handle: { call in try .json(["settings": values(resolution(call))]) }),
-            APIRoute(
-                method: .get, pattern: "/debug/profile/{account}/{platform}/{module}", access: .read,
-                text: "List the entries that apply to a run, highest precedence last. " + Self.subject,
-                answers: (200, .object([.init("entries", .array(.string))])),
-                handle: { call in try .json(["entries": resolution(call).entries]) }),
-            APIRoute(
-                method: .get, pattern: "/debug/status/loops", access: .read,
-                text: "List the event loops of active runs.",
-                answers: (200, .object([.init("loops", .array(Self.loop))])),
-                handle: { _ in try .json(["loops": await loops()]) }),
-            APIRoute(
-                method: .get, pattern: "/debug/status/limits", access: .read,
-                text: "List the circuit breakers of modules with failed runs.",
-                answers: (
-                    200,
-                    .object([
-                        .init(
-                            "breakers",
-                            .map(
-                                .object([
-                                    .init("state", .choice(RunBreakerMachine.State.allCases.map(\.rawValue))),
-                                    .init("until", .string, isRequired: false),
-                                    .init("probes", .array(.string)),
-                                ])))
-                    ])
-                ), handle: { _ in try .json(["breakers": await breakers()]) }),
-        ]
-    }
-
-    private func resolution(_ call: APICall) -> NodeSettings.Resolution {
-        func name(_ place: String) -> String {
-            let name = call.place[place] ?? ""
-            return name == "-" ? "" : name
-        }
-        return office.settings.resolve(
-            office.setup.configuration,
-            .init(account: name("account"), platform: name("platform"), modules: [name("module")]))
-    }
-
-    private func values(_ resolution: NodeSettings.Resolution) -> [String: Value] {
-        Dictionary(
-            uniqueKeysWithValues: EngineConfiguration.keys.map { key in
-                let source = resolution.sources[key.name] ?? office.setup.sources[key.name] ?? "default"
-                return (key.name, Value(value: key.shown(in: resolution.configuration), source: source))
-            })
-    }
-
-    private struct ShownBreaker: Encodable {
-        var state: String
-        var until: String?
-        var probes: [String]
-    }
-
-    private func breakers() async -> [String: ShownBreaker] {
-        let now = WallClockInstant.now()
-        return await office.table.breakers.mapValues { breaker in
-            ShownBreaker(
-                state: breaker.state(at: now).rawValue, until: breaker.opensAt(after: now)?.description,
-                probes: breaker.probes.keys.sorted())
-        }
-    }
-
-    private struct ShownLoop: Encodable {
-        var run: String
-        var driver: String
-        var fetches: Int
-        var connections: Int
-        var connectionsIdle: Int
-        var buffers: Int
-        var buffersLeased: Int
-        var bodyCopies: Int
-    }
-
-    private static let loop: APISchema = .object([
-        .init("run", .string), .init("driver", .string), .init("fetches", .integer(nil)),
-        .init("connections", .integer(nil)), .init("connections_idle", .integer(nil)),
-        .init("buffers", .integer(nil)), .init("buffers_leased", .integer(nil)),
-        .init("body_copies", .integer(nil)),
-    ])
-
-    private func loops() async -> [ShownLoop] {
-        var all: [ShownLoop] = []
-        for (run, engine) in await office.engines.sorted(by: { $0.key < $1.key }) {
-            all += await engine.loops().map { loop in
-                ShownLoop(
-                    run: run, driver: loop.driver == .ioUring ? "io_uring" : "epoll", fetches: loop.fetches,
-                    connections: loop.connections, connectionsIdle: loop.connectionsIdle,
-                    buffers: loop.buffersTotal, buffersLeased: loop.buffersLeased,
-                    bodyCopies: loop.bodyCopies)
-            }
-        }
-        return all
-    }
 }

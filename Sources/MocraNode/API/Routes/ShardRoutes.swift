@@ -1,10 +1,11 @@
-// The state of the cluster's shards by the API.
-
 import HTTPTypes
 import MocraCluster
 import MocraEngine
 
-extension NodeRoutes {
+/// The state and recovery of the cluster's shards.
+struct ShardRoutes: RouteGroup {
+    let node: NodeContext
+
     private struct ShownShard: Encodable {
         var shard: Int
         var state: String
@@ -29,7 +30,7 @@ extension NodeRoutes {
         .init("unavailable", .array(.string)), .init("recovered", .boolean),
     ])
 
-    var shardRoutes: [APIRoute] { [listRoute, recoveryRoute] }
+    var routes: [APIRoute] { [listRoute, recoveryRoute] }
 
     private var recoveryRoute: APIRoute {
         clusterRoute(

@@ -1,10 +1,11 @@
-// What waits for which host, and what operators change of that while runs go on.
-
 import HTTPTypes
 import MocraEngine
 import MocraFastPath
 
-extension NodeRoutes {
+/// Lists the hosts of active runs, overrides their politeness, and adds URLs.
+struct FrontierRoutes: RouteGroup {
+    let node: NodeContext
+
     struct FrontierHost: Codable {
         var host: String
         /// Runs that have found it.
@@ -83,24 +84,25 @@ extension NodeRoutes {
         404, "The host is not in an active run and has no override."
     )
 
-    var frontierRoutes: [APIRoute] {
+    var routes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/frontier", access: .read,
+                method: .get, pattern: "/frontier", access: .read, scope: .accounts,
                 text: "List hosts that are in active runs or have an operator override.",
                 parameters: [
                     .init(
                         "sort", .choice(HostRank.allCases.map(\.rawValue)),
                         "Sort descending by queued URLs (size), latency (slow), time to drain (wait),"
                             + " time since the last response (age) or remaining block time (blocked)."),
-                    Self.pages[0],
+                    .limit,
                 ], answers: (200, .object([.init("hosts", .array(Self.host))])), handle: hosts),
             APIRoute(
-                method: .get, pattern: "/frontier/{host}", access: .read, text: "Get a host.",
+                method: .get, pattern: "/frontier/{host}", access: .read, scope: .accounts,
+                text: "Get a host.",
                 others: [Self.unknownHost], answers: (200, Self.host),
                 handle: { call in try .json(try await oneHost(call)) }),
             APIRoute(
-                method: .patch, pattern: "/frontier/{host}", access: .write,
+                method: .patch, pattern: "/frontier/{host}", access: .write, scope: .node,
                 text: "Override a host's delay in all runs, block it temporarily, or reset its overrides.",
                 body: .object([
                     .init("delay_ms", .integer(0...3_600_000), isRequired: false),
@@ -108,12 +110,12 @@ extension NodeRoutes {
                     .init("reset", .boolean, isRequired: false),
                 ]), others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: change),
             APIRoute(
-                method: .delete, pattern: "/frontier/{host}", access: .write,
+                method: .delete, pattern: "/frontier/{host}", access: .write, scope: .node,
                 text: "Drop a host's queued and newly discovered URLs until a PATCH with `reset`.",
                 parameters: [.init("reason", .text(APIBody.textMax), "The reason to record.")],
                 others: [(404, "Invalid host name.")], answers: (200, Self.host), handle: drop),
             APIRoute(
-                method: .post, pattern: "/frontier/urls", access: .write,
+                method: .post, pattern: "/frontier/urls", access: .write, scope: .run,
                 text: "Add seed URLs to an active run.",
                 body: .object([
                     .init("run", .text(APIBody.textMax)), .init("urls", .several(.string)),
@@ -135,15 +137,19 @@ extension NodeRoutes {
         return String(url.host)
     }
 
-    private func shown(_ query: HostQuery) async -> [FrontierHost] {
+    private func shown(_ query: HostQuery, to accounts: AccountScope) async -> [FrontierHost] {
+        let visible = await node.runIndex.filter(for: accounts)
         let orders = office.orders.all
         var all: [String: FrontierHost] = [:]
         for (run, engine) in await office.engines.map({ ($0, $1) }) + (shards?.engines ?? []) {
+            guard visible.includes(run) else { continue }
             for look in await engine.hosts(query) {
                 all[look.host, default: FrontierHost(look.host, orders[look.host])].add(look, run: run)
             }
         }
-        for (host, order) in orders where all[host] == nil && (query.name ?? host) == host {
+        // An override may name a host that only other accounts crawl.
+        for (host, order) in orders
+        where !accounts.isBound && all[host] == nil && (query.name ?? host) == host {
             all[host] = FrontierHost(host, order)
         }
         return Self.first(of: Array(all.values), query)
@@ -162,9 +168,9 @@ extension NodeRoutes {
         return Array(hosts.sorted { (rank($0), $1.host) > (rank($1), $0.host) }.prefix(query.limit))
     }
 
-    func hostQuery(_ call: APICall) throws(APIFault) -> HostQuery {
+    static func hostQuery(_ call: APICall) throws(APIFault) -> HostQuery {
         var query = HostQuery()
-        query.limit = try limit(call)
+        query.limit = try call.limit()
         if let text = call.query["sort"] {
             guard let rank = HostRank(rawValue: text) else {
                 let known = HostRank.allCases.map(\.rawValue).joined(separator: ", ")
@@ -176,16 +182,18 @@ extension NodeRoutes {
     }
 
     private func hosts(_ call: APICall) async throws -> APIAnswer {
-        let query = try hostQuery(call)
-        return try await answers.answer("frontier \(query.rank) \(query.limit)") {
-            try .json(["hosts": await shown(query)])
+        let query = try Self.hostQuery(call)
+        let accounts = call.caller.accounts
+        return try await node.answers.answer("frontier \(query.rank) \(query.limit) \(accounts.names ?? [])")
+        {
+            try .json(["hosts": await shown(query, to: accounts)])
         }
     }
 
     private func oneHost(_ call: APICall) async throws -> FrontierHost {
         var query = HostQuery()
         query.name = try hostName(call)
-        guard let host = await shown(query).first else {
+        guard let host = await shown(query, to: call.caller.accounts).first else {
             throw APIFault(
                 404, "no_host", "no active run has discovered \(query.name ?? "")",
                 hint: "list hosts with GET /frontier")
@@ -224,7 +232,7 @@ extension NodeRoutes {
         }
         var query = HostQuery()
         query.name = name
-        return try .json(await shown(query).first ?? FrontierHost(name, nil))
+        return try .json(await shown(query, to: .all).first ?? FrontierHost(name, nil))
     }
 
     struct ShownAddition: Codable {

@@ -1,11 +1,12 @@
-// What the dashboard and `mocra top` show, at once and live.
-
 import Foundation
 import HTTPTypes
 import MocraEngine
 import MocraFastPath
 
-extension NodeRoutes {
+/// The node's status, log and event stream, which the dashboard and `mocra top` show.
+struct ObservationRoutes: RouteGroup {
+    let node: NodeContext
+
     private struct ShownHost: Encodable {
         var host: String
         var fetches: Int
@@ -49,6 +50,8 @@ extension NodeRoutes {
         var runs: [ShownRun]
         var queues: [ShownQueue]
         var slowestHosts: [ShownHost]
+        /// The accounts that the view is limited to.
+        var accounts: [String]?
     }
 
     private struct Status: Encodable {
@@ -70,7 +73,7 @@ extension NodeRoutes {
         .init("time", .string), .init("name", .string), .init("version", .string),
         .init("paused", .array(.string)), .init("states", counts), .init("pages", .integer(nil)),
         .init("pages_per_second", .number), .init("dead_letters", .integer(nil)), .init("errors", counts),
-        .init("skipped", counts),
+        .init("skipped", counts), .init("accounts", .array(.string), isRequired: false),
         .init(
             "runs",
             .array(
@@ -100,12 +103,13 @@ extension NodeRoutes {
     private static let line: APISchema = .object([
         .init("number", .integer(nil)), .init("time", .string), .init("level", .string),
         .init("message", .string), .init("module", .string, isRequired: false),
+        .init("run", .string, isRequired: false),
     ])
 
-    var observationRoutes: [APIRoute] {
+    var routes: [APIRoute] {
         [
             APIRoute(
-                method: .get, pattern: "/status", access: .read, text: "Get the node's status.",
+                method: .get, pattern: "/status", access: .read, scope: .node, text: "Get the node's status.",
                 answers: (
                     200,
                     .object([
@@ -113,16 +117,16 @@ extension NodeRoutes {
                         .init("version", .string), .init("uptime_seconds", .integer(nil)),
                         .init("paused", .array(.string)), .init("running", .integer(nil)),
                         .init("waiting", .integer(nil)), .init("pages_per_second", .number),
-                        .init("raft", Self.clusterSummary, isRequired: false),
+                        .init("raft", ClusterRoutes.summary, isRequired: false),
                         .init("queue", TaskQueueFigures.statusSchema, isRequired: false),
                     ])
                 ), handle: { _ in try .json(await status()) }),
             APIRoute(
-                method: .get, pattern: "/observability/engine", access: .read,
+                method: .get, pattern: "/observability/engine", access: .read, scope: .accounts,
                 text: "Get active runs, queues, error counts and the slowest hosts.",
-                answers: (200, Self.view), handle: { _ in try .json(await view()) }),
+                answers: (200, Self.view), handle: { try .json(await view(of: $0.caller.accounts)) }),
             APIRoute(
-                method: .get, pattern: "/observability/system", access: .read,
+                method: .get, pattern: "/observability/system", access: .read, scope: .node,
                 text: "Get the process's resource usage.",
                 answers: (
                     200,
@@ -135,14 +139,14 @@ extension NodeRoutes {
                     ])
                 ), handle: { _ in try .json(system()) }),
             APIRoute(
-                method: .get, pattern: "/observability/logs", access: .read,
+                method: .get, pattern: "/observability/logs", access: .read, scope: .accounts,
                 text: "Get the most recent log lines.",
-                parameters: [Self.pages[0]], answers: (200, .object([.init("lines", .array(Self.line))])),
-                handle: { call in try .json(["lines": log.last(try limit(call))]) }),
+                parameters: [.limit], answers: (200, .object([.init("lines", .array(Self.line))])),
+                handle: logLines),
             APIRoute(
-                method: .get, pattern: "/events", access: .read,
+                method: .get, pattern: "/events", access: .read, scope: .accounts,
                 text: "Stream server-sent events: `engine` every second, and `log` for each log line.",
-                type: "text/event-stream", handle: { _ in try events() }),
+                type: "text/event-stream", handle: { try events(of: $0.caller.accounts) }),
         ]
     }
 
@@ -166,7 +170,7 @@ extension NodeRoutes {
     private func system() -> System {
         System(
             process: .now(), diskFreeBytes: DiskGuard.freeBytes(of: office.files.path),
-            uptimeSeconds: Int(Date.now.timeIntervalSince1970 - startedAt))
+            uptimeSeconds: Int(Date.now.timeIntervalSince1970 - node.startedAt))
     }
 
     private func status() async -> Status {
@@ -178,17 +182,62 @@ extension NodeRoutes {
         let runs = pulse.last.runs.values
         let raft = cluster?.report.summary
         return Status(
-            nodeId: office.setup.nodeID, name: name, role: raft?.role ?? "single", version: Engine.version,
-            uptimeSeconds: Int(Date.now.timeIntervalSince1970 - startedAt),
-            paused: await pausedScopes(), running: counts.running,
+            nodeId: office.setup.nodeID, name: node.name, role: raft?.role ?? "single",
+            version: Engine.version,
+            uptimeSeconds: Int(Date.now.timeIntervalSince1970 - node.startedAt),
+            paused: await node.pausedScopes(), running: counts.running,
             waiting: counts.waiting, pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
-            raft: raft, queue: await tasks?.figures().status)
+            raft: raft, queue: await health.tasks?.figures().status)
     }
 
-    private func view() async -> View {
-        let (table, look) = (await office.table, pulse.last)
-        let counts = runCounts(table, look)
-        let states = Dictionary(uniqueKeysWithValues: counts.states.map { ($0.rawValue, $1) })
+    /// A bound key gets only the lines about its accounts' runs.
+    private func logLines(_ call: APICall) async throws -> APIAnswer {
+        let limit = try call.limit()
+        guard call.caller.accounts.isBound else { return try .json(["lines": node.log.last(limit)]) }
+        let visible = await node.runIndex.filter(for: call.caller.accounts)
+        let lines = node.log.last(.max).filter { line in line.run.map { visible.includes($0) } ?? false }
+        return try .json(["lines": Array(lines.suffix(limit))])
+    }
+
+    private func isVisible(_ line: NodeLog.Line, to accounts: AccountScope) async -> Bool {
+        guard accounts.isBound else { return true }
+        guard let run = line.run, let account = await node.runIndex.account(of: run) else { return false }
+        return accounts.includes(account)
+    }
+
+    private struct Totals {
+        var usage = Usage()
+        var errors: [ErrorKind: Int] = [:]
+        var skips: [SkipReason: Int] = [:]
+    }
+
+    /// Takes other accounts' runs out of `look`. The node's totals since its start cannot be divided, so a
+    /// bound key gets the usage of its accounts, and the errors of their active runs.
+    private func totals(of accounts: AccountScope, _ look: inout NodePulse.Look) async -> Totals {
+        var totals = Totals()
+        guard accounts.isBound else {
+            let counts = node.runCounts(await office.table, look)
+            totals.usage.runs = Dictionary(uniqueKeysWithValues: counts.states.map { ($0.rawValue, $1) })
+            totals.usage.pages = look.totals.pages
+            totals.usage.deadLetters = counts.deadLetters.values.reduce(0, +)
+            (totals.errors, totals.skips) = (look.totals.errors, look.totals.skips)
+            return totals
+        }
+        let own = await node.runIndex.runs(in: accounts)
+        let ids = Set(own.map(\.id))
+        look.runs = look.runs.filter { ids.contains($0.key) }
+        totals.usage = Usage(own)
+        for run in look.runs.values {
+            totals.errors.merge(run.progress.counters.errors, uniquingKeysWith: +)
+            totals.skips.merge(run.progress.skips, uniquingKeysWith: +)
+        }
+        return totals
+    }
+
+    private func view(of accounts: AccountScope) async -> View {
+        var look = pulse.last
+        let totals = await totals(of: accounts, &look)
+        let waiting = accounts.isBound ? totals.usage.runs["queued"] ?? 0 : await office.counts.waiting
         let runs = look.runs.sorted { $0.key > $1.key }.map { id, run in
             ShownRun(
                 id: id, modules: run.modules, pages: run.progress.counters.pages,
@@ -208,17 +257,18 @@ extension NodeRoutes {
             hosts[host.host] = all
         }
         return View(
-            time: WallClockInstant.now().description, name: name, version: Engine.version,
-            paused: await pausedScopes(), states: states, pages: look.totals.pages,
+            time: WallClockInstant.now().description, name: node.name, version: Engine.version,
+            paused: await node.pausedScopes(), states: totals.usage.runs, pages: totals.usage.pages,
             pagesPerSecond: runs.reduce(0) { $0 + $1.pagesPerSecond },
-            deadLetters: counts.deadLetters.values.reduce(0, +),
-            errors: Dictionary(uniqueKeysWithValues: look.totals.errors.map { ($0.key.rawValue, $0.value) }),
-            skipped: Dictionary(uniqueKeysWithValues: look.totals.skips.map { ($0.key.rawValue, $0.value) }),
-            runs: runs, queues: queues(table, look),
-            slowestHosts: Array(hosts.values.sorted { $0.meanMs > $1.meanMs }.prefix(10)))
+            deadLetters: totals.usage.deadLetters,
+            errors: Dictionary(uniqueKeysWithValues: totals.errors.map { ($0.key.rawValue, $0.value) }),
+            skipped: Dictionary(uniqueKeysWithValues: totals.skips.map { ($0.key.rawValue, $0.value) }),
+            runs: runs, queues: queues(waitingRuns: waiting, look),
+            slowestHosts: Array(hosts.values.sorted { $0.meanMs > $1.meanMs }.prefix(10)),
+            accounts: accounts.names)
     }
 
-    private func queues(_ table: RunTableMachine, _ look: NodePulse.Look) -> [ShownQueue] {
+    private func queues(waitingRuns: Int, _ look: NodePulse.Look) -> [ShownQueue] {
         let urls = look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }
         // The watermark is each run's own, so the fullest counts.
         let outbox = Dictionary(look.runs.values.flatMap(\.sinks).map { ($0, $1.waitingBytes) }) {
@@ -226,7 +276,8 @@ extension NodeRoutes {
         }
         return [
             ShownQueue(
-                name: "runs", unit: "runs", depth: table.waitingCount, watermark: table.limits.waitingMax),
+                name: "runs", unit: "runs", depth: waitingRuns,
+                watermark: office.setup.configuration.limits.maxQueueDepth),
             ShownQueue(name: "frontier", unit: "URLs", depth: urls),
         ]
             + outbox.sorted { $0.key < $1.key }.map {
@@ -236,24 +287,26 @@ extension NodeRoutes {
     }
 
     /// Server-sent events, until the reader goes or the node stops.
-    private func events() throws(APIFault) -> APIAnswer {
+    private func events(of accounts: AccountScope) throws(APIFault) -> APIAnswer {
         let bus = office.setup.configuration.eventBus
-        guard meter.beginStream(max: bus.concurrency) else {
+        guard health.meter.beginStream(max: bus.concurrency) else {
             throw APIFault(
                 429, "busy", "\(bus.concurrency) event streams are already open (event_bus.concurrency)",
                 retryAfterS: 10)
         }
         let (stream, continuation) = AsyncStream.makeStream(
             of: [UInt8].self, bufferingPolicy: .bufferingNewest(bus.capacity))
-        let lines = log.listen(buffering: bus.capacity)
+        let lines = node.log.listen(buffering: bus.capacity)
         let task = Task {
             await withTaskGroup { group in
                 group.addTask {
-                    for await line in lines { Self.send("log", line, continuation) }
+                    for await line in lines {
+                        if await isVisible(line, to: accounts) { Self.send("log", line, continuation) }
+                    }
                 }
                 group.addTask {
                     while !Task.isCancelled, !health.isStopping {
-                        Self.send("engine", await view(), continuation)
+                        Self.send("engine", await view(of: accounts), continuation)
                         // Cancelled, it does not sleep, and the loop ends.
                         try? await Task.sleep(for: .seconds(1))
                     }
@@ -263,7 +316,7 @@ extension NodeRoutes {
                 group.cancelAll()
             }
             continuation.finish()
-            meter.endStream()
+            health.meter.endStream()
         }
         continuation.onTermination = { _ in task.cancel() }
         return APIAnswer(type: "text/event-stream", content: .stream(stream))

@@ -1,0 +1,76 @@
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+/// The parts of a node that its routes read and change.
+struct NodeContext: Sendable {
+    let name: String
+    let office: RunOffice
+    /// Nil on a standalone node.
+    let cluster: ClusterMember?
+    /// Nil in a cluster, whose leader fires the schedules.
+    let schedules: NodeSchedules?
+    let gate: AccountGate
+    let health: NodeHealth
+    let log: NodeLog
+    /// Nil if the API does not use TLS.
+    let certificate: APICertificate?
+    /// Units: seconds since 1970.
+    let startedAt: Double
+    let answers = AnswerMemory()
+    let reload: @Sendable () async throws -> NodeReload
+
+    var runIndex: RunIndex { gate.runIndex }
+
+    /// The account that a request acts as.
+    ///
+    /// Errors: 400 and 403 as `AccountScope.resolve`, and 307 for an account of another region.
+    func account(_ requested: String?, for caller: APICaller, unbound: String = "") throws(APIFault) -> String
+    {
+        let account = try caller.accounts.resolve(requested) ?? unbound
+        if let redirect = office.setup.regions?.redirect(for: account) { throw redirect }
+        return account
+    }
+
+    func pausedScopes() async -> [String] {
+        Set(await office.ownPauses.map(\.description)).union(cluster?.control.pausedScopes ?? []).sorted()
+    }
+
+    /// Reads a run's rows, also while its engine runs. Nil if the run has not started.
+    @concurrent func reading<Value: Sendable>(
+        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
+    ) async throws -> Value? {
+        let (directory, store) = (office.files.directory(of: id), office.runtime.store)
+        return try await KeptRun.with(
+            { () throws(StoreError) in try KeptRun(reading: directory, in: store) }, body)
+    }
+
+    /// The counts of the node's own runs and of sharded ones together.
+    func runCounts(_ table: RunTableMachine, _ look: NodePulse.Look) -> ShardedRunCounts.Reading {
+        var counts = cluster?.shards?.context.runCounts.read() ?? ShardedRunCounts.Reading()
+        counts.failures += table.failedCount
+        for record in table.runs.values {
+            counts.states[record.state, default: 0] += 1
+            if record.state == .running { counts.accounts.insert(record.account) }
+            counts.deadLetters[record.modules.joined(separator: "+"), default: 0] +=
+                look.runs[record.id]?.deadLetters ?? record.deadLetters
+        }
+        // A count that appears with its first letters is no rise to Prometheus.
+        counts.deadLetters.merge(office.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)
+        return counts
+    }
+}
+
+/// The routes of one resource.
+protocol RouteGroup: Sendable {
+    var node: NodeContext { get }
+    var routes: [APIRoute] { get }
+}
+
+extension RouteGroup {
+    var office: RunOffice { node.office }
+    var cluster: ClusterMember? { node.cluster }
+    var shards: ShardHost? { node.cluster?.shards }
+    var pulse: NodePulse { node.office.pulse }
+    var health: NodeHealth { node.health }
+}

@@ -1,0 +1,103 @@
+import HTTPTypes
+import MocraCluster
+import MocraEngine
+import MocraFastPath
+
+/// Prometheus metrics, and the history behind the dashboard's charts.
+struct MetricsRoutes: RouteGroup {
+    let node: NodeContext
+
+    private struct History: Encodable {
+        var spanMs: Int
+        var stepMs: Int
+        var samples: [MetricsHistory.Sample]
+    }
+
+    private static let rangeNames = MetricsHistory.Range.allCases.map(\.rawValue)
+    private static let sample: APISchema = .object([
+        .init("time_ms", .integer(nil)), .init("pages_per_second", .number),
+        .init("items_per_second", .number), .init("errors_per_second", .number),
+        .init("retries_per_second", .number), .init("latency_p50_ms", .number, isRequired: false),
+        .init("latency_p95_ms", .number, isRequired: false), .init("queued_urls", .integer(nil)),
+    ])
+    private static let history: APISchema = .object([
+        .init("span_ms", .integer(nil)), .init("step_ms", .integer(nil)), .init("samples", .array(sample)),
+    ])
+
+    var routes: [APIRoute] {
+        [
+            APIRoute(
+                method: .get, pattern: "/metrics", access: .everybody, scope: .shared,
+                text: "Get Prometheus metrics.",
+                others: [(404, "telemetry.metrics_enabled is false.")],
+                type: "text/plain; version=0.0.4; charset=utf-8",
+                handle: { _ in
+                    try requireMetrics()
+                    return .text(await self.metrics().text, type: "text/plain; version=0.0.4; charset=utf-8")
+                }),
+            historyRoute,
+        ]
+    }
+
+    /// Needs no key, because it reveals nothing beyond `/metrics`.
+    private var historyRoute: APIRoute {
+        APIRoute(
+            method: .get, pattern: "/metrics/history", access: .everybody, scope: .shared,
+            text: "Get recent throughput, errors, latency and peak queue depth, oldest sample first.",
+            parameters: [
+                .init("range", .choice(Self.rangeNames), "Time range (default 5m). A restart clears history.")
+            ], others: [(404, "telemetry.metrics_enabled is false.")], answers: (200, Self.history),
+            handle: recentHistory)
+    }
+
+    private func recentHistory(_ call: APICall) async throws -> APIAnswer {
+        try requireMetrics()
+        let name = call.query["range"] ?? MetricsHistory.Range.fiveMinutes.rawValue
+        guard let range = MetricsHistory.Range(rawValue: name) else {
+            let accepted = Self.rangeNames.joined(separator: ", ")
+            throw APIFault(
+                400, "range", "range: found \(name.prefix(60).debugDescription), accepted: \(accepted)")
+        }
+        return try await node.answers.answer("history \(name)") {
+            try .json(History(spanMs: range.spanMs, stepMs: range.stepMs, samples: pulse.history(range)))
+        }
+    }
+
+    private func requireMetrics() throws(APIFault) {
+        guard office.setup.configuration.telemetry.metricsEnabled else {
+            throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
+        }
+    }
+
+    private func metrics() async -> NodeMetrics {
+        let (table, overflow) = (await office.table, await office.overflow)
+        let runs = node.runCounts(table, pulse.last)
+        return NodeMetrics(
+            look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
+            deadLetters: runs.deadLetters,
+            enforced: overflow.enforced.merging(["shed": table.shedCount], uniquingKeysWith: +),
+            waitingRuns: table.waitingCount,
+            accounts: runs.accounts.count,
+            breakers: table.breakers, missed: cluster?.schedules.missed ?? node.schedules?.missed ?? [:],
+            api: health.meter.reading,
+            freeBytes: DiskGuard.freeBytes(of: office.files.path), startedAt: node.startedAt,
+            cluster: cluster?.report, tasks: await health.tasks?.figures(),
+            unavailableShards: await shards?.unavailableCount ?? 0,
+            certificates: (node.certificate?.expiries ?? []) + (cluster?.raft.certificateExpiries ?? []),
+            sinksUp: health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 },
+            moduleQueues: moduleQueues(table, overflow))
+    }
+
+    private func moduleQueues(_ table: RunTableMachine, _ overflow: QueueOverflow) -> [NodeMetrics
+        .ModuleQueue]
+    {
+        let waiting =
+            cluster?.control.waitingByModule
+            ?? Dictionary(table.waiting.flatMap(\.modules).map { ($0, 1) }, uniquingKeysWith: +)
+        return office.setup.modules.map { module in
+            NodeMetrics.ModuleQueue(
+                module: module.name, depth: waiting[module.name] ?? 0,
+                enforced: module.traits.maxQueueDepth == nil ? nil : overflow.byModule[module.name] ?? [:])
+        }
+    }
+}

@@ -1,0 +1,86 @@
+import MocraEngine
+import MocraFastPath
+import Synchronization
+
+/// Dispatches the runs of API callers and broker tasks within `limits.max_accounts` and `max_queued`.
+///
+/// The limits are exact on one node. In a cluster, each node counts the runs in its replica and its own
+/// dispatches in flight, so simultaneous dispatches through different nodes can exceed them.
+final class AccountGate: Sendable {
+    private struct State {
+        /// The account of each dispatch in flight, by run id.
+        var reserved: [String: String] = [:]
+        /// Counts the reservations that have ended.
+        var releases: Int = 0
+    }
+
+    private static let identifiers = UUIDv7Generator()
+    private static let retryAfterS: Int = 10
+
+    let runIndex: RunIndex
+    private let office: RunOffice
+    private let control: ClusterControl?
+    private let state = Mutex(State())
+
+    init(_ office: RunOffice, _ control: ClusterControl?) {
+        (self.office, self.control) = (office, control)
+        runIndex = RunIndex(office, control?.client)
+    }
+
+    var dispatcher: any RunDispatcher { control ?? office }
+
+    /// The run that an earlier request with the same id, or the same account and idempotency key, created.
+    func knownRun(_ order: RunOffice.Order) async -> RunRecord? {
+        if let control { return control.knownRun(order) }
+        return await office.acceptedRun(order.scopedKey, id: order.id?.description)
+    }
+
+    /// Errors: `APIFault` 429 at a limit, and those of `RunDispatcher.dispatch`.
+    func dispatch(_ requested: RunOffice.Order) async throws -> RunRecord {
+        let limits = office.setup.configuration.limits
+        let queuedMax = limits.accounts.first { $0.matches(requested.account) }?.queuedMax
+        let accountsMax = requested.account.isEmpty ? nil : limits.maxAccounts
+        guard queuedMax != nil || accountsMax != nil else { return try await dispatcher.dispatch(requested) }
+        if let known = await knownRun(requested) { return known }
+        var order = requested
+        let id = order.id ?? Self.identifiers.next()
+        order.id = id
+        try await reserve(id.description, for: order.account, queuedMax: queuedMax, accountsMax: accountsMax)
+        defer {
+            state.withLock { state in
+                state.reserved[id.description] = nil
+                state.releases += 1
+            }
+        }
+        return try await dispatcher.dispatch(order)
+    }
+
+    private func reserve(_ id: String, for account: String, queuedMax: Int?, accountsMax: Int?) async throws {
+        while true {
+            let releases = state.withLock { $0.releases }
+            let runs = await runIndex.unfinishedRuns(in: .all)
+            let isReserved = try state.withLock { state throws(APIFault) -> Bool in
+                // A dispatch that ended meanwhile may be neither in `runs` nor reserved.
+                guard state.releases == releases else { return false }
+                var pending = state.reserved
+                for run in runs { pending[run.id] = run.state == .queued ? run.account : nil }
+                if let queuedMax, pending.values.count(where: { $0 == account }) >= queuedMax {
+                    throw APIFault(
+                        429, "account_queue",
+                        "the account has \(queuedMax) queued runs already (limits.accounts, max_queued)",
+                        retryAfterS: Self.retryAfterS)
+                }
+                let active = Set(runs.map(\.account)).union(pending.values).subtracting([""])
+                if let accountsMax, !active.contains(account), active.count >= accountsMax {
+                    throw APIFault(
+                        429, "accounts",
+                        "\(accountsMax) accounts have unfinished runs already (limits.max_accounts)",
+                        retryAfterS: Self.retryAfterS)
+                }
+                state.reserved[id] = account
+                return true
+            }
+            if isReserved { return }
+        }
+    }
+}

@@ -1,0 +1,36 @@
+/// The totals of some runs.
+struct Usage: Codable, Sendable {
+    static let schema: APISchema = .object([
+        .init("runs", .map(.integer(nil))), .init("pages", .integer(nil)), .init("requests", .integer(nil)),
+        .init("items", .integer(nil)), .init("bytes", .integer(nil)), .init("dead_letters", .integer(nil)),
+    ])
+
+    /// By state.
+    var runs: [String: Int] = [:]
+    var pages: Int = 0
+    var requests: Int = 0
+    var items: Int = 0
+    var bytes: Int = 0
+    var deadLetters: Int = 0
+
+    init() {}
+
+    init(_ record: RunRecord) {
+        let figures = record.figures
+        runs = [record.state.rawValue: 1]
+        (pages, requests, items, bytes) = (figures.pages, figures.requests, figures.items, figures.bytes)
+        deadLetters = record.deadLetters
+    }
+
+    init(_ all: [RunIndex.Run]) { for run in all { add(run.usage) } }
+
+    /// Wraps on overflow, because another region's response can hold any number.
+    mutating func add(_ other: Usage) {
+        runs.merge(other.runs) { $0 &+ $1 }
+        pages &+= other.pages
+        requests &+= other.requests
+        items &+= other.items
+        bytes &+= other.bytes
+        deadLetters &+= other.deadLetters
+    }
+}
