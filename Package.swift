@@ -124,10 +124,17 @@ let package = Package(
         // toml++ behind plain C: it alone says where each key of a TOML file stands.
         .target(name: "CTOML", cSettings: cSettings),
 
+        // Encryption at rest: OpenSSL's ciphers, and a RocksDB environment that uses them.
+        .target(name: "CMocraCipher", dependencies: ["COpenSSL"], cSettings: cSettings),
+        .target(name: "CMocraStoreCipher", dependencies: ["COpenSSL", "CRocksDB"], cSettings: cSettings),
+
         // The engine's lower layers. Each re-exports those below it, and MocraEngine re-exports them all.
-        .target(name: "MocraSupport", dependencies: ["MocraFastPath"], swiftSettings: swiftSettings),
         .target(
-            name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB"], swiftSettings: swiftSettings),
+            name: "MocraSupport", dependencies: ["MocraFastPath", "CMocraCipher"],
+            swiftSettings: swiftSettings),
+        .target(
+            name: "MocraStore", dependencies: ["MocraSupport", "CRocksDB", "CMocraStoreCipher"],
+            swiftSettings: swiftSettings),
         .target(
             name: "MocraExtraction",
             dependencies: [

@@ -178,6 +178,8 @@ file_tests() { process_test Content/files.py && process_test Content/modules.py;
 browser_tests() {
     process_test Browser/quick.py && process_test Browser/guards.py --only test_without_the_namespace
 }
+encryption_tests() { process_test Encryption/encryption.py; }
+backup_tests() { process_test Encryption/backups.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 sink_tests() {
@@ -200,6 +202,7 @@ process_test_steps() {
     step "content, files and link checks" side_by_side content_tests file_tests
     step "sinks" side_by_side sink_tests format_tests
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
+    step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
     step "scrape API and MCP" scrape_api_tests
     step "accounts and regions" side_by_side account_tests region_tests

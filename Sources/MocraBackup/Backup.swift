@@ -21,13 +21,20 @@ protocol BackupWriter: AnyObject {
 /// Copies of a node's or a crawl's data directory, made while a process writes there.
 package enum Backup {
     /// What a backup has.
-    package struct Summary: Sendable, Equatable {
+    package struct Summary: Sendable, Equatable, CustomStringConvertible {
         package var files = 0
         /// Before they are packed.
         package var bytes = 0
+        /// What was sent to an object store.
+        package var uploadedBytes: Int?
+
+        package var description: String {
+            "\(files) files, \(HumanText.bytes(bytes))"
+                + (uploadedBytes.map { ", \(HumanText.bytes($0)) uploaded" } ?? "")
+        }
     }
 
-    /// The last file of a backup: a line for each other one, as `sha256sum` writes and checks them.
+    /// The last file of a backup, which `BackupSums` reads.
     static let sumsName = "SHA256SUMS"
 
     /// Copies a directory as it is now. `onProgress` hears after each file.
@@ -40,6 +47,9 @@ package enum Backup {
             var hasher = ContentHasher()
             let known = try writer.add(file) { take throws(StoreError) in
                 try file.forEachPiece { piece throws(StoreError) in
+                    if snapshot.isCancelled() {
+                        throw .io(path: snapshot.path, reason: "the backup was cancelled")
+                    }
                     hasher.update(piece)
                     try take(piece)
                 }
@@ -49,29 +59,16 @@ package enum Backup {
             summary.bytes += file.byteCount
             onProgress(summary)
         }
-        try writer.finish(Array(sums.utf8))
+        try writer.finish(BackupSums.text(sums, region: snapshot.region, key: snapshot.encryption?.key))
         return summary
     }
 
-    /// What a backup in a folder says that it has.
-    ///
-    /// Errors: `io` where it does not say so.
-    static func sums(of folder: String) throws(StoreError) -> [(name: String, sum: ContentHash)] {
-        guard let file = try SnapshotFile(folder, sumsName) else {
-            throw .io(path: folder, reason: "the backup is incomplete: \(sumsName) is missing")
-        }
-        defer { file.close() }
-        var text: [UInt8] = []
-        try file.forEachPiece { piece in
-            for index in piece.indices { text.append(piece[index]) }
-        }
-        var sums: [(String, ContentHash)] = []
-        for line in String(decoding: text, as: UTF8.self).split(separator: "\n") {
-            guard let sum = ContentHash(line.prefix(64)), line.dropFirst(64).hasPrefix("  ") else {
-                throw .io(path: folder, reason: "the backup's \(sumsName) has an invalid checksum line")
-            }
-            sums.append((String(line.dropFirst(66)), sum))
-        }
-        return sums
+    /// Refuses a backup of another region. One without a region fits everywhere.
+    static func checkRegion(_ found: String?, is wanted: String?, of place: String) throws(StoreError) {
+        guard let found, let wanted, found != wanted else { return }
+        throw .io(
+            path: place,
+            reason: "the backup belongs to the region \(HumanText.printable(found)), not \(wanted): check"
+                + " backup.region")
     }
 }

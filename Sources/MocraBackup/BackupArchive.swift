@@ -43,7 +43,7 @@ import MocraFastPath
         try archive.end()
     }
 
-    private init(_ path: String) throws(StoreError) {
+    init(_ path: String) throws(StoreError) {
         self.path = path
         descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be written") }
@@ -112,7 +112,9 @@ import MocraFastPath
     ///
     /// Errors: `foreign` where the directory holds anything; `io` where the file is no whole backup. The
     /// directory is then as before.
-    package static func restore(_ path: String, to target: String) throws(StoreError) -> Backup.Summary {
+    package static func restore(_ path: String, to target: String, region: String? = nil) throws(StoreError)
+        -> Backup.Summary
+    {
         guard let archive = unsafe archive_read_new() else { throw .io(path: path, reason: "out of memory") }
         defer { unsafe archive_read_free(archive) }
         unsafe archive_read_support_filter_zstd(archive)
@@ -123,7 +125,7 @@ import MocraFastPath
         guard unsafe archive_read_open_filename(archive, path, 1 << 20) == ARCHIVE_OK else {
             throw .io(path: path, reason: "not a complete backup archive")
         }
-        var restoring = try Restoring(to: target)
+        var restoring = try Restoring(to: target, region: region)
         do throws(StoreError) {
             try unsafe read(archive, path, &restoring)
             return try restoring.finish()

@@ -25,12 +25,9 @@ package final class BackupFolder: BackupWriter {
         let lock = try StoreDirectory(destination).lock()
         defer { StoreDirectory.unlock(lock) }
         let before = try backups(in: destination).last
-        let name = ScheduledRun.text(of: WallClockInstant(milliseconds: time.milliseconds / 1_000 * 1_000))
-        guard before.map({ $0 < name }) ?? true else {
-            throw .io(
-                path: destination,
-                reason: "a backup with this timestamp or a later one exists: retry, or check the clock")
-        }
+        let name = try RestorePoint.name(at: time, after: before, in: destination)
+        let region = before.flatMap { try? BackupSums(in: destination + "/" + $0) }?.region
+        try Backup.checkRegion(region, is: snapshot.region, of: destination)
         let partial = destination + "/.partial"
         let summary: Backup.Summary
         do throws(StoreError) {
@@ -52,6 +49,22 @@ package final class BackupFolder: BackupWriter {
     /// The names of whole backups, the oldest first.
     package static func backups(in destination: String) throws(StoreError) -> [String] {
         try named(in: destination).filter { isWhole("\(destination)/\($0)") }
+    }
+
+    /// Describes one of `backups`.
+    static func point(_ name: String, in destination: String) -> RestorePoint {
+        struct Record: Decodable { let position: UInt64 }
+        let (folder, files) = (destination + "/" + name, FileManager.default)
+        guard let sums = try? BackupSums(in: folder) else { return RestorePoint(name: name, isDamaged: true) }
+        let sizes = sums.files.map {
+            (try? files.attributesOfItem(atPath: folder + "/" + $0.name))?[.size] as? Int
+        }
+        let record = files.contents(atPath: folder + "/raft/" + RaftFiles.recordName)
+        return RestorePoint(
+            name: name,
+            position: record.flatMap { try? JSONDecoder().decode(Record.self, from: $0) }?.position,
+            region: sums.region, isEncrypted: sums.isEncrypted, isDamaged: sizes.contains(nil),
+            summary: Backup.Summary(files: sizes.count, bytes: sizes.reduce(0) { $0 + ($1 ?? 0) }))
     }
 
     /// Also those that are half removed.
@@ -80,9 +93,9 @@ package final class BackupFolder: BackupWriter {
         self.previous = previous
         // There is none, most often. One that stays is in the way of the first file, which says so.
         try? FileManager.default.removeItem(atPath: partial)
-        try StoreDirectory(partial).make()
+        try DataDirectory.make(partial)
         guard let previous else { return }
-        for (name, sum) in try Backup.sums(of: previous) { previousSums[name] = sum }
+        for (name, sum) in try BackupSums(in: previous).files { previousSums[name] = sum }
     }
 
     func add(
@@ -119,7 +132,9 @@ package final class BackupFolder: BackupWriter {
     /// Brings a backup back to a new directory; of a folder with several the newest one.
     ///
     /// Errors: as `BackupArchive.restore`.
-    package static func restore(_ path: String, to target: String) throws(StoreError) -> Backup.Summary {
+    package static func restore(_ path: String, to target: String, region: String? = nil) throws(StoreError)
+        -> Backup.Summary
+    {
         var path = path
         if !isWhole(path) {
             guard let newest = try backups(in: path).last else {
@@ -127,8 +142,8 @@ package final class BackupFolder: BackupWriter {
             }
             path += "/" + newest
         }
-        let names = try Backup.sums(of: path).map(\.name)
-        var restoring = try Restoring(to: target)
+        let names = try BackupSums(in: path).files.map(\.name)
+        var restoring = try Restoring(to: target, region: region)
         do throws(StoreError) {
             for name in names + [Backup.sumsName] {
                 guard let file = try SnapshotFile(path, name) else {

@@ -24,6 +24,14 @@ package struct DirectorySnapshot {
 
     let path: String
     private let raft: Raft?
+    private(set) var encryption: BackupEncryption?
+    /// What the backup records about itself.
+    package var region: String?
+    package var position: UInt64?
+    /// Ends a backup early, with an error.
+    package var isCancelled: () -> Bool = { false }
+
+    package var isEncrypted: Bool { encryption != nil }
 
     /// Errors: `foreign` where no crawl is kept.
     package init(_ path: String, raft: Raft? = nil) throws(StoreError) {
@@ -36,7 +44,11 @@ package struct DirectorySnapshot {
         else {
             throw .foreign(path: path, reason: "no crawl state found")
         }
+        encryption = try BackupEncryption.of(path)
     }
+
+    /// For reading only the store in a directory.
+    private init(storeIn path: String) { (self.path, raft) = (path, nil) }
 
     /// Refuses a place for copies that would be part of the next one.
     ///
@@ -50,10 +62,18 @@ package struct DirectorySnapshot {
 
     /// Gives every file to `body`, which may read it until it returns.
     func forEachFile(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        guard let encryption else { return try visitAll(body) }
+        try body(SnapshotFile(name: Keyring.fileName, content: encryption.keyring.json))
+        try visitAll { file throws(StoreError) in
+            if file.name != Keyring.fileName { try body(try encryption.protecting(file)) }
+        }
+    }
+
+    private func visitAll(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
         if let raft {
             // The log comes first, so that it never calls a run finished whose items are missing.
             try body(SnapshotFile(name: "raft/" + RaftFiles.recordName, content: raft.record))
-            try DirectorySnapshot(raft.path).visitStore("store") { file throws(StoreError) in
+            try DirectorySnapshot(storeIn: raft.path).visitStore("store") { file throws(StoreError) in
                 var file = file
                 file.name = "raft/" + file.name
                 try body(file)
@@ -146,13 +166,15 @@ package struct DirectorySnapshot {
         }
         // A leftover in the temporary directory does not spoil the backup.
         defer { try? FileManager.default.removeItem(atPath: folder) }
+        DataKeys.protect(folder, with: encryption?.key)
+        defer { DataKeys.protect(folder, with: nil) }
         let source = try RunDirectory(path).openForReading(in: nil)
         defer { source.close() }
         let copy = try RocksDBStore(path: folder + "/store")
         defer { copy.close() }
         _ = try source.copyRows(to: copy)
         copy.close()
-        try DirectorySnapshot(folder).visitStore("store", body)
+        try DirectorySnapshot(storeIn: folder).visitStore("store", body)
     }
 
     /// Open files keep their content when RocksDB removes them, so only the moment has to be right: between

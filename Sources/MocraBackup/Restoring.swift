@@ -9,11 +9,14 @@ struct Restoring: ~Copyable {
     private let target: String
     private let partial: String
     private let isInside: Bool
+    private let region: String?
+    private var encryption: BackupEncryption?
     private var sums: [String: ContentHash] = [:]
     private var summary = Backup.Summary()
 
     /// Errors: `foreign` where the target holds anything.
-    init(to target: String) throws(StoreError) {
+    init(to target: String, region: String?) throws(StoreError) {
+        self.region = region
         var target = target
         while target.count > 1, target.hasSuffix("/") { target.removeLast() }
         self.target = target
@@ -25,7 +28,7 @@ struct Restoring: ~Copyable {
         if isInside, try !StoreDirectory(target).names().allSatisfy({ $0 == "lost+found" }) {
             throw .foreign(path: target, reason: "it is not empty")
         }
-        try StoreDirectory(partial).make()
+        try DataDirectory.make(partial)
     }
 
     /// Writes a file, whose content `pieces` gives.
@@ -49,6 +52,11 @@ struct Restoring: ~Copyable {
         }
         try file.finish()
         guard name != Backup.sumsName else { return }
+        // It comes first, so a missing key is reported before the rest is downloaded.
+        if name == Keyring.fileName, let keyring = try Keyring.read(in: partial) {
+            let key = try keyring.key(DataDirectory.settings, for: "the backup")
+            encryption = BackupEncryption(keyring: keyring, key: key)
+        }
         sums[name] = hasher.finish()
         summary.files += 1
         summary.bytes += byteCount
@@ -59,13 +67,19 @@ struct Restoring: ~Copyable {
     /// Errors: `io`, with a file that is another one, or missing; `format`, of another version.
     mutating func finish() throws(StoreError) -> Backup.Summary {
         let mark = "/store/CURRENT"
-        let runs = sums.keys.map { "/" + $0 }.filter { $0.hasSuffix(mark) }.map { $0.dropLast(mark.count) }
-        for (name, sum) in try Backup.sums(of: partial) where sums.removeValue(forKey: name) != sum {
+        let sealed = encryption.map { $0.folder + "/" } ?? "/"
+        let runs = sums.keys.filter { !$0.hasPrefix(sealed) }.map { "/" + $0 }.filter { $0.hasSuffix(mark) }
+            .map { $0.dropLast(mark.count) }
+        let listed = try BackupSums(in: partial)
+        for (name, sum) in listed.files where sums.removeValue(forKey: name) != sum {
             throw .io(path: target, reason: "the backup's \(name) is missing or fails its checksum")
         }
         if let other = sums.keys.min() {
             throw .io(path: target, reason: "the backup has no checksum for the file \(other)")
         }
+        try unlock(listed)
+        defer { DataKeys.protect(partial, with: nil) }
+        try Backup.checkRegion(listed.region, is: region, of: target)
         do throws(StoreError) {
             for run in runs { try KeptRun.checkFormat(partial + run) }
         } catch {
@@ -83,6 +97,24 @@ struct Restoring: ~Copyable {
         }
         if isInside { giveUp() }
         return summary
+    }
+
+    /// Authenticates an encrypted backup, before anything in it is opened.
+    private func unlock(_ listed: BackupSums) throws(StoreError) {
+        guard let encryption else {
+            guard DataDirectory.settings.isEnabled else { return }
+            throw .io(
+                path: target,
+                reason:
+                    "the backup is not encrypted, so it cannot be authenticated: unset encryption.enabled to"
+                    + " restore it")
+        }
+        guard listed.isAuthentic(encryption.key) else {
+            throw .io(path: target, reason: "the backup was altered: its \(Backup.sumsName) is not authentic")
+        }
+        DataKeys.protect(partial, with: encryption.key)
+        try encryption.restoreReadable(listed.files.map(\.name), in: partial)
+        try? FileManager.default.removeItem(atPath: partial + "/" + encryption.folder)
     }
 
     /// Writes the records and links of the runs in the shared store, which a backup leaves out.

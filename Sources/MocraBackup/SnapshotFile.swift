@@ -11,7 +11,11 @@ struct SnapshotFile {
 
     /// The name in the backup.
     var name: String
-    let byteCount: Int
+    /// Encrypts the content on its way into the backup.
+    var sealing: SealedFormat?
+    /// Differs between any two versions of a settled file.
+    let stamp: String
+    private let sourceBytes: Int
     let mode: mode_t
     let modifiedS: Int
     /// It never changes, or last did so long ago that a change would give it another `modifiedS`.
@@ -21,9 +25,12 @@ struct SnapshotFile {
     /// The content of a file that exists only in the backup.
     private var content: [UInt8]?
 
+    /// The size in the backup.
+    var byteCount: Int { sealing == nil ? sourceBytes : SealedFormat.fileBytes(for: sourceBytes) }
+
     init(name: String, content: [UInt8]) {
         (self.name, self.content, path, descriptor) = (name, content, name, -1)
-        (byteCount, mode, modifiedS, isSettled) = (content.count, 0o600, time(nil), false)
+        (sourceBytes, mode, modifiedS, isSettled, stamp) = (content.count, 0o600, time(nil), false, "")
     }
 
     /// Opens a file, until `close`. Nil: it is not there.
@@ -36,7 +43,8 @@ struct SnapshotFile {
             throw StoreError(errno: errno, path: path, what: "cannot be read")
         }
         (self.path, self.name) = (path, name)
-        byteCount = Int(status.st_size)
+        sourceBytes = Int(status.st_size)
+        stamp = "\(status.st_ino)-\(status.st_size)-\(status.st_ctim.tv_sec).\(status.st_ctim.tv_nsec)"
         mode = status.st_mode & 0o777
         modifiedS = status.st_mtim.tv_sec
         isSettled = isFinal || modifiedS < time(nil) - 2
@@ -47,23 +55,40 @@ struct SnapshotFile {
     /// Whether it is longer or shorter by now.
     var hasChanged: Bool {
         var status = stat()
-        return unsafe fstat(descriptor, &status) != 0 || Int(status.st_size) != byteCount
+        return unsafe fstat(descriptor, &status) != 0 || Int(status.st_size) != sourceBytes
+    }
+
+    /// Whether it is a file on disk with content that is not encrypted.
+    func isReadable() throws(StoreError) -> Bool {
+        guard content == nil, sourceBytes > 0 else { return false }
+        let head = try read(at: 0, count: min(sourceBytes, SealedFormat.headerBytes))
+        return SealedFormat.keyID(in: head) ?? StoreCipher.keyID(in: head) == nil
     }
 
     func forEachPiece(_ body: (Span<UInt8>) throws(StoreError) -> Void) throws(StoreError) {
         if let content { return try body(content.span) }
-        var buffer = [UInt8](repeating: 0, count: min(Self.pieceBytes, max(1, byteCount)))
-        var offset = 0
-        while offset < byteCount {
-            let wanted = min(buffer.count, byteCount - offset)
-            let count = unsafe pread(descriptor, &buffer, wanted, off_t(offset))
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else {
-                let code = count < 0 ? errno : EIO
-                throw StoreError(errno: code, path: path, what: "cannot be read")
+        let pieceBytes = sealing == nil ? Self.pieceBytes : 16 * SealedFormat.frameBytesMax
+        if let header = sealing?.header { try body(header.span) }
+        for offset in stride(from: 0, to: sourceBytes, by: pieceBytes) {
+            var piece = try read(at: offset, count: min(pieceBytes, sourceBytes - offset))
+            if let sealing {
+                let position = SealedFormat.fileBytes(for: offset)
+                guard let frames = sealing.frames(piece, offset: offset, position: position) else {
+                    throw .io(path: path, reason: "OpenSSL cannot encrypt it")
+                }
+                piece = frames
             }
-            try body(buffer.span.extracting(0..<count))
-            offset += count
+            try body(piece.span)
+        }
+    }
+
+    private func read(at offset: Int, count: Int) throws(StoreError) -> [UInt8] {
+        do throws(FileDescriptor.Failure) {
+            let bytes = try SealedFile.raw(descriptor, at: offset, count: count)
+            guard bytes.count == count else { throw FileDescriptor.Failure(EIO) }
+            return bytes
+        } catch {
+            throw StoreError(errno: error.code, path: path, what: "cannot be read")
         }
     }
 }

@@ -73,7 +73,7 @@ struct HostAndPort {
 
 extension EngineConfiguration {
     var conflicts: [ConfigurationConflict] {
-        var all = raft.conflicts.map { $0.within("raft") }
+        var all = raft.conflicts.map { $0.within("raft") } + storageConflicts
         for case (let key, let path?) in [
             ("node.data_dir", node.dataDirectory), ("raft.data_dir", raft.dataDirectory),
         ]

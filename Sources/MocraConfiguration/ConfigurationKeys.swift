@@ -7,7 +7,7 @@ extension EngineConfiguration {
     /// Every key of this version, in the order of the reference.
     public static let keys: [ConfigurationKey] =
         nodeKeys + downloadKeys + politenessKeys + frontierKeys + crawlerKeys + channelKeys + storeKeys
-        + serviceKeys + clusterKeys
+        + storageKeys + serviceKeys + clusterKeys
 
     private static let timeoutRange = 1...3_600_000
 

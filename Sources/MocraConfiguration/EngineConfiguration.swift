@@ -26,6 +26,8 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var csv = CSVConfiguration()
     public var raft = RaftConfiguration()
     public var cache = CacheConfiguration()
+    public var encryption = EncryptionConfiguration()
+    public var backup = BackupConfiguration()
 
     /// The built-in defaults.
     public init() {}

@@ -36,6 +36,7 @@ struct CachePlan: Codable, Equatable {
     var ttlMs: Int?
 
     func open() throws -> ResponseCache {
+        try DataDirectory.prepareCache(path)
         var options = ResponseCache.Options()
         if let ttlMs { options.use = .fixed(.milliseconds(ttlMs)) }
         do throws(EngineError) {

@@ -137,6 +137,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         }
         if storage.noState {
             try checkNoState(plan)
+            try plan.prepareEncryption(of: nil)
             return (plan, nil, false)
         }
         guard storage.state == nil || storage.resume == nil else {
@@ -165,6 +166,7 @@ package struct CrawlCommand: AsyncParsableCommand {
                 Ending.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
         }
         let state = try CrawlState(path)
+        try plan.prepareEncryption(of: path)
         if storage.fresh { state.isReplaced = true }
         guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }
         if storage.resume != nil {

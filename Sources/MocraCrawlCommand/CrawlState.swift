@@ -236,7 +236,7 @@ package final class CrawlState {
     /// As `plan()`, for a directory that another process may be using.
     package static func plan(in path: String) throws -> CrawlPlan? {
         let planPath = planPath(in: path)
-        guard let data = FileManager.default.contents(atPath: planPath) else { return nil }
+        guard let data = try CrawlPlan.stored(at: planPath) else { return nil }
         do {
             var plan = try JSONDecoder().decode(CrawlPlan.self, from: data)
             guard plan.format == CrawlPlan().format else {
@@ -279,17 +279,9 @@ package final class CrawlState {
         plan.config = plan.config.map(absolute)
         plan.caFile = plan.caFile.map(absolute)
         plan.checksum = nil
-        let temporary = planPath + ".new"
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))
-            let data = try Self.encoded(plan)
-            let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-            guard descriptor >= 0 else { throw CocoaError(.fileWriteUnknown) }
-            let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
-            try file.write(contentsOf: data)
-            try file.synchronize()
-            try file.close()
-            guard unsafe rename(temporary, planPath) == 0 else { throw CocoaError(.fileWriteUnknown) }
+            try SmallFile.replace(planPath, Array(try Self.encoded(plan)))
         } catch {
             throw Ending(
                 Ending.disk,
@@ -366,6 +358,7 @@ package final class CrawlState {
     private static func planPath(in path: String) -> String { path + "/crawl.json" }
 
     private static func reason(_ error: any Error) -> String {
-        (error as NSError).localizedDescription.trimmingCharacters(in: CharacterSet(charactersIn: "."))
+        if let failure = error as? SmallFile.Failure { return failure.reason }
+        return (error as NSError).localizedDescription.trimmingCharacters(in: CharacterSet(charactersIn: "."))
     }
 }

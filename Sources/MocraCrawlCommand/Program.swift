@@ -12,6 +12,7 @@ package enum Program {
         _ root: any ParsableCommand.Type, sinks: [SinkType] = [], downloaders: [DownloaderType] = []
     ) async {
         linkedTypes.withLock { $0 = (sinks, downloaders) }
+        DataDirectory.defaultSettings.callback = { ConfigurationLayers(file: nil).configuration.encryption }
         // A reader that goes away is an error to report, not a signal to die of.
         signal(SIGPIPE, SIG_IGN)
         raiseDescriptorLimit()

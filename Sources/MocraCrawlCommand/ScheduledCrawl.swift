@@ -122,6 +122,7 @@ actor ScheduledCrawl {
             throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
         }
         try probe.check(plan)
+        try plan.prepareEncryption(of: path)
         return path
     }
 

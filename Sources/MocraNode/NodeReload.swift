@@ -68,6 +68,9 @@ public struct NodeReload: Sendable, Equatable {
     {
         if old.raft != new.raft { needsRestart.append("raft") }
         if old.cache != new.cache { needsRestart.append("cache") }
+        if old.encryption != new.encryption { needsRestart.append("encryption") }
+        if old.backup != new.backup { needsRestart.append("backup") }
+        (new.encryption, new.backup) = (old.encryption, old.backup)
         (new.raft, new.cache) = (old.raft, old.cache)
         guard old.channel.broker != nil || new.channel.broker != nil, old.channel != new.channel else {
             return

@@ -48,6 +48,7 @@ public final class NodeService: Service {
     private let middleware: [String: any Middleware]
     private let setup: RunOffice.Setup
     private let log: NodeLog
+    private let backups: NodeBackups?
     private let sinkClients = BrokerClients()
     private let state = Mutex(State())
     private let ends: AsyncStream<End>
@@ -66,6 +67,7 @@ public final class NodeService: Service {
         self.middleware = middleware
         (name, setup) = try NodeValidation.read(layers, modules, sinkClients)
         self.log = log ?? NodeLog(setup.configuration.logger)
+        backups = try NodeBackups(setup, self.log.logger)
         (ends, end) = AsyncStream.makeStream()
     }
 
@@ -102,7 +104,7 @@ public final class NodeService: Service {
         let path = configuration.node.dataDirectory
         let lock: Int32
         do throws(StoreError) {
-            try OwnedFile.makeDirectory(path)
+            try DataDirectory.make(path)
             lock = try OwnedFile.lockDirectory(path)
         } catch {
             throw NodeError.store(error)
@@ -111,6 +113,8 @@ public final class NodeService: Service {
         for warning in try NodeValidation.checkFiles(of: name, setup) { log.logger.warning("\(warning)") }
         let runtime: CrawlRuntime
         do throws(StoreError) {
+            let raft = configuration.raft.isEnabled ? configuration.raft.dataDirectory : nil
+            try DataDirectory.prepareNode(path, raft: raft, configuration.encryption)
             // RocksDB accepts no write after a failed one, so only a new process can continue.
             runtime = try CrawlRuntime(configuration) { [end] in end.yield(.failed(.store($0))) }
         } catch {
@@ -167,6 +171,7 @@ public final class NodeService: Service {
         }
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
         let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
+        backups?.start()
         let reason = await waitForEnd()
         opening.cancel()
         health.enter(.stopping)
@@ -182,6 +187,7 @@ public final class NodeService: Service {
         await opening.value
         await sinkClients.close()
         await times.value
+        await backups?.stop()
         beat.cancel()
         await beat.value
         for listener in listeners { await listener.close() }
@@ -307,7 +313,7 @@ public final class NodeService: Service {
         let meter = health.meter
         let node = NodeContext(
             name: name, office: office, cluster: cluster, schedules: schedules, gate: gate, health: health,
-            log: log, certificate: certificate,
+            log: log, certificate: certificate, backups: backups,
             startedAt: Date.now.timeIntervalSince1970,
             reload: { [weak self] in
                 guard let self else { throw NodeError.stopping }

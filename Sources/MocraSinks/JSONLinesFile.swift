@@ -39,6 +39,8 @@ public final class JSONLinesFile: Sendable {
     let place: String
     private let state: Mutex<State>
     private let isRegular: Bool
+    /// Nil unless the file is in an encrypted directory.
+    private let sealed: SealedFile?
     /// What is written at a time belongs together, and says itself where it ends.
     private let takesFrames: Bool
     /// A pipe that polls as writable takes this much without blocking (POSIX, PIPE_BUF).
@@ -78,6 +80,13 @@ public final class JSONLinesFile: Sendable {
             if path != "-" { _ = Glibc.close(descriptor) }
             throw .cannotOpen(path: path, reason: Self.reason(failure))
         }
+        do throws(FileDescriptor.Failure) {
+            sealed = path == "-" ? nil : try SealedFile.attach(to: descriptor, path: path)
+        } catch {
+            _ = Glibc.close(descriptor)
+            throw .cannotOpen(path: path, reason: error.reason)
+        }
+        if let sealed { status.st_size = sealed.size }
         self.path = path
         place = path == "-" ? path : FilePaths.resolved(path) ?? path
         self.bufferBytes = bufferBytes
@@ -153,7 +162,7 @@ public final class JSONLinesFile: Sendable {
             guard isRegular, let offset = off_t(exactly: length), offset <= state.wholeBytes else {
                 throw .changed(path: path, committed: length)
             }
-            guard ftruncate(state.descriptor, offset) == 0 else { throw Self.error(errno, path: path) }
+            if let code = truncate(state, to: offset) { throw Self.error(code, path: path) }
             state.wholeBytes = offset
             state.isReplaced = true
         }
@@ -187,11 +196,22 @@ public final class JSONLinesFile: Sendable {
 
     // MARK: System calls
 
+    /// Returns the error code of a failure.
+    private func truncate(_ state: State, to length: off_t) -> Int32? {
+        guard let sealed else { return ftruncate(state.descriptor, length) == 0 ? nil : errno }
+        do throws(FileDescriptor.Failure) {
+            try sealed.truncate(to: length)
+            return nil
+        } catch {
+            return error.code
+        }
+    }
+
     /// Empties a file that is to be written anew, once.
     private func replace(_ state: inout State) throws(SinkError) {
         guard !state.isReplaced else { return }
-        guard ftruncate(state.descriptor, 0) == 0 else {
-            let failure = Self.error(errno, path: path)
+        if let code = truncate(state, to: 0) {
+            let failure = Self.error(code, path: path)
             state.failure = failure
             state.pending = []
             throw failure
@@ -232,6 +252,13 @@ public final class JSONLinesFile: Sendable {
     private func writeAll(
         _ bytes: Span<UInt8>, to descriptor: Int32, written position: inout Int
     ) throws(SinkError) {
+        if let sealed {
+            do throws(FileDescriptor.Failure) {
+                return try sealed.append(unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) })
+            } catch {
+                throw Self.error(error.code, path: path)
+            }
+        }
         while position < bytes.count {
             var room = bytes.count - position
             if stallTimeoutMs != nil, !isRegular {
@@ -275,6 +302,9 @@ public final class JSONLinesFile: Sendable {
 
     /// The first bytes of a file; fewer where it cannot be read.
     static func head(of path: String, bytesMax: Int) -> [UInt8] {
+        if DataKeys.key(for: path) != nil {
+            return (try? FileDescriptor(path, flags: O_RDONLY).read(bytesMax: bytesMax)) ?? []
+        }
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return [] }
         defer { _ = Glibc.close(descriptor) }
@@ -301,6 +331,7 @@ public final class JSONLinesFile: Sendable {
     /// The system's words for an error, by the thread-safe call.
     static func reason(_ code: Int32) -> String {
         switch code {
+        case EBADMSG: return DataKeys.reason(code)
         case EISDIR: return "it is a directory"
         case ENOENT: return "its directory does not exist"
         default: break

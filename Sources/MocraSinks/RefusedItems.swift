@@ -76,6 +76,14 @@ package final class RefusedItems: Sendable {
     }
 
     private static func forEachIdentity(in path: String, _ visit: (String) -> Void) throws(SinkError) {
+        if DataKeys.key(for: path) != nil {
+            return try SealedLines.forEach(in: path) { line in
+                visit(
+                    String(
+                        decoding: line.dropLast(2).split(separator: UInt8(ascii: "\"")).last ?? [],
+                        as: UTF8.self))
+            }
+        }
         guard let file = unsafe fopen(path, "re") else {
             if errno == ENOENT { return }
             throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)

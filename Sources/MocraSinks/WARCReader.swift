@@ -52,6 +52,8 @@ package struct WARCReader: ~Copyable {
 
     private let path: String
     private let descriptor: Int32
+    /// Nil unless the file is encrypted.
+    private var sealed: SealedFile?
     private let blockBytesMax: Int
     /// Read from the file and not unpacked yet.
     private var input: [UInt8] = []
@@ -80,6 +82,11 @@ package struct WARCReader: ~Copyable {
         descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
             throw .cannotRead(path: path, reason: unsafe String(cString: strerror(errno)))
+        }
+        do throws(StoreError) {
+            sealed = try DataDirectory.attach(to: descriptor, path: path)
+        } catch {
+            throw .cannotRead(path: path, reason: error.description)
         }
         // A pipe has no place to go to, and needs none.
         if offset > 0, lseek(descriptor, off_t(offset), SEEK_SET) < 0 {
@@ -172,7 +179,9 @@ package struct WARCReader: ~Copyable {
     private func checkEnd(of start: Int, blockBytes: Int) throws(WARCError) {
         let lastByte = off_t(contentOffset - 1 + min(blockBytes, 1 << 60))
         var bytes = [UInt8](repeating: 0, count: 1 + Self.lookaheadBytes)
-        let count = unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
+        if sealed != nil { bytes = try readSealed(from: lastByte, bytesMax: bytes.count) }
+        let count =
+            sealed != nil ? bytes.count : unsafe pread(descriptor, &bytes, 1 + Self.lookaheadBytes, lastByte)
         if count == 0 { throw .truncated(path: path, offset: start) }
         // A pipe cannot be read ahead.
         guard count < 0 || Self.isRecordEnd(bytes[1..<count]) else { throw damaged(start, Self.wrongLength) }
@@ -383,8 +392,9 @@ package struct WARCReader: ~Copyable {
         inputPosition = 0
         let before = input.count
         var failure: Int32 = 0
-        input += unsafe [UInt8](unsafeUninitializedCapacity: Self.pieceBytes) { buffer, count in
-            while true {
+        input += try readSealed(from: inputEnd, bytesMax: Self.pieceBytes)
+        input += unsafe [UInt8](unsafeUninitializedCapacity: Self.pieceBytes) { [sealed] buffer, count in
+            while sealed == nil {
                 let read = unsafe Glibc.read(descriptor, buffer.baseAddress, buffer.count)
                 if read < 0, errno == EINTR { continue }
                 if read < 0 { failure = errno }
@@ -395,6 +405,15 @@ package struct WARCReader: ~Copyable {
         guard failure == 0 else { throw .cannotRead(path: path, reason: JSONLinesFile.reason(failure)) }
         inputEnd += input.count - before
         return input.count > before
+    }
+
+    /// Empty for a plain file.
+    private func readSealed(from offset: Int, bytesMax: Int) throws(WARCError) -> [UInt8] {
+        do throws(FileDescriptor.Failure) {
+            return try sealed?.read(from: offset, bytesMax: bytesMax) ?? []
+        } catch {
+            throw .cannotRead(path: path, reason: error.reason)
+        }
     }
 
     private mutating func beginMember() {

@@ -30,10 +30,13 @@ struct LogFileCheck {
 
     /// Verifies each record's checksum as well, which RocksDB does when it reads the log.
     var verifiesChecksums = false
+    /// The key of an encrypted store.
+    var key: DataKey?
 
     /// The first fault; nil for a log that is whole, or whole up to an end that was being written, and for a
     /// file that is not there any more.
     func fault(in path: String) throws(StoreError) -> Fault? {
+        if let key { return try fault(in: path, StoreCipher(key)) }
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         if descriptor < 0, errno == ENOENT { return nil }
         guard descriptor >= 0 else { throw StoreError(errno: errno, path: path, what: "cannot be read") }
@@ -49,6 +52,23 @@ struct LogFileCheck {
             if count < Self.blockBytes { return nil }
             start += count
         }
+    }
+
+    private func fault(in path: String, _ cipher: StoreCipher) throws(StoreError) -> Fault? {
+        var (found, start) = (Fault?.none, 0)
+        do throws(FileDescriptor.Failure) {
+            try cipher.forEachPiece(of: try .raw(path), isLog: true, pieceBytes: Self.blockBytes) { block in
+                found = fault(in: block[...]).map { Fault(offset: start + $0.offset, reason: $0.reason) }
+                start += block.count
+                return found == nil
+            }
+        } catch {
+            if error.code == EBADMSG { return Fault(offset: 0, reason: "invalid encryption header") }
+            guard error.code == ENOENT else {
+                throw StoreError(errno: error.code, path: path, what: "cannot be read")
+            }
+        }
+        return found
     }
 
     /// The first fault of a block; one that is shorter than others is the log's end.

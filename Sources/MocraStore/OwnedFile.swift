@@ -10,6 +10,7 @@ package enum OwnedFile {
             return try SmallFile.read(path)
         } catch {
             if error.code == ENOENT { return nil }
+            if let cause = error.cause { throw cause }
             throw StoreError(errno: error.code, path: path, what: "cannot be read")
         }
     }

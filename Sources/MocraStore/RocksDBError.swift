@@ -39,7 +39,7 @@ extension StoreError {
     }
 
     private static func text(_ number: Int32) -> String {
-        unsafe String(cString: strerror(number))
+        DataKeys.reason(number)
     }
 }
 

@@ -101,7 +101,9 @@ struct RocksDBOpening {
     /// Refuses logs that are damaged where RocksDB would see their end.
     private func checkLogs() throws(StoreError) {
         for name in try directory.logs() {
-            guard let fault = try LogFileCheck().fault(in: path + "/" + name) else { continue }
+            guard let fault = try LogFileCheck(key: options.key).fault(in: path + "/" + name) else {
+                continue
+            }
             throw .corrupt(path: path, reason: "\(name): \(fault)")
         }
     }
@@ -109,7 +111,7 @@ struct RocksDBOpening {
     /// Of a damaged log RocksDB says that a checksum is wrong, and not in which file. Looked for only then,
     /// since it takes a while. The error itself is RocksDB's where all logs are right.
     private func damagedLog() throws(StoreError) -> String? {
-        var check = LogFileCheck()
+        var check = LogFileCheck(key: options.key)
         check.verifiesChecksums = true
         for name in try directory.logs() {
             if let fault = try check.fault(in: path + "/" + name) { return "\(name): \(fault)" }

@@ -51,8 +51,9 @@ import CRocksDB
         // What the C API has no function for: the journal of files (MANIFEST) keeps the closed logs and their
         // sizes, so that one that is missing or was cut is an error and not a silent hole.
         var message: UnsafeMutablePointer<CChar>?
+        let environment = options.key.map { ";env=" + StoreCipher($0).environment } ?? ""
         unsafe rocksdb_get_options_from_string(
-            base, "track_and_verify_wals_in_manifest=true", result, &message)
+            base, "track_and_verify_wals_in_manifest=true" + environment, result, &message)
         unsafe precondition(message == nil, "RocksDB does not know an option of its own")
 
         // Of the four ways to read a log only this one fits "nothing acknowledged is lost, and no damage goes

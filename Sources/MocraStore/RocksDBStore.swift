@@ -39,11 +39,11 @@ import Synchronization
     /// directory of something else, `.corrupt` for damage that a start meets, `.readOnly`, `.full`, `.io`.
     package convenience init(path: String, options: StoreOptions = StoreOptions()) throws(StoreError) {
         let directory = try StoreDirectory(path)
-        try directory.make()
+        try directory.make(isPrivate: true)
         let lock = try directory.lock()
         do {
             try directory.checkWritable()
-            let opening = RocksDBOpening(directory: directory, options: options)
+            let opening = RocksDBOpening(directory: directory, options: try options.unlocking(directory))
             let content = try directory.content()
             if content == .store { try opening.check() }
             let opened = try opening.open()
@@ -68,7 +68,7 @@ import Synchronization
         guard try directory.content() == .store else {
             throw .foreign(path: path, reason: "it is empty")
         }
-        let opening = RocksDBOpening(directory: directory, options: options)
+        let opening = RocksDBOpening(directory: directory, options: try options.unlocking(directory))
         return try opening.openReadOnly()
     }
 

@@ -46,6 +46,7 @@ package final class SharedStore: RunStoreHost {
         var options = options
         // Tables are compressed, and hold only the last version of each record.
         options.logBytesLeftMax = 1 << 20
+        try DataDirectory.unlock(dataDirectory)
         database = try RocksDBStore(path: Self.path(in: dataDirectory), options: options)
         if try database.value(.meta, Self.markKey) == nil {
             var batch = StoreBatch()

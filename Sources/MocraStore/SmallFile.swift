@@ -2,28 +2,34 @@
 // Must not know what they say.
 
 import Glibc
+import Synchronization
 
 /// A small file, by its path.
 package enum SmallFile {
     /// What the system says when it refuses.
     package struct Failure: Error, Equatable {
         package let code: Int32
+        /// Why an encrypted file cannot be unlocked.
+        package fileprivate(set) var cause: StoreError?
 
         package init(code: Int32) {
             self.code = code
         }
 
-        package var reason: String { unsafe String(cString: strerror(code)) }
+        package var reason: String { cause?.description ?? DataKeys.reason(code) }
     }
 
     /// Larger ones are taken for something else.
     static let bytesMax = 4 << 20
 
-    package static func read(_ path: String) throws(Failure) -> [UInt8] {
+    package static func read(_ path: String) throws(Failure) -> [UInt8] { try read(path, bytesMax: bytesMax) }
+
+    package static func read(_ path: String, bytesMax: Int) throws(Failure) -> [UInt8] {
         guard !path.utf8.contains(0) else { throw Failure(code: EINVAL) }
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw Failure(code: errno) }
         defer { close(descriptor) }
+        if let bytes = try readSealed(descriptor, path, bytesMax) { return bytes }
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 1 << 14)
         while true {
@@ -36,6 +42,29 @@ package enum SmallFile {
         }
     }
 
+    /// Nil if the file is not encrypted.
+    private static func readSealed(_ descriptor: Int32, _ path: String, _ bytesMax: Int) throws(Failure)
+        -> [UInt8]?
+    {
+        let sealed: SealedFile?
+        do throws(StoreError) {
+            sealed = try DataDirectory.attach(to: descriptor, path: path)
+        } catch {
+            var failure = Failure(code: ENOKEY)
+            failure.cause = error
+            throw failure
+        }
+        guard let sealed else { return nil }
+        guard sealed.size <= bytesMax else { throw Failure(code: EFBIG) }
+        // The file was replaced as a whole, so no crash explains an incomplete end.
+        guard sealed.ending == .clean else { throw Failure(code: EBADMSG) }
+        do throws(FileDescriptor.Failure) {
+            return try sealed.read(bytesMax: bytesMax)
+        } catch {
+            throw Failure(code: error.code)
+        }
+    }
+
     /// Puts new content in the place of the old at once; if `durably`, the disk has it on return. Readable
     /// by the owner alone.
     package static func replace(_ path: String, _ bytes: [UInt8], durably: Bool = true) throws(Failure) {
@@ -43,7 +72,7 @@ package enum SmallFile {
         let descriptor = unsafe open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(code: errno) }
         do throws(Failure) {
-            try write(bytes, to: descriptor, durably: durably)
+            try write(bytes, to: descriptor, temporary, durably: durably)
         } catch {
             close(descriptor)
             unsafe unlink(temporary)
@@ -68,11 +97,27 @@ package enum SmallFile {
         let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw Failure(code: errno) }
         defer { close(descriptor) }
-        try write(bytes, to: descriptor, durably: true)
+        try write(bytes, to: descriptor, path, durably: true)
     }
 
-    private static func write(_ bytes: [UInt8], to descriptor: Int32, durably: Bool) throws(Failure) {
+    /// An encrypted file has one writer at a time.
+    private static let sealedAppends = Mutex(())
+
+    private static func write(_ bytes: [UInt8], to descriptor: Int32, _ path: String, durably: Bool)
+        throws(Failure)
+    {
         var written = 0
+        do throws(FileDescriptor.Failure) {
+            if DataKeys.isActive {
+                try sealedAppends.withLock { _ throws(FileDescriptor.Failure) in
+                    guard let sealed = try SealedFile.attach(to: descriptor, path: path) else { return }
+                    try sealed.append(bytes)
+                    written = bytes.count
+                }
+            }
+        } catch {
+            throw Failure(code: error.code)
+        }
         while written < bytes.count {
             let count = unsafe bytes[written...].withUnsafeBytes {
                 unsafe Glibc.write(descriptor, $0.baseAddress, $0.count)

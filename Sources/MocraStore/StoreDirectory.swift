@@ -23,7 +23,9 @@ package struct StoreDirectory {
     }
 
     /// Makes the directory, and those above it, where they are missing.
-    package func make() throws(StoreError) {
+    ///
+    /// - Parameter isPrivate: Whether only the owner may enter a new directory. It does not affect those above.
+    package func make(isPrivate: Bool = false) throws(StoreError) {
         if let reason = FilePaths.refusal(of: path) { throw .io(path: Redaction.text(path), reason: reason) }
         var missing: [String] = []
         var above = path
@@ -37,7 +39,10 @@ package struct StoreDirectory {
             throw .io(path: above, reason: "is a file, not a directory: choose another path")
         }
         for directory in missing.reversed() {
-            guard unsafe mkdir(directory, 0o755) == 0 || errno == EEXIST else {
+            guard
+                unsafe mkdir(directory, isPrivate && directory == path ? 0o700 : 0o755) == 0
+                    || errno == EEXIST
+            else {
                 throw failure(errno, "cannot be created")
             }
             // The entry in the parent has to survive a power cut as well as what is written below it.
@@ -89,7 +94,7 @@ package struct StoreDirectory {
     ///
     /// Errors: one with other files in it, or a store without the file that leads to all others.
     package func content() throws(StoreError) -> Content {
-        let names = try names().filter { $0 != "lost+found" }
+        let names = try names().filter { $0 != "lost+found" && !$0.hasPrefix(Keyring.fileName) }
         if names.contains("CURRENT") { return .store }
         if names.allSatisfy(Self.isOfCreation) { return .fresh }
         let others = names.filter { !Self.isOfStore($0) }.sorted()

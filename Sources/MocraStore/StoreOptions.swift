@@ -22,6 +22,15 @@ package struct StoreOptions: Sendable, Equatable {
     package var writeBufferBytesMax = 128 << 20
     /// The same of one table; nil: as suits its rows. Units: bytes.
     package var tableBufferBytesMax: Int?
+    /// The key of an encrypted store. Opening a store sets it.
+    var key: DataKey?
 
     package init() {}
+
+    /// These options, with the key of the store in a directory.
+    func unlocking(_ directory: StoreDirectory) throws(StoreError) -> StoreOptions {
+        var options = self
+        options.key = try StoreCipher.key(of: directory)
+        return options
+    }
 }

@@ -119,9 +119,10 @@ package struct StoreVerification: Sendable {
 
     /// Every record of every log, checksums included.
     private func verifyLogs(_ directory: StoreDirectory, _ report: inout Report) throws(StoreError) {
+        let check = LogFileCheck(verifiesChecksums: true, key: try StoreCipher.key(of: directory))
         for name in try directory.logs() {
             let path = directory.path + "/" + name
-            guard let fault = try LogFileCheck(verifiesChecksums: true).fault(in: path) else { continue }
+            guard let fault = try check.fault(in: path) else { continue }
             report.add(nil, nil, "\(name): \(fault)")
         }
     }
@@ -130,7 +131,7 @@ package struct StoreVerification: Sendable {
     private func open(
         _ directory: StoreDirectory, _ report: inout Report
     ) throws(StoreError) -> RocksDBStore? {
-        let opening = RocksDBOpening(directory: directory, options: StoreOptions())
+        let opening = RocksDBOpening(directory: directory, options: try StoreOptions().unlocking(directory))
         do throws(StoreError) {
             return try opening.openReadOnly()
         } catch {

@@ -7,25 +7,36 @@ package final class FileDescriptor: Sendable {
 
         package init(_ code: Int32) { self.code = code }
 
-        package var reason: String { unsafe String(cString: strerror(code)) }
+        package var reason: String { DataKeys.reason(code) }
     }
 
     package let number: Int32
+    /// Encrypts and decrypts the content; nil for a plain file.
+    package let sealed: SealedFile?
 
     /// Takes over a descriptor. A negative number is minus an error code.
-    package init(owning number: Int32) throws(Failure) {
+    package init(owning number: Int32, sealed: SealedFile? = nil) throws(Failure) {
         guard number >= 0 else { throw Failure(-number) }
-        self.number = number
+        (self.number, self.sealed) = (number, sealed)
     }
 
     package convenience init(_ path: String, flags: Int32) throws(Failure) {
         let number = unsafe open(path, flags | O_CLOEXEC, 0o666)
-        try self.init(owning: number < 0 ? -errno : number)
+        guard number >= 0 else { throw Failure(errno) }
+        let sealed: SealedFile?
+        do throws(Failure) {
+            sealed = try SealedFile.attach(to: number, path: path)
+        } catch {
+            close(number)
+            throw error
+        }
+        try self.init(owning: number, sealed: sealed)
     }
 
     deinit { close(number) }
 
     package func write(_ bytes: [UInt8]) throws(Failure) {
+        if let sealed { return try sealed.append(bytes) }
         var written = 0
         while written < bytes.count {
             let count = unsafe bytes[written...].withUnsafeBytes {
@@ -39,6 +50,7 @@ package final class FileDescriptor: Sendable {
 
     /// Reads up to `bytesMax` bytes; fewer only at the end of the file.
     package func read(from offset: Int = 0, bytesMax: Int) throws(Failure) -> [UInt8] {
+        if let sealed { return try sealed.read(from: offset, bytesMax: bytesMax) }
         var bytes: [UInt8] = []
         var buffer = [UInt8](repeating: 0, count: 1 << 16)
         while bytes.count < bytesMax {

@@ -18,7 +18,7 @@ struct BackupCommand: ParsableCommand {
 
             The backup of a cluster member includes its Raft log, and records and prints its log position.
             """,
-        subcommands: [Snapshot.self, Stream.self])
+        subcommands: [Snapshot.self, Stream.self, List.self])
 
     struct Source: ParsableArguments {
         @Option(
@@ -30,29 +30,18 @@ struct BackupCommand: ParsableCommand {
                 "The node's raft.data_dir, if it is not `raft` in the data directory.", valueName: "directory"
             ))
         var raftDir: String?
+        @OptionGroup var keys: KeyOptions
 
-        /// Call this before copying, so that the copy covers the reported position. A member stores its
-        /// commit index lazily, so this waits briefly for it to reach `position`, or else the end of the log.
-        func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
-            let named = try raftDir.map(RaftReport.required)
-            guard var report = try named == nil ? RaftReport(dataDir + "/raft") : named else { return nil }
-            let wanted = position ?? report.summary.lastIndex
-            let deadline = LoopInstant.now().advanced(byMs: 2_000)
-            while report.position < wanted, LoopInstant.now() < deadline {
-                usleep(100_000)
-                report = try RaftReport.required(report.path)
-            }
-            return report
+        func load() throws(Ending) -> BackupSource {
+            BackupSource(dataDir: dataDir, raftDir: raftDir, configuration: try keys.load())
         }
+    }
 
-        func open(_ raft: RaftReport?) throws(Ending) -> DirectorySnapshot {
-            do throws(StoreError) {
-                return try DirectorySnapshot(
-                    dataDir, raft: raft.map { .init(path: $0.path, record: $0.json) })
-            } catch {
-                throw Ending(error.exitCode, "--data-dir: \(error)")
-            }
-        }
+    /// Refuses what is neither a path nor the URL of an object store.
+    static func check(_ destination: String, _ flag: String) throws {
+        guard let reason = RemoteFiles.refusal(of: destination) else { return }
+        let isKnown = RemoteFiles.store(for: destination) != nil
+        throw ValidationError("\(flag): \(reason)\(isKnown ? "" : " or s3://BUCKET/KEY")")
     }
 
     struct Snapshot: ParsableCommand {
@@ -62,7 +51,9 @@ struct BackupCommand: ParsableCommand {
 
         @OptionGroup var source: Source
         @Option(
-            name: .shortAndLong, help: ArgumentHelp("Archive to create (NAME.tar.zst).", valueName: "file"))
+            name: .shortAndLong,
+            help: ArgumentHelp(
+                "Archive to create (NAME.tar.zst), as a path or an s3:// URL.", valueName: "file"))
         var output: String
         @Option(
             help: ArgumentHelp(
@@ -71,13 +62,15 @@ struct BackupCommand: ParsableCommand {
         var position: UInt64?
 
         func validate() throws {
-            try LocalPath.check(["--output": output])
-            guard output.hasSuffix(".tar.zst") else {
-                throw ValidationError("--output \(output.debugDescription): the name must end in .tar.zst")
+            try BackupCommand.check(output, "--output")
+            let name = FilePaths.urlScheme(of: output) == nil ? output : RemoteFiles.place(of: output)
+            guard name.hasSuffix(".tar.zst") else {
+                throw ValidationError("--output \(name.debugDescription): the name must end in .tar.zst")
             }
         }
 
         func run() throws {
+            let source = try source.load()
             let raft = try source.raft(covering: position)
             if let position {
                 guard let raft else {
@@ -92,6 +85,7 @@ struct BackupCommand: ParsableCommand {
                 }
             }
             let snapshot = try source.open(raft)
+            let target = try Ending.reporting { () throws(StoreError) in try BackupDestination(output) }
             let partial = BackupArchive.partialPath(of: output)
             let signals = Signals { _ in
                 unsafe unlink(partial)
@@ -99,30 +93,29 @@ struct BackupCommand: ParsableCommand {
             }
             defer { withExtendedLifetime(signals) {} }
             let summary = try BackupProgress.show { progress throws(StoreError) in
-                try BackupArchive.write(snapshot, to: output, onProgress: progress)
+                try target.writeArchive(snapshot, onProgress: progress)
             }
             let size = try? FileManager.default.attributesOfItem(atPath: output)[.size] as? Int
-            Terminal.printError(
-                "mocra: \(output): \(BackupProgress.text(summary)), \(HumanText.bytes(size ?? 0))"
-                    + " compressed")
-            if let raft { Terminal.printError("mocra: \(output): \(raft.text)") }
+            let compressed = target.isRemote ? "" : ", \(HumanText.bytes(size ?? 0)) compressed"
+            Terminal.printError("mocra: \(target.place): \(summary)\(compressed)")
+            if let raft { Terminal.printError("mocra: \(target.place): \(raft.text)") }
         }
     }
 
     struct Stream: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "stream",
-            abstract: "Add incremental backups to a directory.",
+            abstract: "Add incremental backups to a directory or to S3.",
             discussion: """
-                Each backup is a subdirectory named by its timestamp. Immutable files are shared between \
-                backups and stored once.
+                Each backup is named by its timestamp. Unchanged files are shared between backups and \
+                stored once.
 
                 Example: mocra backup stream --data-dir data --destination /backup/node --every 10m --keep \
                 144
                 """)
 
         @OptionGroup var source: Source
-        @Option(help: ArgumentHelp("Directory that holds the backups.", valueName: "directory"))
+        @Option(help: ArgumentHelp("Directory or s3:// URL that holds the backups.", valueName: "directory"))
         var destination: String
         @Option(
             help: ArgumentHelp(
@@ -134,7 +127,7 @@ struct BackupCommand: ParsableCommand {
         var keep: Int?
 
         func validate() throws {
-            try LocalPath.check(["--destination": destination])
+            try BackupCommand.check(destination, "--destination")
             guard keep ?? 1 > 0 else { throw ValidationError("--keep must be at least 1") }
         }
 
@@ -143,12 +136,13 @@ struct BackupCommand: ParsableCommand {
             if let everyMs, everyMs < 1_000 {
                 throw Ending(Ending.wrongUse, "--every \(every ?? ""): the interval must be at least 1s")
             }
+            let source = try source.load()
             let work = Task {
                 while true {
                     let startedAt = LoopInstant.now()
-                    guard let everyMs else { return try add() }
+                    guard let everyMs else { return try add(source) }
                     do {
-                        try add()
+                        try add(source)
                     } catch let ending as Ending {
                         // There may be room again next time.
                         Terminal.printError("mocra: \(ending.message ?? "")")
@@ -171,18 +165,18 @@ struct BackupCommand: ParsableCommand {
             }
         }
 
-        private func add() throws {
+        private func add(_ source: BackupSource) throws {
             let raft = try source.raft()
             let snapshot = try source.open(raft)
-            var name = ""
+            var place = ""
             let summary = try BackupProgress.show { progress throws(StoreError) in
-                let made = try BackupFolder.write(
-                    snapshot, in: destination, at: .now(), keeping: keep, onProgress: progress)
-                name = made.name
+                let target = try BackupDestination(destination)
+                let made = try target.add(snapshot, keeping: keep, onProgress: progress)
+                place = "\(target.place)/\(made.name)"
                 return made.summary
             }
-            Terminal.printError("mocra: \(destination)/\(name): \(BackupProgress.text(summary))")
-            if let raft { Terminal.printError("mocra: \(destination)/\(name): \(raft.text)") }
+            Terminal.printError("mocra: \(place): \(summary)")
+            if let raft { Terminal.printError("mocra: \(place): \(raft.text)") }
         }
     }
 }
@@ -192,15 +186,15 @@ struct RestoreCommand: ParsableCommand {
         commandName: "restore",
         abstract: "Restore a backup to a new directory.",
         discussion: """
-            Verifies the checksum of every file and never overwrites existing data. Given a directory of \
-            backups, restores the newest. Afterwards, start the node or resume the crawl from the new \
-            directory.
+            Verifies the checksum of every file and never overwrites existing data. Given several backups, \
+            restores the newest, or the one that --at selects. Afterwards, start the node or resume the crawl \
+            from the new directory.
 
             Example: mocra restore node.tar.zst --data-dir data-2
-            Example: mocra restore /backup/node --data-dir data-2
+            Example: mocra restore s3://backups/node --at 2026-01-31T03:00:00Z --data-dir data-2
             """)
 
-    @Argument(help: ArgumentHelp("Archive from `backup snapshot`, or directory from `backup stream`."))
+    @Argument(help: ArgumentHelp("Archive from `backup snapshot`, or destination of `backup stream`."))
     var backup: String
     @Option(help: ArgumentHelp("New or empty directory to restore into.", valueName: "directory"))
     var dataDir: String
@@ -208,9 +202,21 @@ struct RestoreCommand: ParsableCommand {
         help: ArgumentHelp(
             "New or empty directory for the Raft state, if raft.data_dir is set.", valueName: "directory"))
     var raftDir: String?
+    @Option(
+        help: ArgumentHelp(
+            "Restore the latest backup at or before this RFC 3339 time, backup name or Raft log position.",
+            valueName: "time|position"))
+    var at: String?
+    @OptionGroup var keys: KeyOptions
 
     func validate() throws {
-        try LocalPath.check(["<backup>": backup, "--data-dir": dataDir, "--raft-dir": raftDir])
+        try BackupCommand.check(backup, "<backup>")
+        try LocalPath.check(["--data-dir": dataDir, "--raft-dir": raftDir])
+        if let at, RestorePoint.Limit(at) == nil {
+            throw ValidationError(
+                "--at: found \(at.debugDescription), accepted: a time such as 2026-01-31T03:00:00Z, a backup's"
+                    + " name, or a Raft log position")
+        }
     }
 
     func run() throws {
@@ -219,20 +225,28 @@ struct RestoreCommand: ParsableCommand {
         {
             throw Ending(Ending.wrongUse, "--raft-dir: \(raftDir) is not empty")
         }
-        let attributes = try? FileManager.default.attributesOfItem(atPath: backup)
-        guard let kind = attributes?[.type] as? FileAttributeType else {
+        let region = try keys.load().backup.region
+        let source = try Ending.reporting { () throws(StoreError) in try BackupDestination(backup) }
+        guard source.isRemote || FileManager.default.fileExists(atPath: backup) else {
             throw Ending(Ending.wrongUse, "\(backup): no such backup")
         }
-        let summary = try BackupProgress.show { _ throws(StoreError) in
-            try kind == .typeDirectory
-                ? BackupFolder.restore(backup, to: dataDir) : BackupArchive.restore(backup, to: dataDir)
+        let chosen = try choose(in: source)
+        let (name, summary) = try Ending.reporting { () throws(StoreError) in
+            try source.restore(chosen, to: dataDir, region: region)
         }
-        Terminal.printError("mocra: \(dataDir): \(BackupProgress.text(summary))")
+        if let name { Terminal.printError("mocra: restored the backup \(name) from \(source.place)") }
+        Terminal.printError("mocra: \(dataDir): \(summary)")
         guard let raft = try RaftReport(dataDir + "/raft") else {
             if raftDir != nil { Terminal.printError("mocra: --raft-dir: the backup has no Raft state") }
             return
         }
-        if let raftDir { try move(raft.path, to: raftDir) }
+        if let raftDir {
+            try Ending.reporting { () throws(StoreError) in
+                try DataDirectory.make(raftDir)
+                try Keyring.read(in: dataDir)?.write(in: raftDir)
+            }
+            try move(raft.path, to: raftDir)
+        }
         let path = raftDir ?? raft.path
         Terminal.printError("mocra: \(path): \(raft.text)")
         Terminal.printError(
@@ -241,11 +255,25 @@ struct RestoreCommand: ParsableCommand {
                 + " member")
     }
 
+    /// The name of the backup that `--at` selects.
+    private func choose(in source: BackupDestination) throws(Ending) -> String? {
+        guard let at, let limit = RestorePoint.Limit(at) else { return nil }
+        guard !source.isArchive else {
+            throw Ending(Ending.wrongUse, "--at needs the destination of `backup stream`, not a snapshot")
+        }
+        if let name = try Ending.reporting({ () throws(StoreError) in try source.latest(atOrBefore: limit) })
+        {
+            return name
+        }
+        var hint = "see `mocra backup ls`"
+        if case .position = limit { hint += "; only the backups of cluster members have a position" }
+        throw Ending(Ending.failed, "\(source.place) has no backup at or before \(at): \(hint)")
+    }
+
     /// Moves the contents, because the target may be a mount point.
     private func move(_ source: String, to target: String) throws(Ending) {
         let files = FileManager.default
         do {
-            try files.createDirectory(atPath: target, withIntermediateDirectories: true)
             let paths = [source, target].map { URL(fileURLWithPath: $0).resolvingSymlinksInPath().path }
             guard paths[0] != paths[1] else { return }
             for name in try files.contentsOfDirectory(atPath: source) {
@@ -267,17 +295,13 @@ struct RestoreCommand: ParsableCommand {
 
 /// What long copying tells meanwhile.
 private enum BackupProgress {
-    static func text(_ summary: Backup.Summary) -> String {
-        "\(summary.files) files, \(HumanText.bytes(summary.bytes))"
-    }
-
     /// A live line on a terminal, and nothing elsewhere. Errors come out as the command's.
     static func show(
         _ body: ((Backup.Summary) -> Void) throws(StoreError) -> Backup.Summary
     ) throws(Ending) -> Backup.Summary {
         defer { if Terminal.isInteractive { Terminal.clearLive() } }
         do throws(StoreError) {
-            return try body { if Terminal.isInteractive { Terminal.showLive(text($0)) } }
+            return try body { if Terminal.isInteractive { Terminal.showLive($0.description) } }
         } catch {
             throw Ending(error.exitCode, error.description)
         }

@@ -4,6 +4,7 @@ internal import MocraBrowser
 internal import MocraConnectors
 internal import MocraCrawlCommand
 internal import MocraEngine
+internal import MocraNode
 
 struct Mocra: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -52,7 +53,8 @@ struct Mocra: AsyncParsableCommand {
                 name: "Maintenance",
                 subcommands: [
                     BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
-                    MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self,
+                    MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self, EncryptionCommand.self,
+                    DecryptCommand.self,
                 ]),
         ])
 }
@@ -61,6 +63,7 @@ struct Mocra: AsyncParsableCommand {
 enum Main {
     static func main() async {
         if CommandLine.arguments.dropFirst() == ["-V"] { return await VersionText.print() }
+        NodeBackups.writer.callback = ScheduledBackupWriter()
         await Program.run(Mocra.self, sinks: SinkType.connectors, downloaders: [.browser])
     }
 }

@@ -101,7 +101,7 @@ struct ScrapeNodeOptions: ParsableArguments {
         do {
             let text = String(decoding: try OwnedFile.read(path) ?? [], as: UTF8.self)
             if let known = APIKeyFile.lines(text).first?.words.first { return String(known) }
-            try OwnedFile.makeDirectory(directory)
+            try DataDirectory.make(directory)
             let key = (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
             try OwnedFile.replace(path, Array("\(key)\n".utf8))
             return key

@@ -203,7 +203,7 @@ struct VerifyCommand: AsyncParsableCommand {
         return ((try? files.contentsOfDirectory(atPath: directory + "/runs")) ?? []).filter { run in
             let place = RunDirectory("\(directory)/runs/\(run)")
             if let shared, place.isShared { return shared.hasStarted(place) }
-            guard let record = files.contents(atPath: "\(directory)/runs/\(run)/run.json") else {
+            guard let record = (try? OwnedFile.read(place.recordPath)).map({ Data($0) }) else {
                 return false
             }
             let facts = try? JSONSerialization.jsonObject(with: record) as? [String: Any]

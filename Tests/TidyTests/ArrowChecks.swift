@@ -144,6 +144,7 @@ enum ArrowChecks {
                 "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c",
                 "Sources/CMocraIO/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
+                "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",
                 "Tests/CTLSPeer/tls_peer.c",
             ]
         ),

@@ -30,6 +30,14 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           runbook: docs/guides/operations.md#mocradisklow
 
+      - alert: MocraBackupOld
+        expr: mocra_backup_age_seconds > 2 * mocra_backup_interval_seconds
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has made no backup for {{ $value | humanizeDuration }}"
+          runbook: docs/guides/operations.md#mocrabackupold
+
       - alert: MocraStalled
         expr: |
           mocra_runs{state="running"} > 0

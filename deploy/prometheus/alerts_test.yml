@@ -3,6 +3,29 @@ rule_files: [alerts.yml]
 evaluation_interval: 1m
 
 tests:
+  # a: no backup succeeds. b: one does every hour.
+  - interval: 1m
+    input_series:
+      - series: mocra_backup_age_seconds{instance="a"}
+        values: 0+60x180
+      - series: mocra_backup_age_seconds{instance="b"}
+        values: 0+60x59 0+60x59 0+60x60
+      - series: mocra_backup_interval_seconds{instance="a"}
+        values: 3600x180
+      - series: mocra_backup_interval_seconds{instance="b"}
+        values: 3600x180
+    alert_rule_test:
+      - eval_time: 125m
+        alertname: MocraBackupOld
+        exp_alerts: []
+      - eval_time: 150m
+        alertname: MocraBackupOld
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: a has made no backup for 2h 30m 0s
+              runbook: docs/guides/operations.md#mocrabackupold
+
   # titles: a miss before the first scrape. prices: only old misses. new: a new node with no misses.
   - interval: 1m
     input_series:

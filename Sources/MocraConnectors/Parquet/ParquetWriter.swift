@@ -22,8 +22,13 @@ internal import Synchronization
     private let state: Mutex<State>
 
     /// Opens and locks a file without changing it. Next, call `start`, `reopen` or `restore`.
-    init(locking path: String, name: String, creating: Bool) throws(SinkError) {
-        let descriptor = unsafe open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | (creating ? O_CREAT : 0), 0o666)
+    init(locking path: String, name: String, creating: Bool, memory: MemoryFile? = nil) throws(SinkError) {
+        if memory == nil, DataKeys.key(for: path) != nil {
+            throw .cannotOpen(path: name, reason: DataKeys.unsupportedReason)
+        }
+        let descriptor =
+            memory.map { fcntl($0.file.number, F_DUPFD_CLOEXEC, 0) }
+            ?? (unsafe open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW | (creating ? O_CREAT : 0), 0o666))
         guard descriptor >= 0 else {
             throw .cannotOpen(path: path, reason: SmallFile.Failure(code: errno).reason)
         }
@@ -41,9 +46,10 @@ internal import Synchronization
     ///
     /// - Parameter schema: An earlier writer's `schema`, which overrides `columns` and `types`.
     convenience init(
-        path: String, columns: CSVColumns, types: [DeclaredFieldType] = [], schema: [UInt8]? = nil
+        path: String, columns: CSVColumns, types: [DeclaredFieldType] = [], schema: [UInt8]? = nil,
+        memory: MemoryFile? = nil
     ) throws(SinkError) {
-        try self.init(locking: path, name: path, creating: true)
+        try self.init(locking: path, name: path, creating: true, memory: memory)
         try start(schema: schema ?? ParquetSchema.declaring(columns, types: types))
     }
 

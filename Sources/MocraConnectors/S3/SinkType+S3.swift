@@ -4,6 +4,7 @@ extension SinkType {
     /// A program that uses these types can also name `s3://` URLs for saved files and seed lists.
     static let s3Types: [SinkType] = {
         RemoteFiles.register(S3FileStore(), scheme: "s3")
+        KeyProviders.register(AWSKeyProvider(), name: "aws-kms")
         return [SinkType("s3", schemes: ["s3"]) { S3SinkFactory(&$0) }]
     }()
 }

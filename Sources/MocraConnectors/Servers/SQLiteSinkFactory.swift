@@ -71,6 +71,9 @@ struct SQLiteSinkFactory: LocalSinkFactory {
     /// Returns an absolute path. It is the same for a crawl that resumes from another directory, and SQLite
     /// cannot mistake it for a `file:` URI.
     private func located(_ path: String) throws(SinkError) -> String {
+        if DataKeys.key(for: path) != nil {
+            throw .cannotOpen(path: path, reason: DataKeys.unsupportedReason)
+        }
         let folder = FilePaths.folder(of: path)
         do throws(StoreError) {
             if isTemplate, FilePaths.resolved(folder) == nil { try OwnedFile.makeDirectory(folder) }

@@ -18,7 +18,7 @@ package final class SeedFile: Sendable {
     }
 
     enum Storage {
-        case descriptor(Int32)
+        case file(FileDescriptor)
         case memory([UInt8])
     }
 
@@ -38,13 +38,13 @@ package final class SeedFile: Sendable {
     /// Opens a copy that `SeedFileWriter` made.
     package convenience init(_ record: Record, directory: String) throws(StoreError) {
         let path = directory + "/" + record.fileName
-        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw Self.unreadable(path, code: errno) }
-        self.init(record, path: path, storage: .descriptor(descriptor))
-    }
-
-    deinit {
-        if case .descriptor(let descriptor) = storage { close(descriptor) }
+        let file: FileDescriptor
+        do throws(FileDescriptor.Failure) {
+            file = try FileDescriptor(path, flags: O_RDONLY)
+        } catch {
+            throw Self.unreadable(path, code: error.code)
+        }
+        self.init(record, path: path, storage: .file(file))
     }
 
     /// Whether a file in a state directory is such a copy, complete or not.
@@ -106,14 +106,11 @@ package final class SeedFile: Sendable {
         switch storage {
         case .memory(let bytes):
             return Array(bytes.dropFirst(offset).prefix(Self.blockBytes))
-        case .descriptor(let descriptor):
-            var block = [UInt8](repeating: 0, count: Self.blockBytes)
-            while true {
-                let count = unsafe pread(descriptor, &block, Self.blockBytes, offset)
-                if count < 0, errno == EINTR { continue }
-                guard count >= 0 else { throw Self.unreadable(path, code: errno) }
-                block.removeLast(block.count - count)
-                return block
+        case .file(let file):
+            do throws(FileDescriptor.Failure) {
+                return try file.read(from: offset, bytesMax: Self.blockBytes)
+            } catch {
+                throw Self.unreadable(path, code: error.code)
             }
         }
     }

@@ -58,6 +58,14 @@ package final class SeedFileWriter {
         hasher.update(buffer.span)
         guard let file else { return }
         var written = 0
+        do throws(FileDescriptor.Failure) {
+            if let sealed = try SealedFile.attach(to: file.descriptor, path: file.temporaryPath) {
+                try sealed.append(buffer)
+                written = buffer.count
+            }
+        } catch {
+            throw Self.unwritable(file.temporaryPath, code: error.code)
+        }
         while written < buffer.count {
             let count = unsafe buffer[written...].withUnsafeBytes {
                 unsafe write(file.descriptor, $0.baseAddress, $0.count)

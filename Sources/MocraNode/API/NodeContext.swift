@@ -15,6 +15,8 @@ struct NodeContext: Sendable {
     let log: NodeLog
     /// Nil if the API does not use TLS.
     let certificate: APICertificate?
+    /// Nil without a backup schedule.
+    let backups: NodeBackups?
     /// Units: seconds since 1970.
     let startedAt: Double
     let answers = AnswerMemory()

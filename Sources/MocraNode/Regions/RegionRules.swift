@@ -14,6 +14,7 @@ enum RegionRules {
         for (name, sink) in setup.usedSinks {
             try check(sink.common.dataRegion, of: "sink \(name)", setup.configuration)
         }
+        try check(setup.configuration.backup.region, of: "the backup", setup.configuration)
         guard let path = node.regionDirectory else { return nil }
         guard let region = node.region else {
             throw NodeError.configuration("node.region_directory needs node.region")

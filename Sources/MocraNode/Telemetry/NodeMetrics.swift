@@ -39,6 +39,7 @@ struct NodeMetrics {
     /// 1 or 0, by sink.
     var sinksUp: [String: Int] = [:]
     var moduleQueues: [ModuleQueue] = []
+    var backups: NodeBackups?
 
     var text: String {
         var writer = MetricsWriter()
@@ -61,6 +62,7 @@ struct NodeMetrics {
             "Shards that this node cannot open. The leader adds those without a node.",
             Double(unavailableShards))
         tasks?.writeFamilies(&writer)
+        NodeBackups.writeMetrics(of: backups, &writer)
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {
             writer.single(

@@ -73,7 +73,10 @@ package final class FileWriter: @unchecked Sendable {
     }
 
     private func create() throws(Failure) -> FileDescriptor {
-        if store != nil { return try TemporaryFiles.unnamed() }
+        if store != nil {
+            return try TemporaryFiles.unnamed(key: DataKeys.isActive ? DataKeys.ephemeralKey : nil)
+        }
+        if DataKeys.key(for: directory + "/" + name.last) != nil { throw Failure(DataKeys.unsupportedCode) }
         try Self.makeDirectories(directory)
         let unnamed = unsafe mocra_file_create_unnamed(directory)
         guard unnamed == -EOPNOTSUPP || unnamed == -EISDIR else { return try FileDescriptor(owning: unnamed) }

@@ -9,14 +9,18 @@ package enum TemporaryFiles {
     package static func directory() throws(FileDescriptor.Failure) -> String {
         var template = Array("\(parent)/mocra-XXXXXX".utf8CString)
         guard unsafe mkdtemp(&template) != nil else { throw FileDescriptor.Failure(errno) }
-        return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        DataKeys.protectTemporary(path)
+        return path
     }
 
     /// Opens a file for reading and writing that disappears with its descriptor.
-    static func unnamed() throws(FileDescriptor.Failure) -> FileDescriptor {
+    package static func unnamed(key: DataKey? = nil) throws(FileDescriptor.Failure) -> FileDescriptor {
         var template = Array("\(parent)/mocra-XXXXXX".utf8CString)
         let number = unsafe mkstemp(&template)
-        let file = try FileDescriptor(owning: number < 0 ? -errno : number)
+        guard number >= 0 else { throw FileDescriptor.Failure(errno) }
+        let file = try FileDescriptor(
+            owning: number, sealed: key == nil ? nil : try SealedFile(number, key: key))
         _ = fcntl(number, F_SETFD, FD_CLOEXEC)
         unsafe unlink(template)
         return file
@@ -26,12 +30,14 @@ package enum TemporaryFiles {
 extension FileDescriptor {
     /// Cuts the file, and continues writing at its new end.
     package func truncate(to length: Int) throws(Failure) {
+        if let sealed { return try sealed.truncate(to: length) }
         guard ftruncate(number, length) == 0, lseek(number, length, SEEK_SET) >= 0 else {
             throw Failure(errno)
         }
     }
 
     package func size() throws(Failure) -> Int {
+        if let sealed { return sealed.size }
         var status = stat()
         guard unsafe fstat(number, &status) == 0 else { throw Failure(errno) }
         return status.st_size

@@ -40,7 +40,7 @@ struct MCPCommand: AsyncParsableCommand {
         // A node's variables in the environment must not expose this one, or give it another's directory.
         let fixed = [
             "node.data_dir": directory, "api.bind": "127.0.0.1", "api.port": "0", "api.api_key": "-",
-            "api.api_key_file": "-",
+            "api.api_key_file": "-", "backup.destination": "-",
         ]
         let (layers, _) = try node.layers(
             defaults: ["logger.level": "error", "store.disk_reserve": "64MiB"],

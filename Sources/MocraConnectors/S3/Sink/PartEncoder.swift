@@ -38,11 +38,15 @@ struct PartEncoder: Sendable {
     }
 
     private func writeParquet(_ source: String, _ format: inout Format) throws(SinkError) -> Int {
+        let memory = try spool.access(Self.outputFile) { path throws(FileDescriptor.Failure) in
+            try MemoryFile(for: path)
+        }
         let writer = try ParquetWriter(
             path: spool.path(of: Self.outputFile), columns: columns, types: fieldTypes,
-            schema: format.parquetSchema.map { Array($0.utf8) })
+            schema: format.parquetSchema.map { Array($0.utf8) }, memory: memory)
         let items = try forEachBlock(of: source) { lines throws(SinkError) in try writer.write(lines) }
         try writer.finish()
+        try spool.access(Self.outputFile) { _ throws(FileDescriptor.Failure) in try memory?.store() }
         let (count, column) = writer.misfits
         onMisfits(count, column)
         format.parquetSchema = writer.schema.map { String(decoding: $0, as: UTF8.self) }

@@ -114,7 +114,10 @@ struct RunStateOpener {
     }
 
     private func openStore(in shared: SharedStore?) throws(StoreError) -> any Store {
-        try RunDirectory(configuration.node.dataDirectory)
+        if shared == nil {
+            try DataDirectory.prepare(configuration.node.dataDirectory, configuration.encryption)
+        }
+        return try RunDirectory(configuration.node.dataDirectory)
             .openForWriting(in: shared, options: StoreOptions(configuration.store))
     }
 

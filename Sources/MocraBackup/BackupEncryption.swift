@@ -1,0 +1,50 @@
+import Glibc
+import MocraEngine
+
+/// The key of an encrypted directory's backups.
+///
+/// Encrypted files are copied as they are. The user's readable files in the directory are encrypted on the
+/// way, and stored below `folder`.
+struct BackupEncryption {
+    let keyring: Keyring
+    let key: DataKey
+
+    /// It names the key, so that an incremental backup never shares a file that has another one.
+    var folder: String { "sealed-" + key.id.hexadecimal }
+
+    /// Unlocks a directory, or the one that a run's directory belongs to. Nil if it is not encrypted.
+    static func of(_ path: String) throws(StoreError) -> BackupEncryption? {
+        var root = path
+        for store in [path + "/store", SharedStore.path(in: path)] {
+            // The backup reports a store that it cannot read.
+            guard
+                let head = try? FileDescriptor.raw(store + "/CURRENT").read(
+                    bytesMax: SealedFormat.headerBytes),
+                let id = StoreCipher.keyID(in: head)
+            else { continue }
+            _ = try DataDirectory.key(withID: id, near: store)
+            root = try DataDirectory.root(ofKey: id, near: store) ?? path
+        }
+        return try DataDirectory.unlock(root).map { BackupEncryption(keyring: $0.keyring, key: $0.key) }
+    }
+
+    /// The file as the backup stores it.
+    func protecting(_ file: SnapshotFile) throws(StoreError) -> SnapshotFile {
+        guard try file.isReadable() else { return file }
+        var file = file
+        (file.name, file.sealing) = (folder + "/" + file.name, SealedFormat(key))
+        return file
+    }
+
+    /// Makes the user's files among the restored ones readable again, and moves them to their places.
+    func restoreReadable(_ names: [String], in directory: String) throws(StoreError) {
+        for name in names where name.hasPrefix(folder + "/") {
+            let (source, target) = (directory + "/" + name, directory + name.dropFirst(folder.count))
+            try FileReplacement.unseal(source)
+            try StoreDirectory(FilePaths.folder(of: target)).make()
+            guard unsafe rename(source, target) == 0 else {
+                throw StoreError(errno: errno, path: target, what: "cannot be written")
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+import FoundationEssentials
+import Glibc
+
+/// Wraps through shell commands, such as those of Vault, Google Cloud KMS and Azure Key Vault.
+///
+/// Keys pass through pipes only. The commands come from the configuration, and never from a data directory or
+/// a backup, which somebody else may have written.
+struct CommandKeyProvider: KeyProvider {
+    private static let timeout = Duration.seconds(30)
+    /// Also the limit of the input, which therefore fits into a pipe.
+    private static let outputBytesMax = 4_096
+
+    func wrap(_ key: DataKey, _ settings: EncryptionConfiguration) throws(KeyError) -> [UInt8] {
+        let input = Array(Data(key.bytes).base64EncodedString().utf8)
+        return try run(settings.wrapCommand, "encryption.wrap_command", input, settings)
+    }
+
+    func unwrap(_ wrapped: [UInt8], _ settings: EncryptionConfiguration) throws(KeyError) -> [UInt8] {
+        let output = try run(settings.unwrapCommand, "encryption.unwrap_command", wrapped, settings)
+        let text = String(decoding: output, as: UTF8.self).filter { !$0.isWhitespace }
+        guard let bytes = Data(base64Encoded: text) else {
+            throw KeyError("encryption.unwrap_command did not print a key in Base64")
+        }
+        return Array(bytes)
+    }
+
+    private func run(
+        _ command: String?, _ name: String, _ input: [UInt8], _ settings: EncryptionConfiguration
+    )
+        throws(KeyError) -> [UInt8]
+    {
+        guard let command else { throw KeyError("\(name) is not set") }
+        // The id may come from a directory's key file, and a command may not quote it.
+        let id = settings.kmsKeyID ?? ""
+        guard !id.hasPrefix("-"), id.allSatisfy({ $0.isLetter || $0.isNumber || "-_./:@=+".contains($0) })
+        else {
+            throw KeyError("encryption.kms_key_id accepts letters, digits and -_./:@=+ for a command")
+        }
+        guard input.count <= Self.outputBytesMax else { throw KeyError("the wrapped key is too long") }
+        let result: Outcome
+        do throws(FileDescriptor.Failure) {
+            let (output, errors) = (try Self.makePipe(), try Self.makePipe())
+            let process = try Self.start(command, id, input, output.writing, errors.writing)
+            result = Self.wait(for: process, output.reading, errors.reading)
+            withExtendedLifetime((output, errors)) {}
+        } catch {
+            throw KeyError("\(name) cannot be started: \(error.reason)")
+        }
+        guard result.output.count <= Self.outputBytesMax else {
+            throw KeyError("\(name) printed more than \(Self.outputBytesMax) bytes")
+        }
+        guard let status = result.status else { throw KeyError("\(name) did not finish within 30 s") }
+        if status == 0, !result.output.isEmpty { return result.output }
+        let messages = String(decoding: result.errors, as: UTF8.self)
+            .replacing(String(decoding: input, as: UTF8.self), with: Redaction.mask)
+            .split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        let code = status & 0x7F == 0 ? "exit code \(status >> 8)" : "signal \(status & 0x7F)"
+        let what = status == 0 ? "printed nothing" : "failed with \(code)"
+        throw KeyError("\(name) \(what)" + (messages.isEmpty ? "" : ": \(HumanText.printable(messages))"))
+    }
+
+    // MARK: The process
+
+    private struct Outcome {
+        /// As from waitpid(2). Nil if the process had to be killed.
+        var status: Int32?
+        var output: [UInt8] = []
+        var errors: [UInt8] = []
+    }
+
+    private static func makePipe() throws(FileDescriptor.Failure)
+        -> (reading: FileDescriptor, writing: FileDescriptor)
+    {
+        var ends: [Int32] = [-1, -1]
+        guard unsafe pipe(&ends) == 0 else { throw FileDescriptor.Failure(errno) }
+        for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
+        return (try FileDescriptor(owning: ends[0]), try FileDescriptor(owning: ends[1]))
+    }
+
+    /// Returns a pipe that holds the input, and whose other end is closed.
+    private static func filledPipe(_ input: [UInt8]) throws(FileDescriptor.Failure) -> FileDescriptor {
+        let ends = try makePipe()
+        try ends.writing.write(input)
+        return ends.reading
+    }
+
+    /// Starts a process group, so that a timeout ends the shell's children too.
+    private static func start(
+        _ command: String, _ id: String, _ input: [UInt8], _ output: FileDescriptor, _ errors: FileDescriptor
+    ) throws(FileDescriptor.Failure) -> pid_t {
+        let streams = [try filledPipe(input), output, errors]
+        var actions = unsafe posix_spawn_file_actions_t()
+        unsafe posix_spawn_file_actions_init(&actions)
+        defer { unsafe posix_spawn_file_actions_destroy(&actions) }
+        for (target, stream) in streams.enumerated() {
+            unsafe posix_spawn_file_actions_adddup2(&actions, stream.number, Int32(target))
+        }
+        var attributes = posix_spawnattr_t()
+        unsafe posix_spawnattr_init(&attributes)
+        defer { unsafe posix_spawnattr_destroy(&attributes) }
+        var signals = sigset_t()
+        unsafe posix_spawnattr_setsigmask(&attributes, &signals)
+        unsafe sigfillset(&signals)
+        unsafe posix_spawnattr_setsigdefault(&attributes, &signals)
+        unsafe posix_spawnattr_setflags(
+            &attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP))
+        let variables = ProcessInfo.processInfo.environment.merging(["KMS_KEY_ID": id]) { $1 }
+        let (arguments, environment) = (["/bin/sh", "-c", command], variables.map { "\($0)=\($1)" })
+        let argv = unsafe arguments.map { unsafe strdup($0) } + [nil]
+        let envp = unsafe environment.map { unsafe strdup($0) } + [nil]
+        defer { unsafe (argv + envp).forEach { unsafe free($0) } }
+        var process: pid_t = 0
+        let code = unsafe posix_spawn(&process, "/bin/sh", &actions, &attributes, argv, envp)
+        withExtendedLifetime(streams) {}
+        guard code == 0 else { throw FileDescriptor.Failure(code) }
+        return process
+    }
+
+    private static func wait(for process: pid_t, _ output: FileDescriptor, _ errors: FileDescriptor)
+        -> Outcome
+    {
+        let deadline = ContinuousClock.now + timeout
+        var (outcome, status) = (Outcome(), Int32(0))
+        while ContinuousClock.now < deadline, outcome.output.count <= outputBytesMax {
+            let hasEnded = unsafe waitpid(process, &status, WNOHANG) == process
+            outcome.output += drain(output)
+            outcome.errors += drain(errors).prefix(max(0, outputBytesMax - outcome.errors.count))
+            if hasEnded {
+                outcome.status = status
+                return outcome
+            }
+            usleep(5_000)
+        }
+        kill(-process, SIGKILL)
+        while unsafe waitpid(process, &status, 0) < 0, errno == EINTR {}
+        return outcome
+    }
+
+    /// What a pipe holds now.
+    private static func drain(_ pipe: FileDescriptor) -> ArraySlice<UInt8> {
+        var entry = pollfd(fd: pipe.number, events: Int16(POLLIN), revents: 0)
+        guard unsafe poll(&entry, 1, 0) > 0 else { return [] }
+        var buffer = [UInt8](repeating: 0, count: 1 << 16)
+        let count = unsafe read(pipe.number, &buffer, buffer.count)
+        return buffer.prefix(max(0, count))
+    }
+}

@@ -1,0 +1,77 @@
+internal import Glibc
+internal import MocraBackup
+internal import MocraCluster
+internal import MocraCrawlCommand
+internal import MocraEngine
+internal import MocraFastPath
+internal import MocraNode
+
+/// The directories to back up, for the commands and for a node's schedule.
+struct BackupSource {
+    var dataDir: String
+    var raftDir: String?
+    var configuration: EngineConfiguration
+
+    /// Call this before copying, so that the copy covers the reported position. A member stores its
+    /// commit index lazily, so this waits briefly for it to reach `position`, or else the end of the log.
+    func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
+        let named = try raftDir.map(RaftReport.required)
+        guard var report = try named == nil ? RaftReport(dataDir + "/raft") : named else { return nil }
+        let wanted = position ?? report.summary.lastIndex
+        let deadline = LoopInstant.now().advanced(byMs: 2_000)
+        while report.position < wanted, LoopInstant.now() < deadline {
+            usleep(100_000)
+            report = try RaftReport.required(report.path)
+        }
+        return report
+    }
+
+    func open(_ raft: RaftReport?) throws(Ending) -> DirectorySnapshot {
+        var snapshot: DirectorySnapshot
+        do throws(StoreError) {
+            snapshot = try DirectorySnapshot(
+                dataDir, raft: raft.map { .init(path: $0.path, record: $0.json) })
+        } catch {
+            throw Ending(error.exitCode, "--data-dir: \(error)")
+        }
+        guard snapshot.isEncrypted || !configuration.encryption.isEnabled else {
+            throw Ending(
+                Ending.wrongUse,
+                "\(dataDir) is not encrypted, so its backup would not be: run `mocra encryption enable`, or unset"
+                    + " encryption.enabled")
+        }
+        (snapshot.region, snapshot.position) = (configuration.backup.region, raft?.position)
+        return snapshot
+    }
+}
+
+/// Writes the backups of a node's schedule.
+struct ScheduledBackupWriter: NodeBackupWriter {
+    private struct Failure: Error, CustomStringConvertible {
+        let description: String
+    }
+
+    func newest(in destination: String) throws -> WallClockInstant? {
+        try BackupDestination(destination).names().last.flatMap(RestorePoint.time(ofName:))
+    }
+
+    func add(to destination: String, _ configuration: EngineConfiguration, isCancelled: @escaping () -> Bool)
+        throws -> String
+    {
+        var source = BackupSource(dataDir: configuration.node.dataDirectory, configuration: configuration)
+        var snapshot: DirectorySnapshot
+        do throws(Ending) {
+            // A member that has not joined yet has no Raft state.
+            if configuration.raft.isEnabled, let path = configuration.raft.dataDirectory {
+                source.raftDir = try RaftReport(path)?.path
+            }
+            snapshot = try source.open(try source.raft())
+        } catch {
+            throw Failure(description: error.message ?? "")
+        }
+        snapshot.isCancelled = isCancelled
+        let target = try BackupDestination(destination)
+        let (name, summary) = try target.add(snapshot, keeping: configuration.backup.keep) { _ in }
+        return "\(target.place)/\(name): \(summary)"
+    }
+}

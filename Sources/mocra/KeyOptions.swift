@@ -1,0 +1,41 @@
+import ArgumentParser
+internal import MocraCrawlCommand
+internal import MocraEngine
+
+/// Where a maintenance command finds `[encryption]` and `[backup]`.
+struct KeyOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Configuration file with [encryption] and [backup]. MOCRA_ variables apply too.",
+            valueName: "file"))
+    var config: String?
+
+    /// Reads the settings, and makes them those that unlock directories.
+    @discardableResult
+    func load() throws(Ending) -> EngineConfiguration {
+        let layers = ConfigurationLayers(file: config)
+        do throws(FileFaults) {
+            _ = try layers.finish()
+        } catch {
+            // A node's other variables may be incomplete without its file.
+            let text = error.description
+            if config != nil || text.contains("encryption.") || text.contains("backup.region") {
+                throw Ending(Ending.wrongUse, text)
+            }
+        }
+        let settings = layers.configuration.encryption
+        DataDirectory.defaultSettings.callback = { settings }
+        return layers.configuration
+    }
+}
+
+extension Ending {
+    /// Runs `body`, and reports its error as the command's.
+    static func reporting<Value>(_ body: () throws(StoreError) -> Value) throws(Ending) -> Value {
+        do throws(StoreError) {
+            return try body()
+        } catch {
+            throw Ending(error.exitCode, error.description)
+        }
+    }
+}
