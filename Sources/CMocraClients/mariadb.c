@@ -161,8 +161,11 @@ static mocra_client_status prepare_insert(mocra_client *client, size_t rows) {
     self->parameters = mocra_driver_resize(self->parameters, 2 * rows * sizeof *self->parameters);
 
     // INSERT IGNORE would also hide bad values. A conflict on any other key fails by assigning NULL.
-    static const char ending[] = " ON DUPLICATE KEY UPDATE id = IF(id = VALUES(id), id, NULL)";
-    char *text = mocra_driver_resize(NULL, 64 + strlen(self->table) + 6 * rows + sizeof ending);
+    const char *ending =
+        *CLIENT_OPTION(client, upsert)
+            ? " ON DUPLICATE KEY UPDATE id = IF(id = VALUES(id), id, NULL), item = VALUES(item)"
+            : " ON DUPLICATE KEY UPDATE id = IF(id = VALUES(id), id, NULL)";
+    char *text = mocra_driver_resize(NULL, 64 + strlen(self->table) + 6 * rows + strlen(ending));
     char *end = text + sprintf(text, "INSERT INTO %s (id, item) VALUES (?,?)", self->table);
     for (size_t row = 1; row < rows; row++) end = stpcpy(end, ",(?,?)");
     end = stpcpy(end, ending);
@@ -227,6 +230,13 @@ static mocra_client_status insert_rows(mocra_client *client, client_batch batch)
 // Splits the batch, because the server closes the connection when a packet exceeds its limit.
 static mocra_client_status send_batch(mocra_client *client, client_batch batch) {
     const connection *self = client->state;
+    for (; batch.count > 0 && batch.items[0].json_size == 0; batch.items++, batch.count--) {
+        // The key of a removal has 32 hexadecimal digits.
+        char condition[64];
+        const char *key = client_item_id(batch, 0);
+        snprintf(condition, sizeof condition, "WHERE id = '%.*s'", (int)strspn(key, "0123456789abcdef"), key);
+        if (!run_on_table(self, "DELETE FROM", condition)) return fail(client);
+    }
     while (batch.count > 0) {
         size_t rows = 0, bytes = PACKET_OVERHEAD_BYTES;
         for (; rows < batch.count && rows < ROWS_MAX; rows++) {

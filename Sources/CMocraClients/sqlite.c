@@ -19,6 +19,8 @@ static struct { FUNCTIONS(CLIENT_FUNCTION) } library;
 typedef struct connection {
     sqlite3 *database;
     sqlite3_stmt *insert;
+    // Only with upserts.
+    sqlite3_stmt *removal;
 } connection;
 
 static mocra_client_status fail(mocra_client *client, int code) {
@@ -69,16 +71,21 @@ static mocra_client_status open_database(mocra_client *client) {
         " CREATE TABLE IF NOT EXISTS \"%w\" (id TEXT PRIMARY KEY NOT NULL, item TEXT NOT NULL,"
         " inserted_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP)",
         CLIENT_OPTION(client, target));
+    bool upserts = *CLIENT_OPTION(client, upsert);
     char *insert = library.sqlite3_mprintf(
-        "INSERT OR ABORT INTO \"%w\" (id, item) VALUES (?, ?) ON CONFLICT (id) DO NOTHING",
-        CLIENT_OPTION(client, target));
-    if (!setup || !insert) abort();
+        "INSERT OR ABORT INTO \"%w\" (id, item) VALUES (?, ?) ON CONFLICT (id) DO %s",
+        CLIENT_OPTION(client, target), upserts ? "UPDATE SET item = excluded.item" : "NOTHING");
+    char *removal = library.sqlite3_mprintf("DELETE FROM \"%w\" WHERE id = ?", CLIENT_OPTION(client, target));
+    if (!setup || !insert || !removal) abort();
     if (execute(client, setup) == CLIENT_OK) {
         code = library.sqlite3_prepare_v2(self->database, insert, -1, &self->insert, NULL);
+        if (code == SQLITE_OK && upserts)
+            code = library.sqlite3_prepare_v2(self->database, removal, -1, &self->removal, NULL);
         if (code != SQLITE_OK) fail(client, code);
     }
     library.sqlite3_free(setup);
     library.sqlite3_free(insert);
+    library.sqlite3_free(removal);
     return client->status;
 }
 
@@ -88,15 +95,16 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
     if (execute(client, "BEGIN IMMEDIATE") != CLIENT_OK) return client->status;
     for (size_t index = 0; index < batch.count; index++) {
         const mocra_client_item *item = &batch.items[index];
-        int code = library.sqlite3_bind_text64(self->insert, 1, client_item_id(batch, index), item->id_size,
+        sqlite3_stmt *statement = self->removal && !item->json_size ? self->removal : self->insert;
+        int code = library.sqlite3_bind_text64(statement, 1, client_item_id(batch, index), item->id_size,
                                                SQLITE_STATIC, SQLITE_UTF8);
-        if (code == SQLITE_OK) {
+        if (code == SQLITE_OK && statement == self->insert) {
             code = library.sqlite3_bind_text64(self->insert, 2, client_item_json(batch, index),
                                                item->json_size, SQLITE_STATIC, SQLITE_UTF8);
         }
-        if (code == SQLITE_OK) code = library.sqlite3_step(self->insert);
+        if (code == SQLITE_OK) code = library.sqlite3_step(statement);
         if (code != SQLITE_DONE) return fail(client, code);
-        library.sqlite3_reset(self->insert);
+        library.sqlite3_reset(statement);
     }
     if (execute(client, "COMMIT") != CLIENT_OK) return client->status;
     for (size_t index = 0; index < batch.count; index++) batch.items[index].is_stored = true;
@@ -106,6 +114,7 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
 static void close_database(mocra_client *client) {
     const connection *self = client->state;
     library.sqlite3_finalize(self->insert);
+    library.sqlite3_finalize(self->removal);
     library.sqlite3_close_v2(self->database);
 }
 

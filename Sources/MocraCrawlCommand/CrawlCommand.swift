@@ -27,6 +27,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             Example: mocra crawl https://docs.example.org/ -o pages.csv --fields url,title -o pages.warc.gz
             Example: mocra crawl https://shop.example.org/ --select 'price=css:.price::text'
             Example: mocra crawl https://forum.example.org/ --cookie-file cookies.txt
+            Example: mocra crawl https://docs.example.org/ --changes -o 'changes-{time}.jsonl'
             Example: mocra crawl https://shop.example.org/ --every '0 3 * * *' -o 'prices-{time}.jsonl'
             """)
 
@@ -43,6 +44,7 @@ package struct CrawlCommand: AsyncParsableCommand {
     @OptionGroup(title: "Cookies") var cookieOptions: CookieOptions
     @OptionGroup(title: "Response cache") var cacheOptions: CacheOptions
     @OptionGroup(title: "Scheduling") var schedule: ScheduleOptions
+    @OptionGroup(title: "Recrawling") var changeOptions: ChangeOptions
     @OptionGroup(title: "Configuration") var settings: SettingOptions
     @OptionGroup(title: "Reporting") var reporting: ReportOptions
 
@@ -61,10 +63,15 @@ package struct CrawlCommand: AsyncParsableCommand {
     }
 
     /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
-    func prepare(continued: [String] = []) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
+    /// `held` is its state directory, if this process has that already.
+    func prepare(
+        continued: [String] = [], held: CrawlState? = nil
+    ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
         var list = try StartList(urls: urls, from: seeds.from, isPersistent: !storage.noState)
         let named = list.urls
-        var (plan, state, goesOn) = try openState(named)
+        var (plan, state, goesOn) = try openState(named, held: held)
+        plan = plan.datingOutputs()
+        if try plan.tracksChanges() { plan.hasHistory = true }
         guard !plan.starts.isEmpty || plan.module != nil else {
             throw Ending(Ending.wrongUse, "no URL to crawl: pass a URL, or a list with --from FILE")
         }
@@ -72,7 +79,8 @@ package struct CrawlCommand: AsyncParsableCommand {
         let engine: Engine
         // The last process may have died after it recorded a list, but before its store knew of it.
         let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
-        let options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
+        var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
+        options.history.confirmsRemovals = changeOptions.confirmRemovals
         do {
             let configuration = try engineConfiguration(plan, state)
             let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
@@ -118,6 +126,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         plan.cookies = try cookieOptions.plan(isQuiet: reporting.quiet)
         plan.cache = try cacheOptions.plan()
         (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
+        (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         plan.module = seeds.module
         plan.render = network.render
@@ -126,7 +135,9 @@ package struct CrawlCommand: AsyncParsableCommand {
     }
 
     /// What is to be crawled, the directory in which it is kept, and whether a crawl goes on there.
-    func openState(_ named: [WebURL]) throws -> (CrawlPlan, CrawlState?, goesOn: Bool) {
+    func openState(_ named: [WebURL], held: CrawlState? = nil) throws -> (
+        CrawlPlan, CrawlState?, goesOn: Bool
+    ) {
         var plan = try requestedPlan(named)
         // A crawl that goes on knows what it is.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
@@ -165,11 +176,21 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(
                 Ending.wrongUse, "\(path) belongs to a node: choose another directory with --state DIR")
         }
-        let state = try CrawlState(path)
+        let state = try held ?? CrawlState(path)
         try plan.prepareEncryption(of: path)
         if storage.fresh { state.isReplaced = true }
         guard !storage.fresh, let earlier = try state.plan() else { return (plan, state, false) }
-        if storage.resume != nil {
+        return try continuing(earlier, with: plan, in: state)
+    }
+
+    /// As `openState`, in a directory that holds an earlier crawl.
+    private func continuing(
+        _ earlier: CrawlPlan, with plan: CrawlPlan, in state: CrawlState
+    ) throws -> (CrawlPlan, CrawlState?, goesOn: Bool) {
+        var plan = plan
+        let path = state.path
+        // A continuous crawl has no end, so the same command continues it.
+        if try storage.resume != nil || plan.isContinuous() && earlier.isContinuous() {
             try plan.checkResuming(earlier)
             plan = plan.merged(over: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
@@ -180,13 +201,22 @@ package struct CrawlCommand: AsyncParsableCommand {
             }
             return (plan, state, true)
         }
-        guard earlier.isFinished else {
+        if earlier.hasHistory == true {
+            guard try plan.tracksChanges() else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "\(path) holds the history of a crawl with --changes: add that flag, discard the history"
+                        + " with --fresh, or choose another directory with --state DIR")
+            }
+            state.keepsHistory = true
+        }
+        guard earlier.isFinished || state.keepsHistory else {
             throw Ending(
                 Ending.wrongUse,
                 "\(path) holds a crawl that is not finished: run `mocra crawl --resume \(path)`, start"
                     + " again with --fresh, or choose another directory with --state DIR")
         }
-        if let count = earlier.deadLetters, !reporting.quiet {
+        if let count = earlier.deadLetters, !reporting.quiet, !state.keepsHistory {
             Terminal.printError(
                 "mocra: replacing the finished crawl in \(path) and discarding its dead letters:"
                     + " \(count)")
@@ -210,6 +240,9 @@ package struct CrawlCommand: AsyncParsableCommand {
         guard storage.state == nil, storage.resume == nil, !storage.fresh else {
             throw Ending(
                 Ending.wrongUse, "--no-state cannot be combined with --state, --resume or --fresh")
+        }
+        guard try schedule.every != nil || !plan.tracksChanges() else {
+            throw Ending(Ending.wrongUse, "changes are found in the state directory: omit --no-state")
         }
         guard try plan.declaredModules()?.contains(where: \.asksPersons) != true else {
             throw Ending(Ending.wrongUse, "approvals need a persistent crawl: omit --no-state")
@@ -356,6 +389,10 @@ package struct CrawlCommand: AsyncParsableCommand {
         _ = try engineConfiguration(plan, nil)
         _ = try plan.proxyPool()
         try Self.checkModules(plan)
+        try plan.checkChanges()
+        if changeOptions.confirmRemovals || plan.upsert == true, try !plan.tracksChanges() {
+            throw Ending(Ending.wrongUse, "--upsert and --confirm-removals require --changes or --revisit")
+        }
         _ = try maxTimeMs()
     }
 
@@ -436,7 +473,7 @@ extension RunSummary {
     package var exitCode: Int32 {
         switch outcome {
         // Not one page: whoever relies on the output must know.
-        case .completed where statusClasses[2] == 0: Ending.failed
+        case .completed where statusClasses[2] + (progress.changes?.notModified ?? 0) == 0: Ending.failed
         case .completed where ledger.dead > 0 || itemsRefused > 0: Ending.deadLetters
         case .completed: warnings.contains { $0.severity == .limit } ? Ending.limited : Ending.done
         // Something is left to do, and a run that goes on does it.

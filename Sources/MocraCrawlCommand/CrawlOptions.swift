@@ -110,6 +110,8 @@ extension CrawlCommand {
             help: "Write a JSON array instead of JSON Lines: to -o FILE.json, -o -, or per request to -o URL."
         )
         var outputArray = false
+        @Flag(help: "With --changes, keep one current row per URL or key in Postgres, MySQL or SQLite.")
+        var upsert = false
     }
 
     struct StorageOptions: ParsableArguments {

@@ -58,12 +58,18 @@ package struct CrawlOutputs {
                     ? "--output-secret requires -o URL or -o postgres:TABLE"
                     : "--output-secret applies to one server: use only one -o server")
         }
+        if plan.upsert == true, !outputs.contains(where: { Self.tableTypes.contains($0.sink.type) }) {
+            throw Ending(
+                Ending.wrongUse, "--upsert requires -o postgres:TABLE, -o mysql://… or -o FILE.sqlite")
+        }
         if plan.outputArray == true,
             !outputs.contains(where: { $0.sink.type == "http" || SinkDestination($0.path).namesJSONFile })
         {
             throw Ending(Ending.wrongUse, "--output-array requires -o FILE.json, -o - or -o URL")
         }
     }
+
+    private static let tableTypes: Set<String> = ["postgres", "mysql", "mariadb", "sqlite"]
 
     /// Extensions of formats that no sink writes.
     private static let otherFormats: Set<String> = [
@@ -139,9 +145,11 @@ package struct CrawlOutputs {
                 Terminal.printError("mocra: " + ($0 ?? "the sink is accepting items again"))
             }
             let sink = try configured.open(context)
+            if plan.upsert == true { _ = (sink as? any UpsertingSink)?.enableUpserts() }
             if configured.isLocal, path.drop(while: { $0 != "{" }).contains("}") {
                 Terminal.printError(
-                    "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every")
+                    "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every or"
+                        + " --changes")
             }
             if configured.type == "jsonl", let warning = formatWarning(for: path) {
                 Terminal.printError("mocra: warning: \(warning)")

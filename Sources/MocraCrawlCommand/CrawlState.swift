@@ -66,6 +66,10 @@ package struct CrawlPlan: Codable, Equatable {
     package var content: ContentPlan?
     var render: String?
     var files: FilePlan?
+    var changes: ChangePlan?
+    var upsert: Bool?
+    /// Whether the flags or a module have made the crawl keep a history.
+    var hasHistory: Bool?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -106,6 +110,8 @@ package struct CrawlPlan: Codable, Equatable {
         plan.cache = cache ?? earlier.cache
         plan.content = content?.merged(over: earlier.content) ?? earlier.content
         plan.files = files?.merged(over: earlier.files) ?? earlier.files
+        plan.changes = changes?.merged(over: earlier.changes) ?? earlier.changes
+        plan.upsert = upsert ?? earlier.upsert
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // What is given now counts, in whichever way it was given before.
@@ -172,6 +178,8 @@ package final class CrawlState {
     let path: String
     /// The next crawl begins anew: what the directory holds is dropped once nothing can refuse that crawl.
     var isReplaced = false
+    /// That crawl is the next pass of the earlier one, whose history stays.
+    var keepsHistory = false
     private let lock: Int32
 
     /// `.mocra/` and the first start's host, with its port where it has one of its own.
@@ -304,7 +312,7 @@ package final class CrawlState {
     /// Writes the plan of a crawl that starts, after what an earlier one kept was dropped if it is to be.
     func begin(_ plan: CrawlPlan) throws {
         if isReplaced { try clear() }
-        isReplaced = false
+        (isReplaced, keepsHistory) = (false, false)
         try write(plan)
         // Copies of seed lists that a replaced crawl, or one that failed to start, left behind.
         let used = Set((plan.seedFiles ?? []).map(\.fileName))
@@ -317,6 +325,14 @@ package final class CrawlState {
     /// Drops what an earlier crawl kept. The store goes at once and is removed afterwards, so that no process
     /// that dies here leaves a part of it to be taken for a damaged one.
     private func clear() throws {
+        if keepsHistory, Self.exists(path) {
+            do throws(StoreError) {
+                try CrawlHistory.beginPass(in: path)
+            } catch {
+                throw Ending(error.exitCode, error.description)
+            }
+            return try remove(path + CrawlPlan.indexName)
+        }
         let (store, dropped) = (path + "/store", path + "/store.dropped")
         try remove(dropped)
         guard unsafe rename(store, dropped) == 0 || errno == ENOENT else {

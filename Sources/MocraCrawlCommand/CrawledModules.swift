@@ -25,6 +25,7 @@ extension CrawlCommand {
         let canonicalization = engine.configuration.frontier.canonicalization
         site.features = try plan.openFeatures(state: state, canonicalization: canonicalization)
         site.relations = plan.followRel ?? []
+        site.changes = try plan.changes.map { (try $0.tracking(), plan.siteDefinition) }
         if !seedFiles.isEmpty {
             site.stream(try StreamedSeeds(seedFiles, canonicalization: canonicalization))
         }
@@ -120,7 +121,8 @@ extension CrawlPlan {
             throw Ending(Ending.wrongUse, error.description)
         }
         guard !modules.isEmpty else { throw Ending(Ending.wrongUse, "\(module): no module is enabled") }
-        return modules
+        guard let changes else { return modules }
+        return try modules.map { $0.tracking(try changes.tracking(over: $0.changes)) }
     }
 
     /// When the modules are to run, as their file says.

@@ -16,14 +16,16 @@ extension CrawlPlan {
     package func openFeatures(
         state: String?, canonicalization: URLCanonicalization = .default
     ) throws -> SiteFeatures? {
-        guard content != nil || files != nil else { return nil }
+        let comparesBodies = changes != nil && (select ?? []).isEmpty
+        guard content != nil || files != nil || comparesBodies else { return nil }
         try makeOutputDirectories()
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
         return SiteFeatures(
             content: try content?.content(index: index), saving: try files?.saving(),
             assets: files?.assetKinds ?? [],
             links: checksLinks
-                ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil)
+                ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,
+            comparesBodies: comparesBodies)
     }
 
     private func makeOutputDirectories() throws {
@@ -72,11 +74,14 @@ extension CrawlPlan {
             throw Ending(
                 Ending.wrongUse, "--select: --content or --save writes \(taken); choose another name")
         }
-        return names
+        return names + (changes == nil ? [] : ChangeItem.fieldNames)
     }
 
     /// Refuses a link check that would miss the pages crawled so far.
     func checkResuming(_ earlier: CrawlPlan) throws {
+        if changes != nil, earlier.hasHistory != true {
+            throw Ending(Ending.wrongUse, "--changes must see every page: start again with --fresh")
+        }
         guard checksLinks, !earlier.checksLinks else { return }
         throw Ending(Ending.wrongUse, "--check-links must see every page: start again with --fresh")
     }

@@ -30,6 +30,7 @@ final class ProgressReport: Sendable {
         task = Task {
             var recent: [RunProgress] = []
             var pauseBefore: IntakePause?
+            var shown: Set<String> = []
             var machine = ForecastMachine(
                 pagesMax: engine.configuration.frontier.maxPages, maxTimeMs: options.maxTimeMs)
             while !Task.isCancelled {
@@ -44,6 +45,7 @@ final class ProgressReport: Sendable {
                 pauseBefore = pause
                 if form == .faults { continue }
                 let progress = await engine.progress()
+                Self.showUrgent(progress.warnings, &shown, form)
                 let forecast = machine.observed(progress)
                 let previous = Self.rateBase(for: progress, &recent)
                 if form == .live {
@@ -68,6 +70,16 @@ final class ProgressReport: Sendable {
         }
         defer { recent.append(progress) }
         return recent.first
+    }
+
+    /// Prints, once per host, the warnings that a continuous crawl cannot keep for its summary.
+    private static func showUrgent(_ warnings: [CrawlWarning], _ shown: inout Set<String>, _ form: Form) {
+        let codes = [CrawlWarning.revisitsBehindCode, CrawlWarning.removalsWithheldCode]
+        for warning in warnings
+        where codes.contains(warning.code) && shown.insert("\(warning.code) \(warning.subject)").inserted {
+            if form == .live { Terminal.clearLive() }
+            Terminal.printError("mocra: warning: \(warning)")
+        }
     }
 
     /// A line of its own when a pause begins, and when it ends, so that both can be found afterwards.

@@ -9,8 +9,7 @@ internal import MocraEngine
 actor ScheduledCrawl {
     /// The name of the only schedule.
     private static let name = "crawl"
-    /// In the path of an output: the time of the run.
-    private static let placeholder = "{time}"
+    private static let placeholder = ChangePlan.timePlaceholder
 
     private let command: CrawlCommand
     private let events: AsyncStream<SchedulerEvent>
@@ -23,6 +22,8 @@ actor ScheduledCrawl {
     }
     private var runs: [ScheduledRun: Held] = [:]
     private var isInterrupted = false
+    /// Set if the crawl tracks changes: all its runs then use this directory, which has their history.
+    private var shared: CrawlState?
 
     init(_ command: CrawlCommand) {
         self.command = command
@@ -38,6 +39,10 @@ actor ScheduledCrawl {
             continuation.yield($0)
         }
         let command = command
+        // It would otherwise confirm every later outage too.
+        guard !command.changeOptions.confirmRemovals else {
+            throw Ending(Ending.wrongUse, "--confirm-removals applies to one pass: omit --every")
+        }
         let runOptions = RunOptions(maxTimeMs: try command.maxTimeMs())
         do {
             try scheduler.add(Self.name, cron: cron, options: runOptions) { run in
@@ -123,6 +128,10 @@ actor ScheduledCrawl {
         }
         try probe.check(plan)
         try plan.prepareEncryption(of: path)
+        guard try !plan.isContinuous() else {
+            throw Ending(Ending.wrongUse, "a crawl with --revisit never ends: omit --every")
+        }
+        if try plan.tracksChanges() { shared = try CrawlState(path) }
         return path
     }
 
@@ -134,7 +143,13 @@ actor ScheduledCrawl {
         let continued =
             command.items.output.isEmpty
             ? ["-"] : command.items.output.filter { !$0.contains(Self.placeholder) }
-        let (engine, _, plan, state) = try one.prepare(continued: continued)
+        var one = one
+        if let shared {
+            // The schedule may have recorded the run before its pass began.
+            let goesOn = try run.goesOn && shared.plan()?.isFinished == false
+            (one.storage.state, one.storage.resume) = goesOn ? (nil, shared.path) : (shared.path, nil)
+        }
+        let (engine, _, plan, state) = try one.prepare(continued: continued, held: shared)
         runs[run] = Held(plan: plan, state: state)
         return engine
     }
@@ -171,7 +186,8 @@ actor ScheduledCrawl {
     }
 
     private func end(_ summary: RunSummary, _ held: Held?) {
-        if let held {
+        // The next run may have begun in a shared directory.
+        if let held, shared == nil || runs.isEmpty {
             var plan = held.plan
             plan.isFinished = summary.outcome == .completed
             plan.deadLetters = summary.ledger.dead > 0 ? summary.ledger.dead : nil

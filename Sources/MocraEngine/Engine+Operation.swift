@@ -77,6 +77,14 @@ extension Engine {
     /// Lets the shard begin pages until its total reaches `ceiling`.
     package func setPageCeiling(_ ceiling: Int) { currentRun?.shard?.setPageCeiling(ceiling) }
 
+    /// Runs a stage that ends a sharded pass, in this shard. Nil until it has ended; then whether the pass was
+    /// complete here.
+    package func sweep(_ order: SweepOrder) -> Bool? {
+        guard let run = currentRun, run.shard != nil else { return nil }
+        guard let recrawl = run.context.recrawl else { return false }
+        return recrawl.sweep.perform(order)
+    }
+
     /// Serves another shard's `RunPart.Call`. Nil if the engine cannot now.
     package func respond(to request: [UInt8]) async -> [UInt8]? {
         await withRun { await $0.shard?.respond(to: request) }

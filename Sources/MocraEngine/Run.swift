@@ -47,10 +47,11 @@ final class Run: Sendable {
             await downloader.shutdown()
             throw error
         }
-        let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
+        var context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
         do throws(EngineError) {
             try DescriptorLimit.check()
             try context.rendering.check()
+            context.recrawl = try await Recrawl.open(context, options, plan.configuration)
             try await Self.preProcess(context)
         } catch {
             await plan.cache.close()
@@ -61,7 +62,7 @@ final class Run: Sendable {
         }
         (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
         ownsParsers = loops == nil
-        lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
+        lanes = downloader.lanes.enumerated().map { [context] in CrawlLane($1, index: $0, context: context) }
         startedAt = .now()
     }
 
@@ -98,6 +99,7 @@ final class Run: Sendable {
         defer { leaseWatch?.cancel() }
         context.telemetry.events.tell(.runBegan(context.run))
         workflows.startRestBeforeCompletion()
+        context.recrawl?.sweep.start(lanes, context)
         let deliveries = startDeliveries()
         await connectLanes()
         if began() { seed() }
@@ -208,11 +210,13 @@ final class Run: Sendable {
         }
         context.laneWatch.stop()
         context.durable?.connect([])
+        await context.recrawl?.sweep.stop()
         context.durable?.outbox.close()
         let (sinkError, isLate) = await finish(deliveries, after: end)
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? unwritten }
+        if failure == nil, !isLate, !end.isCancelled { await context.recrawl?.markDelivered() }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
             (end, failure) = (.cancelled, end.failure)

@@ -14,6 +14,8 @@ package struct ArchivedPage: Sendable {
     /// The answer has no body whatever its fields say: it is one to HEAD.
     package var isHead = false
     package var isTruncated = false
+    /// A 304 response to a request that the crawl's history made conditional.
+    package var isNotModified = false
     package var isHTTP2 = false
     package var address: InternetAddress?
     /// What else the crawl knows of the page.

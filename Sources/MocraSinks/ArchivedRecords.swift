@@ -25,12 +25,18 @@ struct ArchivedRecords: Sendable {
         let earlier = page.body.count < Self.repeatedBytesMin ? nil : known(payload)
         let id = ids.next()
         answer = WARCRecord(
-            earlier == nil ? .response : .revisit, id: id, date: page.date,
+            earlier == nil && !page.isNotModified ? .response : .revisit, id: id, date: page.date,
             block: earlier == nil ? head + page.body : head)
-        answer.fields += [
-            ("WARC-Target-URI", page.url), ("WARC-Payload-Digest", WARCRecord.name(payload)),
-            ("Content-Type", "application/http; msgtype=response"),
-        ]
+        answer.fields.append(("WARC-Target-URI", page.url))
+        if page.isNotModified {
+            answer.fields += [
+                ("WARC-Profile", "http://netpreserve.org/warc/1.1/revisit/server-not-modified"),
+                ("WARC-Refers-To-Target-URI", page.url),
+            ]
+        } else {
+            answer.fields.append(("WARC-Payload-Digest", WARCRecord.name(payload)))
+        }
+        answer.fields.append(("Content-Type", "application/http; msgtype=response"))
         if page.isHTTP2 { answer.fields.append(("WARC-Protocol", "h2")) }
         if let address = page.address { answer.fields.append(("WARC-IP-Address", "\(address)")) }
         if let earlier {

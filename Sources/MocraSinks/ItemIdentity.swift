@@ -6,6 +6,7 @@ extension ItemBatch {
     /// An id is `RUN-HASH`. The hash covers the page's identity, the item's position and its content, so
     /// a repeated fetch yields the same id on any node. Item ids are stored data: never change the hash.
     package func identified(from source: Source) -> ItemBatch {
+        if source.page == Source.changes { return identifiedAsChanges() }
         let run = source.run.description
         let page = source.page.mixed(with: URLFingerprint(high: source.run.high, low: source.run.low))
         var ids: [String] = []

@@ -4,6 +4,9 @@ import Synchronization
 package protocol RunStoreHost: AnyObject, Sendable {
     var rows: any Store { get }
 
+    /// What the keys of rows that belong to no run start with.
+    var ownKeyPrefix: [UInt8] { get }
+
     /// The store thread with this number. Nil in a read-only store.
     func committer(_ thread: Int) -> GroupCommitter?
 
@@ -29,6 +32,7 @@ package final class RunStore: Store {
     private let isClosed = Atomic<Bool>(false)
 
     package var bytesOnDisk: Int { database.bytesOnDisk }
+    package var host: any RunStoreHost { shared }
 
     /// Ownership: takes over one reference to `shared`, which `close` releases.
     package init(id: String, path: String, prefix: KeyPrefix, in shared: any RunStoreHost, isNew: Bool) {

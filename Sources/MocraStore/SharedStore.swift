@@ -93,6 +93,7 @@ package final class SharedStore: RunStoreHost {
     }
 
     package var rows: any Store { database }
+    package var ownKeyPrefix: [UInt8] { [] }
 
     package func numberKey(_ id: String) -> [UInt8] { Self.numberKey(id) }
 

@@ -53,6 +53,13 @@ package struct StoreBatch: Sendable {
         other.forEach { kind, table, key, value in append(kind, table, key, value) }
     }
 
+    /// Adds the changes of another batch without the key prefix, for rows that outlive their run.
+    package mutating func append(unprefixed other: StoreBatch) {
+        let prefix = keyPrefix.take()
+        append(contentsOf: other)
+        keyPrefix = prefix
+    }
+
     /// Sets the value under `key`.
     package mutating func put(_ table: StoreTable, _ key: borrowing RawSpan, _ value: borrowing RawSpan) {
         append(.put, table, key, value)

@@ -25,7 +25,7 @@ package enum StoreTable: String, Sendable, CaseIterable {
     case queue
     /// One row a cookie of a session.
     case cookies
-    /// One row an answer that a cache keeps.
+    /// Cached responses in a cache's store. In any other, the history of modules that track changes.
     case responses
 
     /// The table's bit in a set of tables.

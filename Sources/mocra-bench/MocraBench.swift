@@ -12,7 +12,7 @@ struct MocraBench: AsyncParsableCommand {
             FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,
             FrontierCommand.self, HostsCommand.self, RaftCommand.self, RaftMemberCommand.self,
             BroadCommand.self, SiteCommand.self, RunsCommand.self, ClusterCommand.self, OverheadCommand.self,
-            SelectorsCommand.self, AllCommand.self,
+            SelectorsCommand.self, RecrawlCommand.self, RevisitCommand.self, AllCommand.self,
         ])
 }
 

@@ -225,7 +225,8 @@ struct RestoreCommand: ParsableCommand {
         {
             throw Ending(Ending.wrongUse, "--raft-dir: \(raftDir) is not empty")
         }
-        let region = try keys.load().backup.region
+        let configuration = try keys.load()
+        let region = configuration.backup.region ?? configuration.node.region
         let source = try Ending.reporting { () throws(StoreError) in try BackupDestination(backup) }
         guard source.isRemote || FileManager.default.fileExists(atPath: backup) else {
             throw Ending(Ending.wrongUse, "\(backup): no such backup")

@@ -40,7 +40,8 @@ struct BackupSource {
                 "\(dataDir) is not encrypted, so its backup would not be: run `mocra encryption enable`, or unset"
                     + " encryption.enabled")
         }
-        (snapshot.region, snapshot.position) = (configuration.backup.region, raft?.position)
+        snapshot.region = configuration.backup.region ?? configuration.node.region
+        snapshot.position = raft?.position
         return snapshot
     }
 }

@@ -30,6 +30,7 @@ struct SimulatedWeb {
 /// The engine's frontier and outbox on one journal, with each commit made on the caller's thread.
 final class SimulatedShard {
     private final class Host: RunStoreHost {
+        let ownKeyPrefix: [UInt8] = []
         let rows: any Store
         init(_ journal: ShardJournal) { rows = JournaledStore(journal) }
         func committer(_ thread: Int) -> GroupCommitter? { nil }

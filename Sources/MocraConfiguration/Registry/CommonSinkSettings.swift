@@ -8,6 +8,8 @@ package struct CommonSinkSettings: Sendable, Equatable {
     package private(set) var dataRegion: String?
     /// What is doubtful about the entry, each with its key.
     package private(set) var warnings: [String] = []
+    /// Whether a database keeps one current row per key.
+    private(set) var upserts = false
     private var warmupAttempts: Int?
     private var warmupTimeoutMs: Int?
     private var warmupBackoffMs: Int?
@@ -21,6 +23,7 @@ package struct CommonSinkSettings: Sendable, Equatable {
             if case .text(let text) = kind, ConfigurationLayers.isName(text) { text } else { nil }
         }
         dataRegion = table.text("data_region")
+        upserts = table.flag("upsert") ?? false
         if let value = table.value("warmup"), var warmup = table.table("warmup", value) {
             warmupAttempts = warmup.count("attempts", 1...1_000)
             warmupTimeoutMs = warmup.count("timeout_ms", 1...3_600_000)
@@ -54,7 +57,7 @@ package struct CommonSinkSettings: Sendable, Equatable {
 extension TableReader {
     /// Keeps `finish` from reporting the keys of `CommonSinkSettings`.
     mutating func acceptCommonSinkKeys() {
-        for key in ["name", "warmup", "data_region"] { _ = value(key) }
+        for key in ["name", "upsert", "warmup", "data_region"] { _ = value(key) }
     }
 
     /// Reads `retry_base_ms` and `retry_max_ms`.

@@ -80,7 +80,9 @@ package struct ConfiguredSink: Sendable, Equatable {
 
     package func open(_ context: SinkContext) throws(SinkError) -> any Sink {
         do {
-            return try factory.makeSink(for: context)
+            let sink = try factory.makeSink(for: context)
+            if common.upserts { try sink.requireUpserts() }
+            return sink
         } catch {
             throw error as? SinkError ?? .refused(place: "the \(type) sink", reason: "\(error)")
         }

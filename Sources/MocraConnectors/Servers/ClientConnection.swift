@@ -27,6 +27,7 @@ final class ClientConnection: Sendable {
             set(.target, address.target)
             set(.exchange, address.exchange)
             set(.authorities, options.caFile ?? "")
+            set(.upsert, options.upserts ? "1" : "")
         }
 
         deinit { unsafe mocra_client_free(handle) }

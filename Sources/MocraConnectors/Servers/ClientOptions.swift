@@ -9,6 +9,8 @@ struct ClientOptions: Sendable {
     var timeoutMs: Int = 30_000
     var retryBaseMs: Int = 250
     var retryMaxMs: Int = 10_000
+    /// Whether a table keeps one row per key. An item without JSON then deletes its row.
+    var upserts: Bool = false
 
     init() {}
 

@@ -1,14 +1,17 @@
 import CMocraClients
 import MocraConfiguration
 import MocraFastPath
+import Synchronization
 
 /// Delivers items to a database or broker through its client library.
-final class ClientSink: ServerSink {
+final class ClientSink: ServerSink, UpsertingSink {
     private static let pagesMax: Int = 64
     private static let batchBytesMax: Int = 4 << 20
 
     let name: String
     let sender: ItemSender
+    private let receiver: ClientReceiver
+    private let hasTable: Bool
 
     /// Does not load the library or connect before the first batch.
     init(_ address: ClientAddress, _ options: ClientOptions, _ context: SinkContext) {
@@ -20,9 +23,15 @@ final class ClientSink: ServerSink {
         sending.breaker.openMsMax = options.retryMaxMs
         // `SinkNames` recognises a path after a colon, and lets the state directory move.
         name = address.kind == .sqlite ? "sqlite \(address.target):\(address.database)" : address.place
+        receiver = ClientReceiver(address, options)
+        hasTable = address.kind.driver == .sqlite || address.kind.driver == .mariadb
         sender = ItemSender(
-            ClientReceiver(address, options), capacity: Self.pagesMax, options: sending,
-            onTrouble: context.reportTrouble)
+            receiver, capacity: Self.pagesMax, options: sending, onTrouble: context.reportTrouble)
+    }
+
+    func enableUpserts() -> Bool {
+        receiver.upserts.store(hasTable, ordering: .relaxed)
+        return hasTable
     }
 
     func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
@@ -43,7 +52,8 @@ private actor ClientReceiver: ItemReceiver {
 
     nonisolated let place: String
     private let address: ClientAddress
-    private let options: ClientOptions
+    nonisolated let upserts = Atomic<Bool>(false)
+    private var options: ClientOptions
     private var connection: ClientConnection?
     private var usedAt: ContinuousClock.Instant = .now
     private var hasDelivered: Bool = false
@@ -57,10 +67,12 @@ private actor ClientReceiver: ItemReceiver {
     }
 
     func take(_ items: [OutgoingItem]) async -> ItemReceipt {
-        let unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
+        options.upserts = upserts.load(ordering: .relaxed)
+        var unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
+        if options.upserts { unsent = items.currentRows }
         let outcome = unsent.isEmpty ? ClientConnection.Outcome(status: .ok) : await send(unsent)
         if outcome.status != .ok {
-            for (item, isStored) in zip(unsent, outcome.stored) where isStored {
+            for (item, isStored) in zip(unsent, outcome.stored) where isStored && !options.upserts {
                 stored.insert(item.identity)
             }
             await close()

@@ -8,14 +8,14 @@ struct DeclaredFiles: Sendable {
     static let key: NodeKey = "item_files"
 
     private static let itemKey = "declared_item"
-    private static let pageKey = "declared_page"
+    static let pageKey = "declared_page"
     private static let stepKey = "declared_step"
     /// Each request repeats the item, so the cost grows with the square of this.
     private static let filesMax = 1_000
 
     private let saving: FileSaving
     private var template = DeclaredRequest()
-    /// The step that makes the items, if it has its own sinks.
+    /// The step that makes the items, if it has its own sinks or `item_key`.
     private var step: String?
 
     /// - Parameter headers: The module's.
@@ -30,7 +30,7 @@ struct DeclaredFiles: Sendable {
     /// A copy whose items go to the sinks of `node`, although this step emits them.
     func routed(as node: DeclaredNode) -> DeclaredFiles {
         var files = self
-        files.step = node.sinks == nil ? nil : node.key.name
+        files.step = node.sinks == nil && node.itemKey == nil ? nil : node.key.name
         return files
     }
 

@@ -71,7 +71,10 @@ public struct DeclaredModule: Sendable {
     package var seedWarnings: [String] { nodes.first?.starts?.warnings ?? [] }
 
     /// The field names of the steps that emit items, in order and with repeats.
-    package var itemFields: [String] { nodes.filter(\.emits).flatMap(\.fields).map(\.name) }
+    package var ownFields: [String] { nodes.filter(\.emits).flatMap(\.fields).map(\.name) }
+
+    /// As `ownFields`, followed by those that tracking changes adds.
+    package var itemFields: [String] { ownFields + (changes == nil ? [] : ChangeItem.fieldNames) }
 
     /// Whether some of its items need approval.
     public var asksPersons: Bool { nodes.contains { $0.wait != nil } }

@@ -59,12 +59,15 @@ struct DeclaredModuleReader {
         var reader = DeclaredNodeReader(faults, secrets, path)
         reader.locale = table.locale()
         reader.namespaces = Self.namespaces(&table)
-        options.sinks = table.sinkNames()
+        (options.sinks, options.changes) = (table.sinkNames(), table.changeTracking())
+        options.definition = "\(ContentHash(of: Array(value.content.utf8).span))"
+        let itemKey = table.itemKey()
         table.finish()
         if name == nil { table.fault("name", "missing") }
         var nodes = reader.nodes(listed)
         if listed.isEmpty { table.fault("nodes", "missing: declare at least one step") }
         reader.add(edges, to: &nodes)
+        table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
         if starts.isEmpty, table.value("start") == nil, let first = nodes.first, first.request.url == nil {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
@@ -103,9 +106,7 @@ struct DeclaredModuleReader {
             table.fault("", "\(error)")
         }
         return DeclaredModule(
-            parts, isEnabled: isEnabled, cron: cron,
-            digest: "\(ContentHash(of: Array(value.content.utf8).span))",
-            nodes: nodes)
+            parts, isEnabled: isEnabled, cron: cron, digest: options.definition, nodes: nodes)
     }
 
     /// Where the module's `file` fields are saved.

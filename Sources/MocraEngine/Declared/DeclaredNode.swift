@@ -21,6 +21,8 @@ struct DeclaredNode: Sendable {
     var emits = true
     /// The names of those sinks. Nil for the module's.
     var sinks: [String]?
+    /// The fields that identify its items.
+    var itemKey: [String]?
     /// When a node that waits for parts starts; nil for any other.
     var join: JoinRule?
     /// How often work may come back to it.
@@ -469,6 +471,7 @@ struct DeclaredSitemap {
                 guard listsAnything else { throw DeclaredError(message: "the sitemap lists no URLs") }
                 var output = NodeOutput()
                 for warning in found.warnings { output.warn(warning) }
+                output.announcements = found.announcements
                 for listed in found.requests {
                     var request = try first.request.request(to: listed.url, DeclaredInput())
                     guard listed.node == first.key else {

@@ -67,6 +67,8 @@ struct DeclaredNodeReader {
         node.rendering = DeclaredRendering(&table, secrets)
         node.emits = table.flag("emit") ?? true
         node.sinks = table.sinkNames()
+        node.itemKey = table.itemKey()
+        if !node.hasFields(node.itemKey ?? []) { table.fault("item_key", "accepted: fields of this step") }
         if let value = table.value("merge") { node.join = merge(value, table.path(of: "merge")) }
         if let value = table.value("wait") { node.wait = wait(value, table.path(of: "wait")) }
         if node.wait != nil, node.join != nil {
@@ -354,6 +356,7 @@ enum DeclaredGraph {
         var erased = nodes.map { $0.erased(all) }
         for index in nodes.indices {
             (erased[index].rendering, erased[index].sinks) = (nodes[index].stepRendering, nodes[index].sinks)
+            erased[index].itemKey = nodes[index].itemKey
         }
         if !(nodes[0].starts?.sitemaps.isEmpty ?? true) {
             arrows.append(WorkflowArrow(from: 0, to: erased.count))

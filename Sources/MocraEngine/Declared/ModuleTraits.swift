@@ -4,8 +4,9 @@ import MocraFastPath
 package struct ModuleTraits: Sendable, Equatable {
     private static let domainsMax = 64
 
-    /// `ModuleOptions.lock`.
+    /// `ModuleOptions.lock`, or its runs share a history.
     package var isLocked: Bool
+    package var tracksChanges: Bool
     package var hasRateLimit: Bool
     /// Whether a declared step asks for a browser.
     package var renders: Bool
@@ -26,7 +27,8 @@ package struct ModuleTraits: Sendable, Equatable {
     package init(_ spider: some Spider) { self.init(SpiderModule(spider: spider)) }
 
     private init(_ parts: ModuleParts) {
-        isLocked = parts.options.lock
+        isLocked = parts.options.lock || parts.options.changes != nil
+        tracksChanges = parts.options.changes != nil
         hasRateLimit = parts.options.rateLimit != nil
         renders = parts.workflow.nodes.contains { $0.rendering?.mode ?? .never != .never }
         let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }

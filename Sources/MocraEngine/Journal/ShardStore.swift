@@ -189,6 +189,8 @@ package final class ShardStore: RunStoreHost {
 
     // MARK: RunStoreHost
 
+    package var ownKeyPrefix: [UInt8] { journal.keys.lowerBound }
+
     package func committer(_ thread: Int) -> GroupCommitter? { self.thread }
 
     package func numberKey(_ id: String) -> [UInt8] { journal.keys.lowerBound + Array("run/\(id)".utf8) }

@@ -114,6 +114,10 @@ package struct CompiledModule: Sendable {
     let media: MediaUse
     let listsPages: Bool
     let sinks: [String]?
+    let changes: ChangeTracking?
+    let itemKey: [String]?
+    let definition: String
+    let selectedFields: [String]
     let login: (any Login)?
     let preProcess: (@Sendable (ModuleContext) async throws -> Void)?
     let postProcess: (@Sendable (ModuleContext, RunSummary) async throws -> Void)?
@@ -190,12 +194,10 @@ package struct CompiledModule: Sendable {
             guard rate > 0, rate.isFinite else { throw .rateLimit(module: module.name, found: rate) }
             pace = ModulePace(rate: rate)
         }
-        if let count = options.maxInflight {
-            guard count > 0 else { throw .maxInflight(module: module.name, found: count) }
-            places = ModulePlaces(count)
-        } else {
-            places = nil
+        if let count = options.maxInflight, count <= 0 {
+            throw .maxInflight(module: module.name, found: count)
         }
+        places = options.maxInflight.map { ModulePlaces($0) }
         headers = module.headers
         cookies = module.cookies
         login = module.login
@@ -215,7 +217,9 @@ package struct CompiledModule: Sendable {
             throw .sessionPool(module: module.name)
         }
         try Self.check(cookies, module.name)
-        self.nodes = nodes
+        (changes, itemKey) = (options.changes, options.itemKey)
+        (definition, selectedFields) = (options.definition, options.selectedFields)
+        self.nodes = options.changes == nil ? nodes : nodes.map(\.trackingChanges)
         nodeIndices = indices
         stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
         (taskRules, trustedOrigins) = (module.taskRules, Set(options.trustedOrigins.map(\.origin)))

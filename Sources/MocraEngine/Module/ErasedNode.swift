@@ -15,6 +15,7 @@ struct ErasedNode: Sendable {
     var rules: StepRules?
     var rendering: StepRendering?
     var sinks: [String]?
+    var itemKey: [String]?
     /// Nil for a node that each input starts.
     let join: JoinForm?
     /// Whether an input is of the node's type.
@@ -39,6 +40,7 @@ struct ErasedNode: Sendable {
         bodyBytesMax = N.bodyBytesMax
         lapsMax = N.lapsMax
         sinks = N.sinks
+        itemKey = N.itemKey
         join = (N.self as? any JoiningNode.Type).map { JoinForm($0) }
         takes = { $0 is N.Input }
         encode = { input in try MessagePackEncoder().encode(try Self.input(input, of: N.self)) }

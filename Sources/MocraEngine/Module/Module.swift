@@ -108,6 +108,15 @@ public struct ModuleOptions: Sendable {
     public var maxQueueDepth: Int?
     /// What happens to a run beyond `maxQueueDepth`, which it requires. Nil for `limits.overflow_policy`.
     public var overflowPolicy: OverflowPolicy?
+    /// Set to emit only the items that changed since the last run. A node then runs the module once at a time.
+    public var changes: ChangeTracking?
+    /// With `changes`, the fields that identify an item on its host, unless a step has its own `Node.itemKey`.
+    /// Nil identifies an item by its page and its position there.
+    public var itemKey: [String]?
+    /// What extraction depends on besides the version. Pages are read in full again when it changes.
+    var definition = ""
+    /// The fields that a site crawl selects.
+    var selectedFields: [String] = []
     var media = MediaUse.read
     /// Whether each response gives an item, so that an item is no sign that a page had content.
     var listsPages = false

@@ -32,6 +32,9 @@ public protocol Node: Sendable {
     /// The names of the sinks that take its items. The default, nil, stands for `ModuleOptions.sinks`.
     static var sinks: [String]? { get }
 
+    /// The fields that identify its items. The default, nil, stands for `ModuleOptions.itemKey`.
+    static var itemKey: [String]? { get }
+
     /// The requests for an input.
     func generate(_ input: Input, _ context: GenerateContext) async throws -> [Request]
 
@@ -52,6 +55,7 @@ extension Node {
     public static var bodyBytesMax: Int? { nil }
     public static var lapsMax: Int { 0 }
     public static var sinks: [String]? { nil }
+    public static var itemKey: [String]? { nil }
 
     public func handleStatus(
         _ response: borrowing Response, _ context: ParseContext

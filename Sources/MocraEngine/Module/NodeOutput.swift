@@ -37,6 +37,12 @@ public struct NodeOutput: Sendable {
     var needsReview = true
     /// The step whose sinks take the items, if that is not the step that read this response.
     var itemStep: NodeKey?
+    /// Set once the step of a module that tracks changes has parsed the page.
+    var validators: Validators?
+    /// A hash of content that counts as a part of each item when changes are tracked.
+    var contentDigest: UInt64 = 0
+    /// The `lastmod` times of a sitemap or feed.
+    var announcements: [(url: WebURL, lastModified: WallClockInstant)] = []
 
     /// Creates an empty output.
     public init() {}
@@ -81,6 +87,12 @@ public struct NodeOutput: Sendable {
         var output = self
         (output.listedRequests, output.links) = (requests, keepsLinks ? links : nil)
         return output
+    }
+
+    mutating func removeItems() { items = ItemBatch() }
+
+    mutating func removeWarnings(where isRemoved: (CrawlWarning) -> Bool) {
+        warnings.removeAll(where: isRemoved)
     }
 
     // MARK: Building

@@ -19,6 +19,8 @@ public struct SiteModule: Module {
     package var features: SiteFeatures?
     /// Link types to follow besides the usual ones, as `Response.links(rel:)` names them.
     package var relations: [String] = []
+    /// Set to emit only the items that changed, with a text that changes whenever the extraction does.
+    package var changes: (tracking: ChangeTracking, definition: String)?
 
     /// - Parameters:
     ///   - starts: Where to begin. They define the scope, as in `CrawlScope(seeds:)`.
@@ -58,8 +60,10 @@ public struct SiteModule: Module {
     public var options: ModuleOptions {
         // What is configured counts where nothing is asked for.
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
-        options.media = fields.isEmpty && features?.content == nil ? .unread : .text
+        options.media = fields.isEmpty && features?.content == nil && changes == nil ? .unread : .text
         options.listsPages = true
+        (options.changes, options.definition) = (changes?.tracking, changes?.definition ?? "")
+        options.selectedFields = fields.map(\.name)
         return options
     }
     public var workflow: Workflow {

@@ -167,6 +167,7 @@ struct SiteSitemap: Node {
         var parser = SitemapParser(limits)
         var requests: [Request] = []
         var tooDeep = 0
+        var output = NodeOutput()
         let url = response.url
         let now = response.fetchedAt
         let take = { (entry: SitemapEntry) in
@@ -178,6 +179,7 @@ struct SiteSitemap: Node {
                 request.isStep = false
                 request.priority = SitemapPriority.request(entry, now: now)
                 requests.append(request)
+                if let time = entry.lastModified { output.announcements.append((target, time)) }
             case .sitemap where level < limits.indexDepthMax:
                 requests.append(Self.request(target, level: level + 1, pages: pages))
             case .sitemap:
@@ -206,7 +208,6 @@ struct SiteSitemap: Node {
                 kind: error == .bomb ? .bomb : error == .corrupt ? .decode : .internal,
                 message: error.description, isRetryable: false)
         }
-        var output = NodeOutput()
         output.emit(SiteItem(response, title: nil, links: requests.count, failure: failure))
         output.follow(contentsOf: requests)
         output.skip(tooDeep, for: .depth)

@@ -109,6 +109,8 @@ package final class KeptRun: Sendable {
             for (step, row) in rows {
                 var history = try history(url, module, row)
                 history.step = step
+                let name = step ?? opening.modules.steps(of: module).first ?? ""
+                history.revisits = try RevisitStatus(url, module: module, step: name, run: store)
                 histories.append(history)
             }
         }

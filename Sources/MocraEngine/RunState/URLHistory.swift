@@ -25,6 +25,8 @@ package struct URLHistory: Sendable {
     package var rowsDropped: Int?
     /// Set if the URL is known to a step other than the module's first.
     var step: String?
+    /// Set if the run tracks changes.
+    var revisits: RevisitStatus?
 
     /// For a person: several lines, the last one without a line feed.
     package func text() -> String {
@@ -48,6 +50,7 @@ package struct URLHistory: Sendable {
                     + " \(HumanText.count(rowsDropped)) oldest rows were dropped (store.retention.crawl_log)")
         }
         for fetch in fetches { lines.append("  " + fetch.text()) }
+        lines += revisits?.lines ?? []
         if case .queued(let notBefore, let tries) = fate {
             let moment = notBefore.map { "not before \($0)" } ?? "waiting for its host"
             lines.append("  next: \(moment)\(tries > 0 ? ", after \(tries) tries" : "")")
@@ -89,6 +92,7 @@ extension URLHistory: JSONRepresentable {
         writer.field("reaches_start", referrers.reachesSeed)
         if let shard = referrers.continuation?.shard { writer.field("referrer_shard", shard) }
         writer.field("log_dropped", rowsDropped != nil)
+        revisits?.writeFields(to: &writer)
         writer.key("fetches")
         writer.beginArray()
         for fetch in fetches { writer.value(fetch) }

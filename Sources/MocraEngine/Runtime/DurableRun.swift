@@ -29,6 +29,8 @@ final class DurableRun: Sendable {
         /// Nil: it ended without a fetch.
         var record: FetchRecord?
         var items = ItemBatch()
+        /// If set, it yields the items instead.
+        var history: Recrawl.Change?
         /// What it led to, with the reason where a URL is not to be taken.
         var found: [(candidate: Candidate, refusal: SkipReason?)] = []
         var plain: FrontierStore.FoundLinks?
@@ -143,10 +145,8 @@ final class DurableRun: Sendable {
             if let error { return page.end.tell(.failure(error)) }
             page.admission.endedAt = .now()
             deliver(page.admission)
-            if let sequence = page.itemRow {
-                committedItems.withLock {
-                    $0.add(page.completion.items, number: sequence, release: outbox.push)
-                }
+            if let (sequence, items) = page.items {
+                committedItems.withLock { $0.add(items, number: sequence, release: outbox.push) }
             }
             rewriteCookies(of: page.completion)
             if page.admission.transfers.isEmpty {
@@ -176,6 +176,21 @@ final class DurableRun: Sendable {
             case (.success, _): coordinator.removeOutstanding(1)
             }
             coordinator.ended()
+        }
+    }
+
+    /// Commits a change to the history of `host`, with the items that it yields.
+    func commit(host: Substring, _ change: @escaping Recrawl.Change) async throws(StoreError) {
+        let items = Box<(sequence: UInt64, batch: ItemBatch)>()
+        _ = try await admit(to: partitions.owner(ofHost: host), on: nil) {
+            frontier, batch throws(StoreError) in
+            let emitted = try change(frontier, &batch)
+            if !emitted.isEmpty { items.value = (frontier.putItems(emitted, &batch), emitted) }
+            frontier.count(RunCounters(), &batch)
+            return FrontierStore.Admission()
+        } afterFirst: { [self] in
+            guard let (sequence, emitted) = items.value else { return }
+            committedItems.withLock { $0.add(emitted, number: sequence, release: outbox.push) }
         }
     }
 

@@ -7,6 +7,7 @@ struct FetchRequestBuilder {
     private let sessions: RunSessions
     private let review: PageReview
     private let hasArchive: Bool
+    private let recrawl: Recrawl?
 
     init(_ context: RunContext) {
         modules = context.modules
@@ -14,6 +15,7 @@ struct FetchRequestBuilder {
         sessions = context.sessions
         review = context.urlRules.review
         hasArchive = context.archive != nil
+        recrawl = context.recrawl
     }
 
     /// - Parameter isPaced: Whether the host has a delay between requests.
@@ -41,6 +43,7 @@ struct FetchRequestBuilder {
         }
         if let field = request.idempotencyField { headers.append(field) }
         sessions.addCookies(to: &headers, of: pending)
+        recrawl?.addValidators(to: &headers, of: pending)
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? module.timeoutMs
         fetch.bodyBytesMax = module.nodes[pending.nodeIndex].bodyBytesMax

@@ -41,6 +41,8 @@ struct PageArchiver {
         facts.isTruncated = response.isTruncated
         if case .fail(let failure, _) = step { facts.failure = failure }
         var page = response.archived()
+        page.isNotModified = response.status == 304 && module.changes != nil
+        if page.isNotModified { facts.turn = .parse }
         page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
         page.facts = facts.fields
         receipts[id] = archive.add(page, requestBuilder.request(for: pending, isPaced: false))

@@ -44,6 +44,8 @@ final class RunContext: Sendable {
     let crashWatch: CrashWatch?
     /// Set with `part`.
     let shardCalls: ShardCalls?
+    /// Set if a module tracks changes.
+    var recrawl: Recrawl?
 
     /// - Parameters:
     ///   - state: Nil for an in-memory run.

@@ -43,6 +43,7 @@ public struct RunOptions: Sendable, Equatable {
     package var part: RunPart?
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
     package var task: TaskInput?
+    package var history = HistoryOptions()
 
     public init(maxTimeMs: Int? = nil, seed: UInt64? = nil, startsAgain: Bool = false) {
         self.maxTimeMs = maxTimeMs

@@ -144,6 +144,8 @@ public struct RunProgress: Sendable, Equatable {
     /// Required fields that items of declared modules lacked since this process began, the most frequent
     /// first.
     public var missingFields: [MissingField] = []
+    /// Nil unless a module tracks changes.
+    public var changes: ChangeCounts?
     /// The number of notices beyond the limit.
     public var noticesLeftOut = 0
     /// What nodes took to read pages, and the store to write, since this process began.

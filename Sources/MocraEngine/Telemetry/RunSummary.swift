@@ -59,6 +59,7 @@ extension RunSummary {
             "fetches  \(HumanText.count(requests)) (\(HumanText.retries(retries))),"
                 + " \(HumanText.bytes(wireBytes)) received, \(HumanText.count(items)) items"
                 + (itemsRefused > 0 ? " (\(HumanText.count(itemsRefused)) refused)" : ""))
+        if let changes = progress.changes { lines.append("changes  \(changes.text)") }
         if progress.counters.rendered > 0 {
             lines.append("rendered \(HumanText.count(progress.counters.rendered)) pages")
         }
@@ -127,6 +128,7 @@ extension RunSummary: JSONRepresentable {
         writer.field("retries", retries)
         if progress.counters.rendered > 0 { writer.field("rendered", progress.counters.rendered) }
         writer.field("items", items)
+        if let changes = progress.changes { writer.field("changes", changes) }
         writer.field("items_refused", itemsRefused)
         writer.field("bytes", bytes)
         writer.field("wire_bytes", wireBytes)

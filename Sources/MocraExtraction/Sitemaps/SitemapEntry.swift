@@ -15,7 +15,7 @@ package struct SitemapEntry: Sendable, Equatable {
     /// As written, without white space around it.
     var location: String
     /// When it changed last; nil where that is not said, or in no way that can be read.
-    var lastModified: WallClockInstant?
+    package var lastModified: WallClockInstant?
     /// 0…1; nil where it is not said.
     var priority: Double?
 

@@ -123,6 +123,7 @@ struct AccountEraser: Sendable {
             for id in sharded { office.records.remove(id) }
         }
         await office.records.flush()
+        try await eraseCrawlHistory()
         let files = office.files
         if let left = ids.first(where: { FileManager.default.fileExists(atPath: files.directory(of: $0)) }) {
             throw Self.incomplete("the directory of run \(left) could not be removed; see the node's log")
@@ -134,6 +135,19 @@ struct AccountEraser: Sendable {
         else { return }
         do {
             try await office.sharedCache.erase(account: account)
+        } catch {
+            throw Self.incomplete("\(error)")
+        }
+    }
+
+    private func eraseCrawlHistory() async throws {
+        var stores: [any RunStoreHost] = office.runtime.store.map { [$0] } ?? []
+        if let shards = node.cluster?.shards {
+            guard await shards.unavailableCount == 0 else { throw Self.incomplete("a shard is unavailable") }
+            for shard in await shards.openShards { stores.append(shard.store) }
+        }
+        do throws(StoreError) {
+            for store in stores { try await CrawlHistory.erase(account: account, in: store) }
         } catch {
             throw Self.incomplete("\(error)")
         }

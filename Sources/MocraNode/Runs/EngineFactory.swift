@@ -97,6 +97,8 @@ final class EngineFactory: Sendable {
         options.paces = paces
         options.cache = sharedCache.scoped(to: record.account)
         options.task = record.task
+        options.history = HistoryOptions(
+            account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }

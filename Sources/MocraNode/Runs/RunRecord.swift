@@ -113,6 +113,8 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var notices: [String] = []
     /// Why the result may be incomplete, totalled across resumes. Nil if there are no warnings.
     public var warnings: [CrawlWarning]?
+    /// Nil unless a module tracks changes.
+    public var changes: ChangeCounts?
 
     /// Creates figures that are all zero.
     public init() {}
@@ -148,6 +150,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
             discovered: counts.discovered, done: counts.done, queued: counts.queued, leased: counts.leased,
             filtered: counts.filtered, dead: counts.dead)
         suspended = progress.suspended
+        changes = progress.changes
         warnings = progress.warnings.isEmpty ? nil : progress.warnings
         notices = progress.notices.map { notice in
             (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"

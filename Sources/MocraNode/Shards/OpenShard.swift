@@ -234,7 +234,8 @@ actor OpenShard {
     func report(on id: String, _ poll: ShardPoll) async -> ShardReport.Part {
         let step = poll.step
         let isHome = ShardMap.home(ofRun: id, count: context.count) == index
-        guard isHome ? include(id) : store.contains(run: id) else {
+        // A shard may have history although no link has led to it.
+        guard isHome || poll.sweep != nil ? include(id) : store.contains(run: id) else {
             let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
             // A home shard that has no rows has not started the run yet.
             let observation = PartObservation(version: version, isIdle: !isHome, isClosed: true)
@@ -261,7 +262,8 @@ actor OpenShard {
             totals: part.session?.value.totals ?? part.totals, storedLetters: storedLetters,
             spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
-            problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules)
+            problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
+            sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) })
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.

@@ -8,6 +8,7 @@ struct ShardPoll: Codable, Sendable {
     var step: RunTerminationMachine.Step = .crawl
     /// Set if the run has a page budget.
     var budget: Budget?
+    var sweep: SweepOrder?
 
     struct Budget: Codable, Sendable {
         /// The coordinator's epoch and its round, by which a shard ignores a request that was overtaken.
@@ -34,6 +35,8 @@ struct ShardReport: Codable, Sendable {
         var problem: String?
         /// The modules that its engine has in another form than the run began with, and their versions.
         var changedModules: [String: Int]?
+        /// The result of the poll's `sweep`, once that has ended.
+        var sweepResult: Bool?
     }
 
     let shard: Int
@@ -74,6 +77,9 @@ struct PartTotals: Codable, Sendable, Equatable {
         figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)
         figures.notices = Array((figures.notices + other.figures.notices).prefix(Self.noticesMax))
         add(other.figures.warnings ?? [])
+        if let changes = other.figures.changes, figures.changes?.add(changes) == nil {
+            figures.changes = changes
+        }
     }
 
     mutating func add(_ warnings: [CrawlWarning]) {

@@ -17,6 +17,7 @@ struct ShardedRun {
     private let epoch: FencingToken
     private var record: RunRecord
     private var termination: RunTerminationMachine
+    private var sweep: ShardSweep
     /// The latest of each shard.
     private var totals: [PartTotals?]
     private var letterCounts: [Int?]
@@ -42,6 +43,8 @@ struct ShardedRun {
         if run.isReopened == true { record.isInPostProcess = nil }
         (self.context, member, self.epoch, self.record) = (context, owner, epoch, record)
         termination = RunTerminationMachine(home: ShardMap.home(ofRun: run.id, count: context.count))
+        let modules = context.office.setup.modules.filter { [record] in record.modules.contains($0.name) }
+        sweep = ShardSweep(tracksChanges: modules.contains(where: \.traits.tracksChanges))
         totals = Array(repeating: nil, count: context.count)
         letterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
@@ -65,7 +68,8 @@ struct ShardedRun {
             }
             // A short run should end promptly, and a long one needs few rounds.
             endingSince =
-                termination.isEnding || end != nil || pages?.isAwaited == true ? endingSince ?? .now() : nil
+                termination.isEnding || end != nil || pages?.isAwaited == true || sweep.order != nil
+                ? endingSince ?? .now() : nil
             let waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
             guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
         }
@@ -130,11 +134,14 @@ struct ShardedRun {
             (end, cancelledAt) = (PartEnd(state: .cancelled, reason: cancellation.reason), .now())
         }
         record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
+        if termination.step == .close, sweep.begin() {
+            termination = RunTerminationMachine(home: ShardMap.home(ofRun: record.id, count: context.count))
+        }
         let step = end == nil ? termination.step : .close
         rounds += 1
         let budget = pages.map { ShardPoll.Budget(epoch: epoch, round: rounds, ceilings: $0.ceilings) }
         let reports = await ShardPeers(client: context.client).poll(
-            ShardPoll(run: record.id, step: step, budget: budget))
+            ShardPoll(run: record.id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil))
         guard reports.count == context.count else { return false }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
@@ -156,7 +163,8 @@ struct ShardedRun {
         }
         guard end == nil else { return parts.allSatisfy { $0?.observation.isClosed == true } }
         end = parts.lazy.compactMap { $0?.end }.first ?? usedBudget(parts.map { $0?.spending })
-        return end == nil && termination.observe(parts.map { $0?.observation })
+        return end == nil && sweep.observe(parts.map { $0?.sweepResult })
+            && termination.observe(parts.map { $0?.observation })
     }
 
     private mutating func usedBudget(_ round: [RunPart.Spending?]) -> PartEnd? {

@@ -147,6 +147,10 @@ struct NodeMetrics {
         if let tasks { writer.sample(tasks.inFlight, ["queue": "task"]) }
         writer.sample(waitingRuns, ["queue": "runs"])
         writer.sample(look.runs.values.reduce(0) { $0 + $1.progress.ledger.queued }, ["queue": "frontier"])
+        writer.single(
+            "mocra_revisits_overdue", .gauge,
+            "Pages of continuous runs that are due and wait for their host.",
+            Double(look.runs.values.reduce(0) { $0 + ($1.progress.changes?.overdue ?? 0) }))
         writer.family("mocra_queue_bytes", .gauge, "Bytes of buffered items and broker tasks.")
         if let tasks { writer.sample(tasks.bytes, ["queue": "task"]) }
         writer.sample(outbox.values.max() ?? 0, ["queue": "outbox"])

@@ -16,7 +16,7 @@ import Synchronization
 /// The table is created if it is missing. An item that is repeated after a lost connection or a crash has the
 /// same id, and changes nothing. While the server is down, the crawl waits and reconnects with backoff. A
 /// persistent run stores the items until the server has committed them.
-public final class PostgresSink: Sink, ServerSink {
+public final class PostgresSink: Sink, ServerSink, UpsertingSink {
     /// Everything has a default.
     public struct Options: Sendable {
         /// The table, perhaps with its schema: `crawl.items`.
@@ -44,6 +44,7 @@ public final class PostgresSink: Sink, ServerSink {
 
     public let name: String
     package let sender: ItemSender
+    private let receiver: PostgresReceiver
 
     /// - Parameter onTrouble: is told why items are not taken, and nil once they are again.
     ///
@@ -65,8 +66,13 @@ public final class PostgresSink: Sink, ServerSink {
         sending.refusedFile = options.refusedFile
         sending.setBackoff(baseMs: options.retryBaseMs, maxMs: options.retryMaxMs)
         name = "PostgresSink \(options.table)"
-        sender = ItemSender(
-            try PostgresReceiver(options), capacity: options.capacity, options: sending, onTrouble: onTrouble)
+        receiver = try PostgresReceiver(options)
+        sender = ItemSender(receiver, capacity: options.capacity, options: sending, onTrouble: onTrouble)
+    }
+
+    package func enableUpserts() -> Bool {
+        receiver.upserts.store(true, ordering: .relaxed)
+        return true
     }
 
     public func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
@@ -88,6 +94,7 @@ public final class PostgresSink: Sink, ServerSink {
 /// Makes a statement of each batch, on a thread that may wait for the server.
 private actor PostgresReceiver: ItemReceiver {
     nonisolated let place: String
+    nonisolated let upserts = Atomic<Bool>(false)
     private nonisolated let thread: NamedThread
     private let options: PostgresSink.Options
     /// The table's name, quoted.
@@ -118,8 +125,11 @@ private actor PostgresReceiver: ItemReceiver {
     }
 
     func take(_ items: [OutgoingItem]) -> ItemReceipt {
+        let rows = upserts.load(ordering: .relaxed) ? items.currentRows : items
+        let items = rows.filter { !$0.json.isEmpty }
         do throws(PostgresFailure) {
             try connect()
+            try delete(rows.prefix { $0.json.isEmpty })
             do throws(PostgresFailure) {
                 try insert(items)
             } catch {
@@ -136,12 +146,24 @@ private actor PostgresReceiver: ItemReceiver {
         }
     }
 
+    private var onConflict: String {
+        "ON CONFLICT (id) DO "
+            + (upserts.load(ordering: .relaxed) ? "UPDATE SET item = excluded.item" : "NOTHING")
+    }
+
+    private func delete(_ removals: ArraySlice<OutgoingItem>) throws(PostgresFailure) {
+        guard !removals.isEmpty else { return }
+        _ = try connection?.run(
+            "DELETE FROM \(table) WHERE id = ANY (string_to_array($1, ' '))",
+            [removals.map(\.identity).joined(separator: " ")])
+    }
+
     private func insert(_ items: [OutgoingItem]) throws(PostgresFailure) {
         _ = try connection?.run(
             """
             INSERT INTO \(table) (id, item)
             SELECT pair->>0, pair->1 FROM jsonb_array_elements($1::jsonb) AS pair
-            ON CONFLICT (id) DO NOTHING
+            \(onConflict)
             """, [Self.pairs(items)])
     }
 
@@ -151,7 +173,7 @@ private actor PostgresReceiver: ItemReceiver {
         } catch {
             guard error.isOfData else { throw error }
             _ = try connection?.run(
-                "INSERT INTO \(table) (id, item) VALUES ($1, to_jsonb($2::text)) ON CONFLICT (id) DO NOTHING",
+                "INSERT INTO \(table) (id, item) VALUES ($1, to_jsonb($2::text)) \(onConflict)",
                 [item.identity, String(decoding: item.json, as: UTF8.self)])
         }
     }

@@ -9,8 +9,8 @@ final class PageCommit: @unchecked Sendable {
     let end: CommitEnd = CommitEnd()
     var admission: FrontierStore.Admission = FrontierStore.Admission()
     private(set) var tasks: [StoredTask.Place] = []
-    /// The outbox row of its items.
-    private(set) var itemRow: UInt64?
+    /// Its items, with their outbox row.
+    private(set) var items: (sequence: UInt64, batch: ItemBatch)?
 
     init(_ completion: DurableRun.Completion) { self.completion = completion }
 
@@ -22,7 +22,8 @@ final class PageCommit: @unchecked Sendable {
         let steps = StepInputs(
             parts: completion.parts, followers: completion.followers, held: completion.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
-        if !completion.items.isEmpty { itemRow = frontier.putItems(completion.items, &batch) }
+        let emitted = try completion.history?(frontier, &batch) ?? completion.items
+        if !emitted.isEmpty { items = (frontier.putItems(emitted, &batch), emitted) }
         frontier.count(completion.delta, &batch)
     }
 }

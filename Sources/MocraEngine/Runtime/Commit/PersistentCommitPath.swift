@@ -36,9 +36,11 @@ final class PersistentCommitPath: CommitPath {
 
     func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
         let entry = lane.frontier.entry(page.id)
+        let (page, history) = context.recrawl?.compare(page, entry, lane: lane.index) ?? (page, nil)
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
-        let (completion, inputs) = prepare(page, entry, on: lane)
+        var (completion, inputs) = prepare(page, entry, on: lane)
+        completion.history = history
         if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
             context.part?.node.handover.isOpen != true
         {
@@ -82,6 +84,7 @@ final class PersistentCommitPath: CommitPath {
             record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
             record?.message = reason.explanation
         }
+        context.recrawl?.pageEnded(entry, hasFailed: false)
         durable.settle(completion(entry, .filtered(reason), record, on: lane))
         lane.frontier.refuse(id, reason)
         pager.settled(entry.payload, &lane.frontier)
@@ -91,6 +94,7 @@ final class PersistentCommitPath: CommitPath {
         _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane
     ) {
         let entry = lane.frontier.entry(id)
+        context.recrawl?.pageEnded(entry, hasFailed: true)
         durable.settle(completion(entry, .dead(kind), record, on: lane))
         lane.frontier.bury(id)
         let module = context.modules[entry.payload.moduleIndex].name

@@ -20,6 +20,7 @@ struct RunReporter: Sendable {
             progress.sinks = durable.outbox.progress
         }
         context.durable?.intake?.tell(&progress)
+        context.recrawl?.report(to: &progress)
         for case let source as any WarningSource in context.sinks {
             progress.counters.warnings.add(contentsOf: source.warnings)
         }

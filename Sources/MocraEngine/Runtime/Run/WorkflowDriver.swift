@@ -32,6 +32,7 @@ struct WorkflowDriver: Sendable {
         let isEmpty = Atomic(false)
         // A concurrent check must find the inputs of the first one counted.
         let check = Mutex(())
+        let continuesPass: @Sendable () -> Bool = { context.recrawl?.sweep.continuePass() ?? false }
         context.coordinator.beforeCompletion {
             let rest = rest.without(context.errorWatch.heldModules)
             switch context.storage {
@@ -46,8 +47,8 @@ struct WorkflowDriver: Sendable {
                     return !tasks.isEmpty
                 }
             case .persistent(let durable, _):
-                if isEmpty.exchange(false, ordering: .relaxed) { return false }
-                if rest.isEmpty, durable.suspensions.waiting == 0 { return false }
+                if isEmpty.exchange(false, ordering: .relaxed) { return continuesPass() }
+                if rest.isEmpty, durable.suspensions.waiting == 0 { return continuesPass() }
                 context.coordinator.addOutstanding(1)
                 durable.takeRest(rest) { tasks in
                     isEmpty.store(tasks.isEmpty, ordering: .relaxed)

@@ -82,6 +82,7 @@ struct RunRoutes: RouteGroup {
                 .init("status_classes", counts), .init("errors", counts), .init("skipped", counts),
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
+                .init("changes", counts, isRequired: false),
             ])),
     ])
 

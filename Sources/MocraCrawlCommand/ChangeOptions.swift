@@ -1,0 +1,106 @@
+import ArgumentParser
+internal import Foundation
+internal import MocraEngine
+
+/// The options for crawls that are repeated.
+struct ChangeOptions: ParsableArguments {
+    @Flag(
+        help: """
+            Remember the pages in the state directory, and write only the items that are new, changed or \
+            removed since the last pass. {time} in -o gives each pass its own file.
+            """)
+    var changes = false
+    @Option(
+        help: ArgumentHelp(
+            "Keep running, and revisit each URL within this range, such as 1h..30d. Implies --changes.",
+            valueName: "min..max"))
+    var revisit: String?
+    @Flag(help: "With --changes, also write the unchanged items. Every page is then fetched in full.")
+    var writeUnchanged = false
+    @Flag(help: "With --changes, write removals even if a large part of a site has disappeared.")
+    var confirmRemovals = false
+
+    /// Nil if no option asks for changes.
+    var plan: ChangePlan? {
+        changes || revisit != nil || writeUnchanged
+            ? ChangePlan(revisit: revisit, writesUnchanged: writeUnchanged) : nil
+    }
+}
+
+/// What a crawl stores of `ChangeOptions`.
+struct ChangePlan: Codable, Equatable {
+    static let timePlaceholder = "{time}"
+
+    var revisit: String?
+    var writesUnchanged = false
+    /// When the pass began, as its outputs' names say it.
+    var time: String?
+
+    func merged(over earlier: ChangePlan?) -> ChangePlan {
+        ChangePlan(
+            revisit: revisit ?? earlier?.revisit,
+            writesUnchanged: writesUnchanged || earlier?.writesUnchanged == true, time: earlier?.time ?? time)
+    }
+
+    /// - Parameter own: What a module's file says.
+    func tracking(over own: ChangeTracking? = nil) throws -> ChangeTracking {
+        var tracking = own ?? ChangeTracking()
+        if writesUnchanged { tracking.writesUnchanged = true }
+        guard let revisit else { return tracking }
+        guard let range = ChangeTracking.revisit(revisit) else {
+            throw Ending(
+                Ending.wrongUse,
+                "--revisit: found \(revisit.debugDescription), accepted: \(ChangeTracking.revisitAccepted)")
+        }
+        tracking.revisit = range
+        return tracking
+    }
+}
+
+extension CrawlPlan {
+    /// Whether the flags or any of the modules track changes.
+    func tracksChanges() throws -> Bool {
+        try changes != nil || declaredModules()?.contains { $0.changes != nil } == true
+    }
+
+    func isContinuous() throws -> Bool {
+        try changes?.revisit != nil || declaredModules()?.contains { $0.changes?.revisit != nil } == true
+    }
+
+    /// The plan with the time of its pass in the names of its outputs.
+    func datingOutputs() -> CrawlPlan {
+        var plan = self
+        let time = changes?.time ?? ScheduledRun.text(of: .now())
+        guard (try? tracksChanges()) == true else { return plan }
+        plan.changes?.time = time
+        plan.output = output?.replacing(ChangePlan.timePlaceholder, with: time)
+        plan.moreOutputs = moreOutputs?.map { $0.replacing(ChangePlan.timePlaceholder, with: time) }
+        return plan
+    }
+
+    /// Everything in a site crawl's plan that decides what a page's item and links are.
+    var siteDefinition: String {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
+        var plan = CrawlPlan()
+        (plan.content, plan.files, plan.sitemap, plan.followRel) = (content, files, sitemap, followRel)
+        plan.select = (select ?? []).sorted()
+        // Texts and flags always have a JSON form.
+        return String(decoding: (try? encoder.encode(plan)) ?? Data(), as: UTF8.self)
+    }
+
+    /// Refuses options that do not go with tracking changes.
+    func checkChanges() throws {
+        guard try tracksChanges() else { return }
+        _ = try changes?.tracking()
+        guard !checksLinks else {
+            throw Ending(Ending.wrongUse, "--check-links must see every page: omit --changes and --revisit")
+        }
+        let fields = try declaredModules()?.filter { $0.changes != nil }.flatMap(\.ownFields)
+        let names = fields ?? (select ?? []).map(SiteField.name(in:))
+        if let taken = names.first(where: ChangeItem.fieldNames.contains) {
+            throw Ending(
+                Ending.wrongUse, "--changes writes the field \(taken): choose another name for yours")
+        }
+    }
+}

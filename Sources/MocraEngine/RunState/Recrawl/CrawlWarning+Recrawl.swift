@@ -1,0 +1,73 @@
+import MocraFastPath
+
+extension CrawlWarning {
+    package static let revisitsBehindCode = "revisits_behind"
+    package static let removalsWithheldCode = "removals_withheld"
+
+    private static let missedPageCodes: Set<String> = [
+        "browser_protection", "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json",
+        "login_rejected", "login_required", "malformed_xml", "needs_javascript", "pages_failed",
+        "redirect_refused", "render_skipped", "response_incomplete", "robots_unavailable", "selector_failed",
+        "shared_redirect", "sitemap_unreadable", trapCode,
+    ]
+
+    /// Whether items may exist that the run has not seen.
+    var meansMissedPages: Bool {
+        severity == .limit || code.hasPrefix("pagination_") || code.hasSuffix("_limit")
+            || Self.missedPageCodes.contains(code)
+    }
+
+    static func itemKeyMissing(_ url: WebURL, module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "item_key_missing", subject: module, example: url.href,
+            cause: "items lack a field of item_key, so they are identified by their page and position",
+            remedy: "make the key fields required")
+    }
+
+    static func itemKeyConflict(_ url: String, module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "item_key_conflict", subject: module, example: url,
+            cause: "different items have the same key, and only the first of each was compared and written",
+            remedy: "list the fields that tell them apart in item_key")
+    }
+
+    static func definitionChanged(module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "definition_changed", subject: module,
+            cause:
+                "the selectors, content options or module differ from the last pass, so pages are fetched in"
+                + " full and their items may count as changed",
+            remedy: "the next pass sends conditional requests again")
+    }
+
+    static func historyElsewhere(module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "history_elsewhere", subject: module,
+            cause:
+                "the last pass may have run on another node, so items can repeat and removals can be missed",
+            remedy: "use sharded runs, whose history moves with their shards")
+    }
+
+    static func removalsWithheld(_ count: Int, host: String, example: String) -> CrawlWarning {
+        CrawlWarning(
+            code: removalsWithheldCode, subject: host, count: count, example: example,
+            cause: "so many items disappeared at once that the site may be broken; none of them was removed",
+            remedy: "if they are really gone, crawl again with --confirm-removals (on a node: dispatch with"
+                + " meta.confirm_removals = \"true\")")
+    }
+
+    static func removalsPostponed(_ count: Int, host: String, example: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "removals_postponed", subject: host, count: count, example: example,
+            cause: "items are missing, but pages failed or were left out, so this reading does not count",
+            remedy: "fix the errors and the other warnings, or restore the earlier scope")
+    }
+
+    static func revisitsBehind(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: revisitsBehindCode, subject: String(url.host), example: url.href,
+            cause:
+                "pages were fetched more than a whole interval late, because their host's queue is too long",
+            remedy: "lengthen --revisit, or allow more requests with --delay and --concurrency")
+    }
+}

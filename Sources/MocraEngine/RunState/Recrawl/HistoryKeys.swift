@@ -1,0 +1,100 @@
+import MocraFastPath
+
+/// Where one module's history is, in table `responses` and outside the key prefix of any run.
+///
+/// ```
+/// prefix:  the store's own prefix | "history/" | account (16 bytes) | module (16 bytes)
+/// prefix | 0                                               HistoryHeader
+/// prefix | 1 | due time (8 bytes) | host key | page id     the revisit schedule, without values
+/// prefix | 2 | host key | kind | id (16 bytes)             PageRow, PageTrail or ItemRow
+/// ```
+struct HistoryKeys: Sendable {
+    enum Kind: UInt8 {
+        case page, trail, item
+    }
+
+    /// A page or an item.
+    struct ID: Sendable, Hashable {
+        let host: UInt64
+        let hash: URLFingerprint
+
+        /// Reads the end of a row's key or a schedule key.
+        init(host: UInt64, endOf key: [UInt8]) {
+            let (high, low) = (HistoryKeys.number(key.dropLast(8)), HistoryKeys.number(key[...]))
+            self.init(host: host, hash: URLFingerprint(high: high, low: low))
+        }
+
+        init(host: UInt64, hash: URLFingerprint) { (self.host, self.hash) = (host, hash) }
+    }
+
+    static let table = StoreTable.responses
+
+    let prefix: [UInt8]
+
+    init(prefix: [UInt8]) { self.prefix = prefix }
+
+    init(root: [UInt8], account: String, module: String) {
+        prefix = Self.prefix(root: root, account: account) + Self.bytes(Self.hash(module))
+    }
+
+    static func prefix(root: [UInt8], account: String) -> [UInt8] {
+        // A hash that resists collisions, because it separates tenants.
+        root + "history/".utf8 + ContentHash(of: Array(account.utf8).span).bytes.prefix(16)
+    }
+
+    static func hash(_ text: String) -> URLFingerprint {
+        var text = text
+        return text.withUTF8 { URLFingerprint(unsafe $0.span) }
+    }
+
+    /// The first key after all that start with `prefix`.
+    static func end(of prefix: [UInt8]) -> [UInt8] { prefix + [UInt8](repeating: 0xFF, count: 48) }
+
+    /// The last eight bytes.
+    static func number(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+        bytes.suffix(8).reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    var header: [UInt8] { prefix + [0] }
+    var schedule: [UInt8] { prefix + [1] }
+    var hosts: [UInt8] { prefix + [2] }
+
+    func rows(_ kind: Kind, of host: UInt64) -> [UInt8] { start(2, host, kind).bytes }
+
+    func row(_ kind: Kind, _ id: ID) -> [UInt8] {
+        var writer = start(2, id.host, kind)
+        writer.sortable(id.hash.high)
+        writer.sortable(id.hash.low)
+        return writer.bytes
+    }
+
+    /// The first schedule key of a time.
+    func schedule(at due: Int64) -> [UInt8] { start(1, UInt64(clamping: due), nil).bytes }
+
+    func schedule(_ page: ID, at due: Int64) -> [UInt8] {
+        var writer = start(1, UInt64(clamping: due), nil)
+        for word in [page.host, page.hash.high, page.hash.low] { writer.sortable(word) }
+        return writer.bytes
+    }
+
+    /// Reads a key that `schedule(_:at:)` made.
+    static func scheduled(_ key: [UInt8]) -> (page: ID, due: Int64) {
+        (ID(host: number(key.dropLast(16)), endOf: key), Int64(clamping: number(key.dropLast(24))))
+    }
+
+    private func start(_ section: UInt8, _ number: UInt64, _ kind: Kind?) -> RowWriter {
+        var writer = RowWriter(capacity: prefix.count + 33)
+        unsafe writer.append(prefix.span.bytes)
+        writer.byte(section)
+        writer.sortable(number)
+        if let kind { writer.byte(kind.rawValue) }
+        return writer
+    }
+
+    private static func bytes(_ hash: URLFingerprint) -> [UInt8] {
+        var writer = RowWriter(capacity: 16)
+        writer.sortable(hash.high)
+        writer.sortable(hash.low)
+        return writer.bytes
+    }
+}

@@ -1,0 +1,123 @@
+import MocraFastPath
+
+/// One module's pass over its history: the constants that all its comparisons use.
+struct HistoryPass: Sendable {
+    /// How long a page that cannot be read holds removals back, and how long a removal is remembered.
+    static let horizonMs: Int64 = 30 * 86_400_000
+    /// The fields of a site crawl's items that say how a page was fetched, or vary with its surroundings.
+    private static let siteNoise: [ArraySlice<UInt8>] =
+        ([
+            "redirect_chain", "depth", "parent", "bytes", "wire_bytes", "links", "message", "fetch_ms",
+            "fetched_at",
+        ] + PageMetadata.fieldNames).map(ChangeItem.quoted)
+
+    let module: CompiledModule
+    let reader: HistoryReader
+    /// The header as this pass has written it.
+    let header: HistoryHeader
+    /// A digest of what decides which URLs the pass reaches.
+    let scope: UInt64
+    /// Whether the run reads only a part of the module's pages, and so may remove nothing.
+    let isPartial: Bool
+    /// Set for a continuous run.
+    let revisits: RevisitMachine?
+    /// Separates the keys of accounts and modules.
+    private let salt: URLFingerprint
+    /// By step.
+    private let keyNames: [[ArraySlice<UInt8>]?]
+    /// A selected field may have the name of a metadata field.
+    private let ignoredNames: [ArraySlice<UInt8>]
+
+    init(
+        _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
+        scope: UInt64, isPartial: Bool
+    ) {
+        (self.module, self.reader, self.header) = (module, reader, header)
+        (self.scope, self.isPartial) = (scope, isPartial)
+        revisits = module.changes?.revisit.map(RevisitMachine.init)
+        salt = HistoryKeys.hash("\(module.name)/\(account)")
+        keyNames = module.nodes.map { node in
+            (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
+        }
+        let selected = module.selectedFields.map(ChangeItem.quoted)
+        ignoredNames = module.listsPages ? Self.siteNoise.filter { !selected.contains($0) } : []
+    }
+
+    var keys: HistoryKeys { reader.keys }
+    var stamp: Int64 { header.stamp }
+
+    /// The time that rows record. It stands still during a pass that is not continuous.
+    var now: Int64 { revisits == nil ? stamp : max(stamp, WallClockInstant.now().milliseconds) }
+
+    /// Whether an item that was emitted at this time may not have reached the sinks.
+    func isUndelivered(_ sentAt: Int64) -> Bool { header.undelivered.contains { $0.contains(sentAt) } }
+
+    // MARK: Identities
+
+    /// Unlike a request's identity within a run, this does not depend on the work that led to it.
+    ///
+    /// - Parameter step: Nil in a site crawl, where any step may get to a URL first.
+    static func id(of request: Request, step: String?) -> HistoryKeys.ID {
+        var request = request
+        request.work = nil
+        var hash = request.identity(namespace: step.map { HistoryKeys.hash($0).high } ?? 0)
+        if let page = request.meta[DeclaredFiles.pageKey] { hash = hash.mixed(with: HistoryKeys.hash(page)) }
+        return HistoryKeys.ID(host: KeyLayout.sharded.hostKey(of: request.url), hash: hash)
+    }
+
+    func id(of request: Request, step: Int) -> HistoryKeys.ID {
+        Self.id(of: request, step: module.listsPages ? nil : module.nodes[step].key.name)
+    }
+
+    func inputDigest(of page: PendingRequest) -> UInt64 {
+        var digest = header.definition ^ module.stepIdentities[page.nodeIndex].low
+        for (name, value) in page.request.meta where name != RepeatedRequest.metaKey {
+            digest &+= HistoryKeys.hash("\(name)\0\(value)").low
+        }
+        for field in page.request.headers {
+            digest &+= HistoryKeys.hash("\(field.name)\0\(field.value)").high
+        }
+        return digest
+    }
+
+    /// Identifies a page's items: by their `item_key` and host, or else by their page and position.
+    func items(
+        of output: NodeOutput, on page: HistoryKeys.ID, step: Int, _ warnings: inout [CrawlWarning],
+        url: WebURL
+    ) -> [PageVisit.Item] {
+        var position: UInt64 = 0
+        return output.items.splitLines.map { slice in
+            let line = Array(slice)
+            let item = ChangeItem(line)
+            let key = keyNames[step].flatMap(item.key)
+            let hash: URLFingerprint
+            if let key {
+                hash = key.mixed(with: URLFingerprint(high: page.host, low: module.stepIdentities[step].low))
+            } else {
+                if keyNames[step] != nil { warnings.append(.itemKeyMissing(url, module: module.name)) }
+                hash = page.hash.mixed(with: URLFingerprint(high: 0, low: position))
+                position += 1
+            }
+            return PageVisit.Item(
+                key: hash.mixed(with: salt), isKeyed: key != nil,
+                digest: item.digest(ignoring: ignoredNames) &+ output.contentDigest, line: line, members: item
+            )
+        }
+    }
+
+    // MARK: Conditional requests
+
+    /// The validators to send for a page, if its stored trail can stand in for its content.
+    func validators(for page: PendingRequest) throws(StoreError) -> Validators? {
+        guard page.fallsBackFor == 0, Self.mayBeConditional(page.request),
+            let row = try reader.page(id(of: page.request, step: page.nodeIndex)), !row.validators.isEmpty,
+            row.inputDigest == inputDigest(of: page), !isUndelivered(row.sentAt)
+        else { return nil }
+        return row.validators
+    }
+
+    static func mayBeConditional(_ request: Request) -> Bool {
+        request.method == "GET" && request.render == nil && request.downloader == nil
+            && !request.has(.holdsSession) && !request.has(.login) && !Validators.areSet(in: request)
+    }
+}

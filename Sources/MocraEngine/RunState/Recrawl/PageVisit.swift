@@ -1,0 +1,92 @@
+import MocraFastPath
+
+/// What one attempt found out about a page. A lane prepares it, and the page's commit applies it.
+struct PageVisit: Sendable {
+    enum Outcome: Sendable {
+        case content
+        case notModified
+        /// Status 404 or 410.
+        case gone
+        case permanentRedirect
+        case temporaryRedirect
+        case failed
+        /// It was not requested, for example because of robots.txt.
+        case refused
+    }
+
+    struct Item: Sendable {
+        let key: URLFingerprint
+        let isKeyed: Bool
+        let digest: UInt64
+        let line: [UInt8]
+        let members: ChangeItem
+    }
+
+    let id: HistoryKeys.ID
+    let page: PendingRequest
+    var outcome: Outcome
+    /// Nil leaves the stored request as it is.
+    var request: [UInt8]?
+    /// The step whose sinks take the items.
+    var itemStep: Int
+    var items: [Item] = []
+    /// For `notModified`, the items of the stored trail.
+    var knownItems: [(key: URLFingerprint, digest: UInt64)] = []
+    var validators = Validators()
+    /// An encoded `PageTrail`. Nil if the next request for the page cannot be conditional.
+    var trail: [UInt8]?
+    var hasLinks = false
+    /// Whether its step has warned of missed pages.
+    var isIncomplete = false
+    /// The `lastmod` times of a sitemap or feed, for pages of the same host.
+    var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
+
+    /// A visit without items or links.
+    init(_ outcome: Outcome, of page: PendingRequest, depth: Int, _ pass: HistoryPass) {
+        (self.outcome, self.page, itemStep) = (outcome, page, page.nodeIndex)
+        id = pass.id(of: page.request, step: page.nodeIndex)
+        guard RepeatedRequest.dueTime(of: page) == nil else { return }
+        // A continuous run has no next pass that would make the request anew.
+        let isRepeated =
+            RepeatedRequest.isLasting(page.request)
+            || pass.revisits != nil && page.isRepeatable && page.request.idempotencyKey == nil
+                && !page.request.has(.login)
+        // The request for an item's file carries the item, and would bring a removed one back.
+        let carriesItem = pass.module.nodes[page.nodeIndex].rules?.reach == .itemFile
+        request =
+            isRepeated && !carriesItem
+            ? RepeatedRequest.row(page.request, depth: depth, parent: page.parent) : []
+    }
+
+    static func outcome(of record: FetchRecord, wasParsed: Bool, isRedirected: Bool) -> Outcome {
+        switch record.status {
+        case 200..<300 where wasParsed: .content
+        case 304: .notModified
+        case 404, 410: .gone
+        case 301 where isRedirected, 308 where isRedirected: .permanentRedirect
+        case 300..<400 where isRedirected: .temporaryRedirect
+        default: .failed
+        }
+    }
+
+    /// Adds what the page's step has returned.
+    mutating func add(
+        _ output: NodeOutput, isRendered: Bool, _ pass: HistoryPass, _ warnings: inout [CrawlWarning]
+    ) {
+        let (module, url) = (pass.module, page.request.url)
+        itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
+        items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
+        hasLinks = output.hasRequests || !output.dispatches.isEmpty
+        isIncomplete = output.warnings.contains(where: \.meansMissedPages)
+        if pass.revisits != nil {
+            announcements = output.announcements.filter { $0.url.host == url.host }
+                .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
+        }
+        guard outcome == .content, !isRendered, module.changes?.writesUnchanged != true,
+            HistoryPass.mayBeConditional(page.request), let found = output.validators,
+            !found.isEmpty || pass.revisits != nil
+        else { return }
+        trail = PageTrail(output, items: module.listsPages ? [] : items)?.bytes
+        if trail != nil { validators = found }
+    }
+}

@@ -1,0 +1,110 @@
+import MocraFastPath
+
+/// Begins or resumes a run's passes over the history of its modules.
+struct HistoryOpening {
+    private let context: RunContext
+    private let durable: DurableRun
+    private let options: RunOptions
+    private let configuration: EngineConfiguration
+    private(set) var warnings: [CrawlWarning] = []
+
+    init(
+        _ context: RunContext, _ durable: DurableRun, _ options: RunOptions,
+        _ configuration: EngineConfiguration
+    ) {
+        (self.context, self.durable, self.options, self.configuration) = (
+            context, durable, options, configuration
+        )
+    }
+
+    /// The store that a run's rows are a part of.
+    static func database(of durable: DurableRun) -> any Store {
+        (durable.frontier.store as? RunStore)?.host.rows ?? durable.frontier.store
+    }
+
+    /// The run's stored counts, by partition.
+    func counts() throws(StoreError) -> [Int: ChangeCounts] {
+        let store = durable.frontier.store
+        var rows: [Int: [UInt8]] = [:]
+        try store.scanMeta(ChangeCountsRow.name) { key, value in
+            let partition = Int(
+                String(decoding: key.dropFirst(ChangeCountsRow.name.count + 1), as: UTF8.self))
+            rows[partition ?? -1] = unsafe value.withUnsafeBytes { unsafe Array($0) }
+            return true
+        }
+        var counts: [Int: ChangeCounts] = [:]
+        for (partition, row) in rows { counts[partition] = try ChangeCountsRow.read(row, in: store).counts }
+        return counts
+    }
+
+    /// Nil for a module that does not track changes.
+    mutating func pass(of module: CompiledModule) async throws(StoreError) -> HistoryPass? {
+        guard module.changes != nil else { return nil }
+        let (store, account) = (durable.frontier.store, options.history.account)
+        let root = (store as? RunStore)?.host.ownKeyPrefix ?? []
+        let keys = HistoryKeys(root: root, account: account, module: module.name)
+        let reader = HistoryReader(store: Self.database(of: durable), keys: keys)
+        var header: HistoryHeader = try reader.row(keys.header) ?? HistoryHeader()
+        let (lastStamp, definition) = (header.stamp, definition(of: module))
+        if lastStamp != 0, header.definition != definition {
+            warnings.append(.definitionChanged(module: module.name))
+        }
+
+        var own: PassRow?
+        if let bytes = try store.value(.meta, PassRow.key(module: module.name)) {
+            own = try PassRow.read(bytes, in: store)
+        }
+        if own?.stamp != lastStamp {
+            header.beginPass(at: WallClockInstant.now().milliseconds)
+            own = PassRow(prefix: keys.prefix, stamp: header.stamp, wasOvertaken: own != nil)
+            if options.lease != nil, options.part == nil,
+                await isElsewhere(keys, lastStamp, next: header.stamp)
+            {
+                warnings.append(.historyElsewhere(module: module.name))
+                header.undelivered = [1...header.stamp - 1]
+            }
+        }
+        (header.isOpen, header.definition) = (true, definition)
+        var changes = StoreBatch()
+        changes.put(HistoryKeys.table, keys.header, header.bytes)
+        try await durable.writer.commit { [changes, row = own?.bytes ?? []] batch in
+            batch.append(unprefixed: changes)
+            batch.put(.meta, PassRow.key(module: module.name), row)
+        }
+        return HistoryPass(
+            module, account: account, reader, header, scope: scope(of: module),
+            isPartial: own?.wasOvertaken == true || module.taskStep != nil)
+    }
+
+    /// A digest of what turns a response into items and links.
+    private func definition(of module: CompiledModule) -> UInt64 {
+        let parts: [String] = [
+            "\(module.version)", module.definition, "\(configuration.download.render)",
+            (module.robots ?? configuration.politeness.robots).rawValue, "\(context.archive != nil)",
+            "\(module.changes?.writesUnchanged == true)",
+        ]
+        return HistoryKeys.hash(parts.joined(separator: "\0")).low
+    }
+
+    private func scope(of module: CompiledModule) -> UInt64 {
+        let frontier = configuration.frontier
+        let limits =
+            "\(definition(of: module)) \(frontier.maxDepth ?? -1) \(frontier.include) \(frontier.exclude)"
+        return (module.taskRules.seeds?() ?? []).reduce(HistoryKeys.hash(limits).low) {
+            $0 &+ $1.fingerprint.low
+        }
+    }
+
+    /// Whether the cluster's last pass over this history ran on another node, or that cannot be known.
+    private func isElsewhere(_ keys: HistoryKeys, _ lastStamp: Int64, next: Int64) async -> Bool {
+        guard configuration.cache.backend != .local else { return lastStamp == 0 }
+        let key = "mocra/history/\(URLFingerprint(keys.prefix.span).low)"
+        do throws(SharedCacheError) {
+            let known = try await context.cache.shared.string(key)
+            try await context.cache.shared.set(key, "\(next)", ttl: .never)
+            return known != nil && known != "\(lastStamp)"
+        } catch {
+            return true
+        }
+    }
+}

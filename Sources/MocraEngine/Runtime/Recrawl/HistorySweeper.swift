@@ -1,0 +1,208 @@
+import MocraFastPath
+
+/// Walks through one module's history, a host at a time, to recheck pages and to remove items.
+///
+/// Errors: `StoreError`, or `CancellationError`.
+struct HistorySweeper: Sendable {
+    /// What a host's items come to.
+    private struct ItemTally {
+        var items = 0
+        var removals = 0
+        var postponed = 0
+        var suspects = 0
+        var hasEdits = false
+    }
+
+    let recrawl: Recrawl
+    let pass: HistoryPass
+    let module: Int
+    let lanes: [CrawlLane]
+    let context: RunContext
+
+    /// Queues the pages that have items and that this pass has not come across.
+    func recheck() async throws {
+        var pages: [(page: PendingRequest, depth: Int)] = []
+        try await forEachHost { host in
+            try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
+                for (_, row) in rows where row.triedAt < pass.stamp && row.itemCount > 0 {
+                    if let page = try RepeatedRequest.pending(for: row, pass, module: module) {
+                        pages.append(page)
+                    }
+                }
+                if pages.count >= 256 { _ = try await queue(exchange(&pages, with: []), again: false) }
+            }
+        }
+        _ = try await queue(pages, again: false)
+    }
+
+    /// Queues the pages that are within the run's scope and limits. Returns how many were not queued already.
+    ///
+    /// - Parameter again: Whether pages are queued that this run has fetched before.
+    func queue(_ pages: [(page: PendingRequest, depth: Int)], again: Bool) async throws(StoreError) -> Int {
+        guard !pages.isEmpty, let durable = context.durable else { return 0 }
+        let found = await allowed(pages, on: lanes[0])
+        return found.isEmpty ? 0 : try await durable.add(found, known: 0, isAgain: again).newCount
+    }
+
+    /// Whether no page has failed, and no warning or limit says that any was missed.
+    func isComplete() async throws -> Bool {
+        guard !pass.module.listsPages, let durable = context.durable else { return true }
+        var progress = RunProgress()
+        for lane in lanes { progress.add(await lane.report()) }
+        progress.add(await durable.counts())
+        let limits: [SkipReason] = [.budget, .trap, .blocked, .withdrawn, .laps]
+        guard progress.ledger.dead == 0, !progress.warnings.contains(where: \.meansMissedPages),
+            limits.allSatisfy({ progress.skips[$0, default: 0] == 0 })
+        else { return false }
+        var failures = 0
+        try await forEachHost { failures += try await survey($0, isComplete: true).failures }
+        return failures == 0
+    }
+
+    /// Emits the removals, and drops the rows that are no longer needed.
+    func remove(isComplete: Bool) async throws {
+        var warnings = WarningTable()
+        try await forEachHost { host in
+            try await sweep(host, try await survey(host, isComplete: isComplete), &warnings)
+        }
+        recrawl.setWarnings(warnings.sorted, module: module)
+    }
+
+    private func sweep(_ host: UInt64, _ machine: RemovalMachine, _ warnings: inout WarningTable) async throws
+    {
+        var tally = ItemTally()
+        var name = (try? WebURL(machine.example)).map { String($0.host) }
+        try await pass.reader.forEachChunk(.item, of: host, as: ItemRow.self) { rows in
+            name = name ?? rows.first?.row.host
+            for (_, item) in rows { try count(item, of: host, machine, &tally) }
+        }
+        guard let name else { return }
+        let isWithheld = !recrawl.confirmsRemovals && RemovalMachine.isMass(tally.removals, of: tally.items)
+        if isWithheld || machine.lacksWitness && !recrawl.confirmsRemovals {
+            let count = isWithheld ? tally.removals : machine.gone
+            warnings.add(.removalsWithheld(count, host: name, example: machine.example))
+        }
+        warnings.add(.removalsPostponed(tally.postponed, host: name, example: machine.example))
+        if tally.hasEdits { try await editItems(of: host, named: name, machine, removes: !isWithheld) }
+        try await editPages(
+            of: host, named: name, machine, hasRemoved: !isWithheld, hasSuspects: tally.suspects > 0)
+    }
+
+    private func count(_ item: ItemRow, of host: UInt64, _ machine: RemovalMachine, _ tally: inout ItemTally)
+        throws
+    {
+        let page = try page(of: item, host, machine)
+        let verdict = machine.verdict(item, page: page)
+        if item.kind != .removed { tally.items += 1 }
+        if verdict != .keep { tally.hasEdits = true }
+        if verdict == .remove {
+            tally.removals += 1
+        } else if item.kind != .removed, verdict != .keep || item.missedAt != 0 {
+            tally.suspects += 1
+        }
+        if machine.isPostponed(item, page: page) { tally.postponed += 1 }
+    }
+
+    private func editItems(of host: UInt64, named name: String, _ machine: RemovalMachine, removes: Bool)
+        async throws
+    {
+        try await pass.reader.forEachChunk(.item, of: host, as: ItemRow.self) { rows in
+            let due = try rows.filter {
+                machine.verdict($0.row, page: try page(of: $0.row, host, machine)) != .keep
+            }
+            for (step, items) in Dictionary(grouping: due, by: { $0.row.step }) {
+                let (ids, index) = (items.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)
+                try await recrawl.commit(host: name, step: index, pass) { rows throws(StoreError) in
+                    var result = HistoryResult()
+                    for id in ids { try Self.edit(item: id, machine, removes: removes, rows, &result) }
+                    return result
+                }
+            }
+        }
+    }
+
+    /// Decides again, because a page may have been committed since the scan.
+    private static func edit(
+        item id: HistoryKeys.ID, _ machine: RemovalMachine, removes: Bool, _ rows: HistoryWriter,
+        _ result: inout HistoryResult
+    ) throws(StoreError) {
+        let (keys, now) = (machine.pass.keys, machine.pass.now)
+        let key = keys.row(.item, id)
+        guard var item: ItemRow = try rows.row(key) else { return }
+        let page: PageRow? = try rows.row(keys.row(.page, HistoryKeys.ID(host: id.host, hash: item.page)))
+        switch machine.verdict(item, page: page) {
+        case .keep: return
+        case .forget: return rows.delete(key)
+        case .miss(let misses): (item.misses, item.missedAt) = (misses, now)
+        case .remove where !removes: return
+        case .remove, .resend:
+            if item.kind != .removed { item.revision += 1 }
+            (item.kind, item.sentAt) = (.removed, now)
+            result.emit(.removed, ChangeItem(item.json).line(.removed, id: item.id(key: id.hash)))
+        }
+        rows.put(key, item)
+    }
+
+    private func editPages(
+        of host: UInt64, named name: String, _ machine: RemovalMachine, hasRemoved: Bool, hasSuspects: Bool
+    ) async throws {
+        let verdict: @Sendable (PageRow, HistoryKeys.ID) -> RemovalMachine.PageVerdict = {
+            machine.verdict($0, $1, hasRemoved: hasRemoved, hasSuspects: hasSuspects)
+        }
+        try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
+            let ids = rows.filter { verdict($0.row, $0.id) != .keep }.map { $0.id }
+            guard !ids.isEmpty else { return }
+            try await recrawl.commit(host: name, pass) { [pass] rows throws(StoreError) in
+                for id in ids {
+                    let key = pass.keys.row(.page, id)
+                    guard var page: PageRow = try rows.row(key) else { continue }
+                    switch verdict(page, id) {
+                    case .keep: continue
+                    case .forget:
+                        rows.schedule(&page, id, at: 0, pass.keys)
+                        rows.delete(pass.keys.row(.trail, id))
+                        rows.delete(key)
+                        continue
+                    // A response that came after the survey has not been considered for the items.
+                    case .empty where page.readAt >= machine.now && pass.revisits != nil: continue
+                    case .empty: (page.itemCount, page.unkeyedCount) = (0, 0)
+                    case .witness:
+                        page.witnessedAt = pass.now
+                        page.expedite(id, at: pass.now, pass, rows)
+                    case .expedite: page.expedite(id, at: pass.now, pass, rows)
+                    }
+                    rows.put(key, page)
+                }
+                return HistoryResult()
+            }
+        }
+    }
+
+    private func survey(_ host: UInt64, isComplete: Bool) async throws -> RemovalMachine {
+        var machine = RemovalMachine(pass, isComplete: isComplete, confirms: recrawl.confirmsRemovals)
+        try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
+            for (id, page) in rows { machine.add(page, id) }
+        }
+        return machine
+    }
+
+    private func page(of item: ItemRow, _ host: UInt64, _ machine: RemovalMachine) throws -> PageRow? {
+        machine.needsPage(of: item) ? try pass.reader.page(HistoryKeys.ID(host: host, hash: item.page)) : nil
+    }
+
+    private func forEachHost(_ visit: (UInt64) async throws -> Void) async throws {
+        var previous: UInt64?
+        while let host = try pass.reader.host(after: previous) {
+            try await visit(host)
+            previous = host
+        }
+    }
+
+    private func allowed(
+        _ pages: [(page: PendingRequest, depth: Int)], on lane: isolated CrawlLane
+    ) -> [FrontierStore.Found] {
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        return lane.frontier.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })
+            .filter { $0.refusal == nil }
+    }
+}

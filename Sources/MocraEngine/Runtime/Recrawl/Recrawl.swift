@@ -1,0 +1,213 @@
+import MocraFastPath
+import Synchronization
+
+/// The engine's hooks into the history of a run whose modules track changes.
+///
+/// Isolation: any thread.
+final class Recrawl: Sendable {
+    /// A change to the history, made within a commit. It returns the items to emit.
+    typealias Change = @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> ItemBatch
+    typealias Edit = @Sendable (HistoryWriter) throws(StoreError) -> HistoryResult
+
+    /// The links that one lane has replayed for pages that were not modified.
+    private final class ReplayedLinks: Sendable {
+        let cache = Mutex(SeenCache(bytesMax: 4 << 20))
+    }
+
+    /// By module; nil for one that does not track changes.
+    let passes: [HistoryPass?]
+    let confirmsRemovals: Bool
+    let sweep = RecrawlTasks()
+    private let run: RunIdentifier
+    private let routing: SinkRouting
+    private let coordinator: RunCoordinator
+    private let durable: DurableRun
+    /// Both are by partition.
+    private let writers: [HistoryWriter]
+    private let counts: Mutex<[Int: ChangeCounts]>
+    private let replayed: [ReplayedLinks]
+    private let openingWarnings: [CrawlWarning]
+    /// Those of the latest sweep, by module.
+    private let sweepWarnings = Mutex<[Int: [CrawlWarning]]>([:])
+
+    /// Begins or resumes the passes of a run. Nil if no module tracks changes.
+    static func open(
+        _ context: RunContext, _ options: RunOptions, _ configuration: EngineConfiguration
+    ) async throws(EngineError) -> Recrawl? {
+        guard let first = context.modules.first(where: { $0.changes != nil }) else { return nil }
+        guard let durable = context.durable else {
+            throw .moduleStep(module: first.name, step: "changes", reason: "it needs a persistent run")
+        }
+        do throws(StoreError) {
+            var opening = HistoryOpening(context, durable, options, configuration)
+            var passes: [HistoryPass?] = []
+            for module in context.modules { passes.append(try await opening.pass(of: module)) }
+            return Recrawl(passes, try opening.counts(), opening.warnings, context, durable, options.history)
+        } catch {
+            throw .store(error)
+        }
+    }
+
+    private init(
+        _ passes: [HistoryPass?], _ counts: [Int: ChangeCounts], _ warnings: [CrawlWarning],
+        _ context: RunContext, _ durable: DurableRun, _ options: HistoryOptions
+    ) {
+        (self.passes, self.durable, openingWarnings) = (passes, durable, warnings)
+        (run, routing, coordinator) = (context.run, context.routing, context.coordinator)
+        self.counts = Mutex(counts)
+        confirmsRemovals = options.confirmsRemovals
+        let store = HistoryOpening.database(of: durable)
+        writers = (0..<context.limits.laneCount).map { _ in HistoryWriter(store) }
+        replayed = (0..<context.limits.laneCount).map { _ in ReplayedLinks() }
+    }
+
+    // MARK: Pages
+
+    /// Makes a page's request conditional if it can be.
+    func addValidators(to headers: inout [HeaderField], of page: PendingRequest) {
+        guard page.place != nil, let pass = passes[page.moduleIndex] else { return }
+        do throws(StoreError) {
+            guard let validators = try pass.validators(for: page) else { return }
+            if !validators.entityTag.isEmpty {
+                headers.append(HeaderField("If-None-Match", validators.entityTag))
+            }
+            if !validators.lastModified.isEmpty {
+                headers.append(HeaderField("If-Modified-Since", validators.lastModified))
+            }
+        } catch {
+            coordinator.end(.failed(.store(error)))
+        }
+    }
+
+    /// Returns the page to commit, which has no items, and the change that gives it those that changed.
+    func compare(_ parsed: ParsedPage, _ entry: RequestEntry<PendingRequest>, lane: Int) -> (
+        ParsedPage, Change?
+    ) {
+        let page = entry.payload
+        guard let pass = passes[page.moduleIndex], page.fallsBackFor == 0 else { return (parsed, nil) }
+        var output = parsed.output
+        var outcome = PageVisit.outcome(
+            of: parsed.record, wasParsed: output.validators != nil, isRedirected: parsed.redirect != nil)
+        // The item of a file that cannot be fetched still exists, and says what went wrong.
+        if pass.module.nodes[page.nodeIndex].rules?.reach == .itemFile, !output.items.isEmpty {
+            outcome = .content
+        }
+        var visit = PageVisit(outcome, of: page, depth: entry.depth, pass)
+        if RepeatedRequest.dueTime(of: page) != nil, pass.revisits == nil {
+            output.removeWarnings { $0.code.hasPrefix("pagination_") }
+        }
+        switch outcome {
+        case .content, .permanentRedirect, .temporaryRedirect:
+            var warnings: [CrawlWarning] = []
+            visit.add(output, isRendered: parsed.record.isRendered, pass, &warnings)
+            for warning in warnings { output.warn(warning) }
+        case .notModified:
+            if let links = replay(&visit, depth: entry.depth, pass, lane: lane) {
+                output = links
+            } else {
+                visit.outcome = .failed
+            }
+        case .gone, .failed, .refused: break
+        }
+        output.removeItems()
+        let rest = ParsedPage(id: parsed.id, output: output, record: parsed.record, redirect: parsed.redirect)
+        return (rest, change(recording: visit, pass))
+    }
+
+    /// Records a page that ends without its step: as a dead letter, or refused.
+    func pageEnded(_ entry: RequestEntry<PendingRequest>, hasFailed: Bool) {
+        let page = entry.payload
+        guard let pass = passes[page.moduleIndex], hasFailed || RepeatedRequest.dueTime(of: page) != nil
+        else { return }
+        let change = change(
+            recording: PageVisit(hasFailed ? .failed : .refused, of: page, depth: entry.depth, pass), pass)
+        durable.submit(host: entry.url.host) { frontier, batch throws(StoreError) in
+            _ = try change(frontier, &batch)
+        }
+    }
+
+    private func replay(_ visit: inout PageVisit, depth: Int, _ pass: HistoryPass, lane: Int) -> NodeOutput? {
+        guard !Validators.areSet(in: visit.page.request) else { return nil }
+        do throws(StoreError) {
+            guard let trail: PageTrail = try pass.reader.row(pass.keys.row(.trail, visit.id)) else {
+                return nil
+            }
+            visit.knownItems = trail.items
+            let namespace = pass.module.stepIdentities[visit.page.nodeIndex].high
+            return try replayed[lane].cache.withLock { cache throws(StoreError) in
+                try trail.output(in: pass.reader.store) { link in
+                    cache.record(Request.identity(ofGet: link, namespace: namespace), depth: depth) ?? .max
+                        <= depth
+                }
+            }
+        } catch {
+            coordinator.end(.failed(.store(error)))
+            return nil
+        }
+    }
+
+    // MARK: Commits
+
+    /// Commits a change to one host's history, with its items for the sinks of `step`.
+    func commit(host: String, step: Int = 0, _ pass: HistoryPass, _ edit: @escaping Edit)
+        async throws(StoreError)
+    {
+        try await durable.commit(host: host[...], change(host: host[...], step: step, pass, edit))
+        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
+    }
+
+    private func change(recording visit: PageVisit, _ pass: HistoryPass) -> Change {
+        change(host: visit.page.request.url.host, step: visit.itemStep, pass) { rows throws(StoreError) in
+            try ChangeRecorder.record(visit, pass, rows)
+        }
+    }
+
+    private func change(host: Substring, step: Int, _ pass: HistoryPass, _ edit: @escaping Edit) -> Change {
+        let partition = KeyLayout.lane(ofHost: host, count: writers.count)
+        return { [self] frontier, batch throws(StoreError) in
+            let rows = writers[partition]
+            let result = try rows.change(&batch) { () throws(StoreError) in try edit(rows) }
+            for warning in result.warnings { frontier.warn(warning, &batch) }
+            if result.counts != ChangeCounts() {
+                let total = counts.withLock { counts in
+                    counts[partition, default: ChangeCounts()].add(result.counts)
+                    return ChangeCountsRow(counts: counts[partition] ?? result.counts)
+                }
+                batch.put(.meta, Array("\(ChangeCountsRow.name)/\(partition)".utf8), total.bytes)
+            }
+            var items = ItemBatch(lines: result.lines, count: result.itemCount)
+            items.source = ItemBatch.Source(run: run, page: ItemBatch.Source.changes, hasCrawlFields: false)
+            items.source?.route = routing.route(ofStep: step, in: pass.module)
+            return items
+        }
+    }
+
+    // MARK: The run
+
+    func setWarnings(_ warnings: [CrawlWarning], module: Int) {
+        sweepWarnings.withLock { $0[module] = warnings }
+    }
+
+    func report(to progress: inout RunProgress) {
+        var total = counts.withLock { $0.values.reduce(into: ChangeCounts()) { $0.add($1) } }
+        total.overdue = max(0, min(total.overdue, progress.ledger.queued + progress.ledger.leased))
+        progress.changes = total
+        progress.counters.warnings.add(contentsOf: openingWarnings)
+        progress.counters.warnings.add(contentsOf: sweepWarnings.withLock { Array($0.values.joined()) })
+    }
+
+    /// Records that the sinks have all items so far. Otherwise the next pass emits them again.
+    func markDelivered() async {
+        var changes = StoreBatch()
+        for case let pass? in passes {
+            // A later pass that has begun meanwhile owns the header.
+            guard var header: HistoryHeader = try? pass.reader.row(pass.keys.header),
+                header.stamp == pass.stamp
+            else { continue }
+            header.isOpen = false
+            changes.put(HistoryKeys.table, pass.keys.header, header.bytes)
+        }
+        // A failure only repeats items.
+        try? await durable.writer.commit { [changes] in $0.append(unprefixed: changes) }
+    }
+}

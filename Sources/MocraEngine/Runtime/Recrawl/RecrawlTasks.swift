@@ -1,0 +1,129 @@
+import MocraFastPath
+import Synchronization
+
+/// A stage at the end of a pass. Each starts when the run has nothing else to do.
+package struct SweepOrder: Codable, Sendable, Equatable {
+    package enum Stage: String, Codable, Sendable {
+        /// Queues the known pages that no link has led to.
+        case recheck
+        /// Finds out whether the pass was complete.
+        case inspect
+        case remove
+    }
+
+    package var stage: Stage
+    /// For `remove`: whether the pass was complete in every shard.
+    package var isComplete: Bool
+
+    package init(_ stage: Stage, isComplete: Bool = false) {
+        (self.stage, self.isComplete) = (stage, isComplete)
+    }
+}
+
+/// The background work of a run that tracks changes: the stages that end a pass, and continuous revisits.
+///
+/// Isolation: any thread.
+final class RecrawlTasks: Sendable {
+    private struct State {
+        /// Nil before the start and after the end, since they refer to the whole run.
+        var sweepers: [HistorySweeper]?
+        var context: RunContext?
+        var tasks: [Task<Void, Never>] = []
+        var isRunningStage = false
+        var results: [SweepOrder.Stage: Bool] = [:]
+    }
+
+    private let state = Mutex(State())
+
+    /// Call it before the run has any work.
+    func start(_ lanes: [CrawlLane], _ context: RunContext) {
+        guard let recrawl = context.recrawl else { return }
+        var sweepers: [HistorySweeper] = []
+        var tasks: [Task<Void, Never>] = []
+        for case (let module, let pass?) in recrawl.passes.enumerated() {
+            let sweeper = HistorySweeper(
+                recrawl: recrawl, pass: pass, module: module, lanes: lanes, context: context)
+            guard let machine = pass.revisits else {
+                if !pass.isPartial { sweepers.append(sweeper) }
+                continue
+            }
+            guard context.part?.onlyDelivers != true else { continue }
+            // It is never dealt with, so only a stop or a limit ends the run.
+            context.coordinator.addOutstanding(1)
+            let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)
+            tasks.append(Task { await Self.run(context) { try await feeder.feed() } })
+            tasks.append(Task { await Self.run(context) { try await feeder.audit() } })
+        }
+        state.withLock { [sweepers, tasks] in ($0.sweepers, $0.context, $0.tasks) = (sweepers, context, tasks)
+        }
+    }
+
+    /// Returns when no task is left.
+    func stop() async {
+        let tasks = state.withLock { state in
+            (state.sweepers, state.context) = (nil, nil)
+            return exchange(&state.tasks, with: [])
+        }
+        for task in tasks { task.cancel() }
+        for task in tasks { await task.value }
+    }
+
+    /// For an unsharded run without outstanding work. Returns whether the pass has a stage left.
+    func continuePass() -> Bool {
+        let (results, isNeeded) = state.withLock { ($0.results, $0.sweepers?.isEmpty == false) }
+        guard isNeeded,
+            let stage = [SweepOrder.Stage.recheck, .inspect, .remove].first(where: { results[$0] == nil })
+        else { return false }
+        // A result here means that another thread has just finished the stage, and looks again.
+        _ = perform(SweepOrder(stage, isComplete: results[.inspect] == true))
+        return true
+    }
+
+    /// Starts a stage unless it has run. Returns nil until it has ended, and then its result.
+    func perform(_ order: SweepOrder) -> Bool? {
+        state.withLock { state in
+            if let result = state.results[order.stage] { return result }
+            guard let sweepers = state.sweepers, let context = state.context, !state.isRunningStage,
+                context.coordinator.stopCause == nil, context.coordinator.addOutstandingFromOutside()
+            else { return nil }
+            state.isRunningStage = true
+            let task = Task {
+                var result: Bool?
+                await Self.run(context) { result = try await Self.perform(order, sweepers, context) }
+                self.state.withLock { [result] in
+                    ($0.results[order.stage], $0.isRunningStage) = (result, false)
+                }
+                context.coordinator.removeOutstanding(1)
+            }
+            state.tasks.append(task)
+            return nil
+        }
+    }
+
+    private static func perform(
+        _ order: SweepOrder, _ sweepers: [HistorySweeper], _ context: RunContext
+    ) async throws -> Bool {
+        // The run has work left that it cannot do now.
+        guard context.storage.suspensions.waiting == 0, !context.errorWatch.holdsAny,
+            context.durable?.frontier.absent.isEmpty == true
+        else { return false }
+        var isComplete = true
+        for sweeper in sweepers {
+            switch order.stage {
+            case .recheck: try await sweeper.recheck()
+            case .inspect: if try await !sweeper.isComplete() { isComplete = false }
+            case .remove: try await sweeper.remove(isComplete: order.isComplete)
+            }
+        }
+        return isComplete
+    }
+
+    private static func run(_ context: RunContext, _ body: () async throws -> Void) async {
+        do {
+            try await body()
+        } catch {
+            // The only other error is the cancellation at the end of the run.
+            if let error = error as? StoreError { context.coordinator.end(.failed(.store(error))) }
+        }
+    }
+}
