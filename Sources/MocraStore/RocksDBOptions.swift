@@ -112,7 +112,7 @@ import CRocksDB
             unsafe rocksdb_block_based_options_set_data_block_index_type(blocks, binaryAndHash)
             unsafe rocksdb_block_based_options_set_data_block_hash_ratio(blocks, 0.75)
             unsafe rocksdb_options_set_compression(result, noCompression)
-            unsafe rocksdb_options_set_write_buffer_size(result, 64 << 20)
+            unsafe rocksdb_options_set_write_buffer_size(result, 32 << 20)
             // A new key is looked for in the memtables first; the filter saves the walk through them.
             unsafe rocksdb_options_set_memtable_prefix_bloom_size_ratio(result, 0.02)
             unsafe rocksdb_options_set_memtable_whole_key_filtering(result, 1)
@@ -120,7 +120,7 @@ import CRocksDB
             // Rows come and go: in a large memtable most meet their delete before they reach a file.
             unsafe rocksdb_block_based_options_set_block_size(blocks, 16 << 10)
             unsafe rocksdb_options_set_compression(result, compresses ? lz4 : noCompression)
-            unsafe rocksdb_options_set_write_buffer_size(result, 64 << 20)
+            unsafe rocksdb_options_set_write_buffer_size(result, 32 << 20)
         case .log, .outbox, .dead, .responses:
             unsafe rocksdb_block_based_options_set_block_size(blocks, 16 << 10)
             unsafe rocksdb_options_set_compression(result, compresses ? lz4 : noCompression)

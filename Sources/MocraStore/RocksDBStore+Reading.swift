@@ -14,7 +14,8 @@ extension RocksDBStore {
         let slice = unsafe key.withUnsafeBytes { key in
             let key = unsafe Text(key)
             return unsafe rocksdb_get_pinned_cf(
-                database, readOptions, family, key.start, key.count, &message)
+                database, table == .frontier ? uncachedReadOptions : readOptions, family, key.start,
+                key.count, &message)
         }
         if let message = unsafe message { throw unsafe takeError(message, path) }
         guard let slice = unsafe slice else { return body(nil) }
@@ -87,6 +88,7 @@ extension RocksDBStore {
         guard let family = unsafe families[table.index] else { return }
         let options = unsafe rocksdb_readoptions_create()!
         defer { unsafe rocksdb_readoptions_destroy(options) }
+        if table == .frontier { unsafe rocksdb_readoptions_set_fill_cache(options, 0) }
         try unsafe scan(family, options, from: lower, below: upper, reversed: reversed, visit)
     }
 

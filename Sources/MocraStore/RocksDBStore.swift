@@ -18,6 +18,8 @@ import Synchronization
 
     let database: OpaquePointer
     let readOptions: OpaquePointer
+    /// For table `frontier`, whose rows are read about once and would only fill the block cache.
+    let uncachedReadOptions: OpaquePointer
     /// A handle a table, by its index; nil where a directory opened for reading has no such table.
     let families: [OpaquePointer?]
     /// Handles that are open because RocksDB wants all of them.
@@ -84,6 +86,8 @@ import Synchronization
         unsafe families = opened.families
         unsafe otherFamilies = opened.otherFamilies
         unsafe readOptions = rocksdb_readoptions_create()
+        unsafe uncachedReadOptions = rocksdb_readoptions_create()
+        unsafe rocksdb_readoptions_set_fill_cache(uncachedReadOptions, 0)
         unsafe plainWrite = rocksdb_writeoptions_create()
         unsafe syncedWrite = rocksdb_writeoptions_create()
         unsafe rocksdb_writeoptions_set_sync(syncedWrite, 1)
@@ -175,6 +179,7 @@ import Synchronization
         unsafe rocksdb_writeoptions_destroy(syncedWrite)
         unsafe rocksdb_writeoptions_destroy(plainWrite)
         unsafe rocksdb_readoptions_destroy(readOptions)
+        unsafe rocksdb_readoptions_destroy(uncachedReadOptions)
         // RocksDB aborts when it is closed before its handles are.
         unsafe families.forEach { family in
             if let family = unsafe family { unsafe rocksdb_column_family_handle_destroy(family) }

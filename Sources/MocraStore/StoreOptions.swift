@@ -19,7 +19,7 @@ package struct StoreOptions: Sendable, Equatable {
     /// The default takes about a second. Units: bytes.
     package var logBytesLeftMax = 64 << 20
     /// What may wait in memory for being written out to tables, over all of them. Units: bytes.
-    package var writeBufferBytesMax = 128 << 20
+    package var writeBufferBytesMax = 80 << 20
     /// The same of one table; nil: as suits its rows. Units: bytes.
     package var tableBufferBytesMax: Int?
     /// The key of an encrypted store. Opening a store sets it.

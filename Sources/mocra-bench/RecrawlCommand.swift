@@ -61,8 +61,11 @@ struct RecrawlCommand: ParsableCommand {
     }
 
     private func pass(_ port: UInt16, in folder: String) throws -> (summary: Summary, cpuSeconds: Double) {
-        let flags = "--changes --allow-private --delay 0 --concurrency 8 --robots ignore --quiet --json -o items.jsonl"
-        let command = [CrawlBenchOptions.absolute(options.program), "crawl", "http://127.0.1.1:\(port)/index.html"]
+        let flags =
+            "--changes --allow-private --delay 0 --concurrency 8 --robots ignore --quiet --json -o items.jsonl"
+        let command = [
+            CrawlBenchOptions.absolute(options.program), "crawl", "http://127.0.1.1:\(port)/index.html",
+        ]
         let process = try MeasuredProcess(
             command + flags.split(separator: " ").map(String.init), in: folder, cores: options.crawlerCore,
             memoryLimitMiB: options.memoryLimit)

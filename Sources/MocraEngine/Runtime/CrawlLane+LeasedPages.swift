@@ -32,9 +32,10 @@ extension CrawlLane {
     /// The page as events describe it.
     func eventPage(_ id: RequestID) -> CrawlEvent.Page {
         let entry = frontier.entry(id)
-        let module = context.modules[entry.payload.moduleIndex]
+        let module = entry.subject.payload.moduleIndex
         return CrawlEvent.Page(
-            url: entry.url, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
+            url: entry.url, module: context.modules[module].name,
+            node: context.modules[module].nodes[entry.payload.nodeIndex].key,
             depth: entry.depth)
     }
 
@@ -48,9 +49,10 @@ extension CrawlLane {
 
     func parseContext(_ id: RequestID, at moment: WallClockInstant, fetchMs: Int) -> ParseContext {
         let entry = frontier.entry(id)
-        let module = context.modules[entry.payload.moduleIndex]
+        let module = entry.subject.payload.moduleIndex
         return ParseContext(
-            run: context.run, module: module.name, node: module.nodes[entry.payload.nodeIndex].key,
+            run: context.run, module: context.modules[module].name,
+            node: context.modules[module].nodes[entry.payload.nodeIndex].key,
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,

@@ -21,9 +21,9 @@ struct FetchRequestBuilder {
     /// - Parameter isPaced: Whether the host has a delay between requests.
     func request(for pending: PendingRequest, isPaced: Bool, isLogin: Bool = false) -> FetchRequest {
         let request = pending.request
-        let module = modules[pending.moduleIndex]
+        let module = pending.moduleIndex
         var headers = request.headers
-        if !isLogin, module.login != nil,
+        if !isLogin, modules[module].login != nil,
             coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
         {
             let fields = sessions.logins.headers(pending.moduleIndex)
@@ -31,7 +31,7 @@ struct FetchRequestBuilder {
             headers.removeAll { names.contains($0.name.lowercased()) }
             headers += fields
         }
-        for field in module.headers {
+        for field in modules[module].headers {
             let name = field.name.lowercased()
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
             if Redirects.isBoundToOrigin(name),
@@ -45,9 +45,11 @@ struct FetchRequestBuilder {
         sessions.addCookies(to: &headers, of: pending)
         recrawl?.addValidators(to: &headers, of: pending)
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
-        fetch.timeoutMs = request.timeoutMs ?? module.timeoutMs
-        fetch.bodyBytesMax = module.nodes[pending.nodeIndex].bodyBytesMax
-        if fetch.bodyBytesMax == nil, !hasArchive { fetch.mediaBytesMax = review.mediaBytesMax(for: module) }
+        fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs
+        fetch.bodyBytesMax = modules[module].nodes[pending.nodeIndex].bodyBytesMax
+        if fetch.bodyBytesMax == nil, !hasArchive {
+            fetch.mediaBytesMax = review.mediaBytesMax(for: modules[module])
+        }
         fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)
         // An immediate resend would ignore the host's delay, so the frontier retries instead.
         fetch.resendsOverFreshConnection = !isPaced

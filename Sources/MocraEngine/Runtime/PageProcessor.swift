@@ -35,15 +35,16 @@ final class PageProcessor {
             try? await Task.sleep(for: .nanoseconds(turn.nanoseconds - startedAt.nanoseconds))
             startedAt = .now()
         }
-        let module = context.modules[entry.payload.moduleIndex]
-        if module.places != nil {
-            guard await takeModuleSlot(id, module, on: lane) else { return }
+        let module = entry.subject.payload.moduleIndex
+        let places = context.modules[module].places
+        if let places {
+            guard await takeSlot(in: places, for: id, on: lane) else { return }
             startedAt = .now()
         }
         var login: LoginHandler.Turn?
         if context.sessions.login(for: entry.payload) != nil, !entry.payload.request.has(.login) {
             guard let turn = await lane.logins.signedIn(id, on: lane) else {
-                module.places?.leave()
+                places?.leave()
                 return
             }
             startedAt = .now()
@@ -56,12 +57,13 @@ final class PageProcessor {
         let download: Download
         let pending = lane.sessions.requestToSend(id, on: lane)
         var request = lane.requestBuilder.request(for: pending, isPaced: lane.frontier.isPaced(id))
-        module.middleware?.send(&request, module.nodes[entry.payload.nodeIndex].key)
+        context.modules[module].middleware?.send(
+            &request, context.modules[module].nodes[pending.nodeIndex].key)
         // A named downloader is the author's code, which may end the process.
         let slot = pending.request.downloader == nil ? nil : await lane.mark(pending)
         do throws(FetchError) {
             defer {
-                module.places?.leave()
+                places?.leave()
                 if let slot { lane.commitPath.clearMark(slot) }
             }
             download = try await lane.fetcher.fetchPage(
@@ -130,10 +132,9 @@ final class PageProcessor {
 
     /// Waits until the page is within its module's concurrency limit. Returns false, with the page queued
     /// again, if the run stopped meanwhile.
-    private func takeModuleSlot(_ id: RequestID, _ module: CompiledModule, on lane: isolated CrawlLane) async
+    private func takeSlot(in places: ModulePlaces, for id: RequestID, on lane: isolated CrawlLane) async
         -> Bool
     {
-        guard let places = module.places else { return true }
         if await places.take() {
             guard lane.dismissesWaitingPages else { return true }
             places.leave()
@@ -360,7 +361,7 @@ final class PageProcessor {
         if work == .parse, lane.stepRules(id)?.readsPDFs == true, parseContext.isInScope {
             await response.loadPDFText()
         }
-        let output: NodeOutput
+        var output: NodeOutput
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
         let slot = await lane.mark(pending)
         lane.deadlines.begin(.page(id, record, mark: slot, turn: turn))
@@ -384,9 +385,8 @@ final class PageProcessor {
             return await lane.failures.moduleFailed(id, error, record, on: lane)
         }
         if output.repeatsAlone { return lane.sessions.repeatAlone(id, record, on: lane) }
-        await deliver(
-            pending.fallsBackFor > 0 ? output.dispatchesAlone : output, id, record, redirect: redirect,
-            on: lane)
+        if pending.fallsBackFor > 0 { output = output.dispatchesAlone }
+        await deliver(consume output, id, record, redirect: redirect, on: lane)
     }
 
     private func run(
@@ -395,18 +395,18 @@ final class PageProcessor {
     ) async throws -> NodeOutput {
         let (module, index) = (pending.moduleIndex, pending.nodeIndex)
         let (modules, reviewer) = (context.modules, lane.reviewer)
-        let node = modules[module].nodes[index]
+        let isDeclared = modules[module].nodes[index].type == ObjectIdentifier(DeclaredNode.self)
         let body =
             switch work {
-            case .parse: node.parse
-            case .handleStatus: node.handleStatus
+            case .parse: modules[module].nodes[index].parse
+            case .handleStatus: modules[module].nodes[index].handleStatus
             }
         @Sendable func parse(_ response: borrowing Response) async throws -> NodeOutput {
             var output = try await body(response, parseContext)
             for warning in response.extractionWarnings { output.warn(warning) }
             // An invalid or slow selector matched nothing, which must not pass for a page without matches.
             if let fault = response.extractionFault { throw fault }
-            if work == .parse, !modules[module].listsPages, node.type != ObjectIdentifier(DeclaredNode.self) {
+            if work == .parse, !modules[module].listsPages, !isDeclared {
                 parseContext.saw(response.selectorResults, on: response.url)
             }
             if response.request.has(.holdsSession), response.isSuccess {
@@ -424,13 +424,13 @@ final class PageProcessor {
 
     /// Commits a page, once the archive has its response.
     func deliver(
-        _ output: NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?,
+        _ output: consuming NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?,
         on lane: isolated CrawlLane
     ) async {
         if context.archive != nil, await !isArchived(id, on: lane) { return }
         lane.failures.review(id, record, isRecorded: !output.items.isEmpty, on: lane)
         await lane.commitPath.commit(
-            ParsedPage(id: id, output: output, record: record, redirect: redirect), on: lane)
+            ParsedPage(id: id, output: consume output, record: record, redirect: redirect), on: lane)
     }
 
     /// Waits until the archive has the page's response. If the write fails, the page stays queued and the run

@@ -139,11 +139,12 @@ final class RunContext: Sendable {
     }
 
     func itemSource(_ page: PendingRequest, _ output: NodeOutput) -> ItemBatch.Source {
-        let module = modules[page.moduleIndex]
+        let module = page.moduleIndex
         var source = ItemBatch.Source(
-            run: run, page: module.identity(of: page), hasCrawlFields: module.listsPages)
+            run: run, page: modules[module].identity(of: page), hasCrawlFields: modules[module].listsPages)
         source.route = routing.route(
-            ofStep: output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex, in: module)
+            ofStep: output.itemStep.flatMap { modules[module].nodeIndex($0) } ?? page.nodeIndex,
+            in: modules[module])
         return source
     }
 

@@ -141,7 +141,7 @@ struct AccountEraser: Sendable {
     }
 
     private func eraseCrawlHistory() async throws {
-        var stores: [any RunStoreHost] = office.runtime.store.map { [$0] } ?? []
+        var stores: [any RunStoreHost] = [office.runtime.store]
         if let shards = node.cluster?.shards {
             guard await shards.unavailableCount == 0 else { throw Self.incomplete("a shard is unavailable") }
             for shard in await shards.openShards { stores.append(shard.store) }

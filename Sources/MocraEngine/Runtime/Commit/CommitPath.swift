@@ -12,7 +12,7 @@ protocol CommitPath: AnyObject {
     // MARK: Pages
 
     /// Finishes a leased page: delivers its items, queues its requests and starts its step inputs.
-    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async
+    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async
 
     /// Ends a leased page that must not be fetched.
     func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane)

@@ -21,7 +21,8 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
+    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
+        let page = consume page
         let source = context.itemSource(lane.frontier.entry(page.id).payload, page.output)
         if !page.output.items.isEmpty {
             var items = page.output.items

@@ -34,32 +34,31 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit(_ page: ParsedPage, on lane: isolated CrawlLane) async {
-        let entry = lane.frontier.entry(page.id)
-        let (page, history) = context.recrawl?.compare(page, entry, lane: lane.index) ?? (page, nil)
-        // Before the links are queued, so that this lane starts none of them.
-        if page.output.stopsRun { lane.stopRun() }
-        var (completion, inputs) = prepare(page, entry, on: lane)
-        completion.history = history
+    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
+        let (id, record) = (page.id, page.record)
+        let entry = lane.frontier.entry(id)
+        // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
+        let (completion, inputs) = prepare(consume page, entry, on: lane)
+        let itemCount = completion.items.count
         if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
             context.part?.node.handover.isOpen != true
         {
             durable.allowGathering(lane: lane.index)
         }
         let commit: DurableRun.Commit
-        let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(page.id)))
+        let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
             commit = try await durable.complete(completion, on: lane.lane.taskExecutor)
             endSpan?(false)
         } catch {
             endSpan?(true)
-            lane.frontier.putBack(page.id)
+            lane.frontier.putBack(id)
             return context.coordinator.end(.failed(.store(error)))
         }
         lane.workers.pageEnded(committedAt: commit.admission.endedAt ?? .now())
         if entry.holdsSession { await awaitDeliveries(on: lane) }
-        if !page.output.items.isEmpty {
-            context.telemetry.events.tell(.items(lane.eventPage(page.id), count: page.output.items.count))
+        if itemCount > 0 {
+            context.telemetry.events.tell(.items(lane.eventPage(id), count: itemCount))
         }
         for (var input, place) in zip(inputs, commit.tasks) {
             input.task = place
@@ -67,9 +66,9 @@ final class PersistentCommitPath: CommitPath {
             lane.start(input)
         }
         followUp(commit.admission, on: lane)
-        if entry.repetition != nil { lane.showTrapGuard(page.id, discovered: commit.admission.discovered) }
-        if page.record.status == 403 { lane.deadLetter(lane.blockedHosts.committed(entry, page.record)) }
-        lane.frontier.finish(page.id)
+        if entry.repetition != nil { lane.showTrapGuard(id, discovered: commit.admission.discovered) }
+        if record.status == 403 { lane.deadLetter(lane.blockedHosts.committed(entry, record)) }
+        lane.frontier.finish(id)
         pager.settled(entry.payload, &lane.frontier)
         context.coordinator.removeOutstanding(1)
         // The page is safe. Slow sinks hold up only the worker.
@@ -143,6 +142,9 @@ final class PersistentCommitPath: CommitPath {
     private func prepare(
         _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane
     ) -> (completion: DurableRun.Completion, inputs: [StepInput]) {
+        let (page, history) = context.recrawl?.compare(page, entry, lane: lane.index) ?? (page, nil)
+        // Before the links are queued, so that this lane starts none of them.
+        if page.output.stopsRun { lane.stopRun() }
         let source = context.itemSource(entry.payload, page.output)
         var candidates = FoundRequests()
         var routed = RoutedInputs()
@@ -165,6 +167,7 @@ final class PersistentCommitPath: CommitPath {
         var completion = completion(entry, .done, page.record, on: lane)
         completion.items = page.output.items
         completion.items.source = source
+        completion.history = history
         completion.found = lane.frontier.withRefusals(candidates.found)
         completion.plain = candidates.plain.map { ($0, lane.frontier.refusal(of: $0.template)) }
         completion.known = candidates.known
