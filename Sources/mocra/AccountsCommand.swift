@@ -31,7 +31,7 @@ struct AccountsCommand: AsyncParsableCommand {
             abstract: "Cancel an account's runs and erase its data.",
             discussion: """
                 Erases the account's runs with their items, logs and dead letters, and its cache entries, on \
-                every node. Backups and what sinks have written outside the data directory remain.
+                every node. Backups and what sinks have written outside the runs' directories remain.
 
                 Example: mocra accounts erase acme --yes
                 """)

@@ -29,7 +29,7 @@ struct NodeContext: Sendable {
     /// Errors: 400 and 403 as `AccountScope.resolve`, and 307 for an account of another region.
     func account(_ requested: String?, for caller: APICaller, unbound: String = "") throws(APIFault) -> String
     {
-        let account = try caller.accounts.resolve(requested) ?? unbound
+        guard let account = try caller.accounts.resolve(requested) else { return unbound }
         if let redirect = office.setup.regions?.redirect(for: account) { throw redirect }
         return account
     }

@@ -86,7 +86,8 @@ struct ClusterControl: RunDispatcher {
         let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
         while true {
             let command = ControlCommand.submit(
-                run: run, queueLimit: limits.maxQueueDepth, sheds: limits.overflowPolicy == .shed,
+                run: run, queueLimit: limits.maxQueueDepth,
+                sheds: order.mayShed && limits.overflowPolicy == .shed,
                 time: record.createdAt)
             switch try await send(command) {
             case .run(let id): return self.record(id) ?? record

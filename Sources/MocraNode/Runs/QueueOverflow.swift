@@ -86,7 +86,7 @@ extension ClusterControl {
             var full: [String] = []
             let result: Result<RunRecord?, NodeError>
             do throws(NodeError) {
-                full = try await makeSpace(for: record, limits)
+                full = try await makeSpace(for: record, limits, mayShed: order.mayShed)
                 result = .success(full.isEmpty ? try await submit() : nil)
             } catch {
                 result = .failure(error)
@@ -115,11 +115,12 @@ extension ClusterControl {
     }
 
     /// Sheds a run if the policy allows it. Returns the modules whose queues are still full.
-    private func makeSpace(for record: RunRecord, _ limits: RunTableMachine.Limits) async throws(NodeError)
+    private func makeSpace(for record: RunRecord, _ limits: RunTableMachine.Limits, mayShed: Bool)
+        async throws(NodeError)
         -> [String]
     {
         let full = fullModules(for: record, limits)
-        guard !full.isEmpty, limits.policy(whenFull: full) == .shed else { return full }
+        guard !full.isEmpty, mayShed, limits.policy(whenFull: full) == .shed else { return full }
         let last = client.replica.read(\.runs.waiting)
             .filter { run in !run.hasStarted && full.allSatisfy { run.versions[$0] != nil } }
             .min { ($0.priority, $1.id) < ($1.priority, $0.id) }

@@ -133,7 +133,7 @@ actor RunManager: RunDispatcher {
             preconditionIsolated()
             guard !isStopping else { throw .stopping }
             let fullModules = table.fullModules(for: record)
-            switch table.admit(record) {
+            switch table.admit(record, mayShed: order.mayShed) {
             case .known(let id):
                 if let known = await acceptedRun(nil, id: id) { return known }
             case .full:

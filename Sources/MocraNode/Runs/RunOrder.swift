@@ -10,6 +10,8 @@ struct RunOrder: Sendable {
     var account = ""
     var platform = ""
     var priority = 0
+    /// False for a bound API key, whose priority must not cancel another account's run.
+    var mayShed: Bool = true
     var meta: [String: String] = [:]
     var idempotencyKey: String?
     var traceparent: String?

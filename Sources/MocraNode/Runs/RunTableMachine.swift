@@ -131,7 +131,7 @@ struct RunTableMachine: Sendable {
 
     // MARK: Events
 
-    mutating func admit(_ record: RunRecord) -> Admission {
+    mutating func admit(_ record: RunRecord, mayShed: Bool = true) -> Admission {
         if let known = known(record.scopedKey, id: record.id) { return .known(known.id) }
         let full = fullModules(for: record)
         guard waitingCount >= limits.waitingMax || !full.isEmpty else {
@@ -142,7 +142,8 @@ struct RunTableMachine: Sendable {
         let last = queue.reversed().lazy.compactMap { [runs] in runs[$0.id] }.first {
             $0.starts == 0 && full.allSatisfy($0.modules.contains)
         }
-        guard limits.policy(whenFull: full) == .shed, var last, last.priority < record.priority else {
+        guard mayShed, limits.policy(whenFull: full) == .shed, var last, last.priority < record.priority
+        else {
             return .full
         }
         shedCount += 1

@@ -102,6 +102,7 @@ struct ScrapeRoutes: RouteGroup {
         }
         var order = RunOffice.Order(modules: [ScrapeModule.name], account: account)
         order.scrapeJob = ScrapeJob(request, json: json)
+        order.mayShed = !call.caller.accounts.isBound
         return Admitted(request: request, order: order)
     }
 }

@@ -8,6 +8,8 @@ struct DecodedTask: Sendable {
     var order: RunOffice.Order?
     /// Why the message is invalid.
     var error = ""
+    /// The account that an invalid message names, so that erasing the account finds its dead letter.
+    var claimedAccount: String = ""
     /// Without its payload. Nil for a plain task, and for an envelope that cannot be read.
     var envelope: Envelope?
 }
@@ -44,8 +46,20 @@ struct TaskDecoder: Sendable {
         } catch {
             task.error = (error as? Invalid)?.reason ?? "\(error)"
         }
+        if task.order == nil {
+            task.claimedAccount = task.envelope?.account ?? Self.account(in: message.record.value)
+        }
         task.envelope?.payload = .inline([])
         return task
+    }
+
+    /// Empty if the message cannot be read that far.
+    private static func account(in bytes: [UInt8]) -> String {
+        guard bytes.count <= bytesMax,
+            let json = EnvelopeCodec(of: bytes.span) == .messagePack ? try? json(from: bytes) : bytes,
+            let root = (try? JSONDocument(String(decoding: json, as: UTF8.self)))?.root
+        else { return "" }
+        return root["account"]?.text ?? ""
     }
 
     private func order(in bytes: [UInt8], _ envelope: inout Envelope?) throws -> RunOffice.Order {

@@ -51,7 +51,7 @@ struct TaskDelivery: Sendable {
             .deadLetter, namespace: namespace, module: Self.clipped(module),
             node: Self.clipped(task.order?.task?.step ?? envelope?.node ?? ""), id: id,
             created: id.milliseconds)
-        carrier.account = task.order?.account ?? ""
+        carrier.account = task.order?.account ?? Self.clipped(task.claimedAccount)
         carrier.platform = task.order?.platform ?? ""
         carrier.run = run.flatMap { UUIDv7($0.id) } ?? task.order?.id
         carrier.moduleVersion = envelope?.moduleVersion ?? 0

@@ -148,6 +148,7 @@ struct RunRoutes: RouteGroup {
         guard let body = call.body else { preconditionFailure("a route without its body") }
         var order = try RunOffice.Order(body)
         order.account = try node.account(try body.text("account"), for: call.caller)
+        order.mayShed = !call.caller.accounts.isBound
         order.traceparent = HTTPField.Name("traceparent").flatMap { call.headers[$0] }.flatMap {
             TraceContext(parent: $0)?.parent
         }
