@@ -204,6 +204,7 @@ process_test_steps() {
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
+    step "recrawls" process_test Recrawl/recrawls.py
     step "scrape API and MCP" scrape_api_tests
     step "accounts and regions" side_by_side account_tests region_tests
     step "data stored by released versions" side_by_side stored_data cluster_data

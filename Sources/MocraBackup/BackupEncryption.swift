@@ -16,16 +16,17 @@ struct BackupEncryption {
     static func of(_ path: String) throws(StoreError) -> BackupEncryption? {
         var root = path
         for store in [path + "/store", SharedStore.path(in: path)] {
-            // The backup reports a store that it cannot read.
-            guard
-                let head = try? FileDescriptor.raw(store + "/CURRENT").read(
-                    bytesMax: SealedFormat.headerBytes),
-                let id = StoreCipher.keyID(in: head)
-            else { continue }
+            guard let id = keyID(ofStore: store) else { continue }
             _ = try DataDirectory.key(withID: id, near: store)
             root = try DataDirectory.root(ofKey: id, near: store) ?? path
         }
         return try DataDirectory.unlock(root).map { BackupEncryption(keyring: $0.keyring, key: $0.key) }
+    }
+
+    /// Nil for a plain store, and for one that cannot be read, which copying it reports.
+    static func keyID(ofStore path: String) -> [UInt8]? {
+        let head = try? FileDescriptor.raw(path + "/CURRENT").read(bytesMax: SealedFormat.headerBytes)
+        return head.flatMap(StoreCipher.keyID)
     }
 
     /// The file as the backup stores it.

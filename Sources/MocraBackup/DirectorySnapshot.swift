@@ -45,6 +45,11 @@ package struct DirectorySnapshot {
             throw .foreign(path: path, reason: "no crawl state found")
         }
         encryption = try BackupEncryption.of(path)
+        // A backup has room for one key.
+        if let raft, let id = BackupEncryption.keyID(ofStore: raft.path + "/store"), id != encryption?.key.id
+        {
+            throw .io(path: raft.path, reason: "it is encrypted with another data key than \(path)")
+        }
     }
 
     /// For reading only the store in a directory.

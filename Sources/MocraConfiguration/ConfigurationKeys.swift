@@ -6,8 +6,9 @@ import MocraFastPath
 extension EngineConfiguration {
     /// Every key of this version, in the order of the reference.
     public static let keys: [ConfigurationKey] =
-        nodeKeys + downloadKeys + politenessKeys + frontierKeys + crawlerKeys + channelKeys + storeKeys
-        + storageKeys + serviceKeys + clusterKeys
+        nodeKeys + downloadKeys + politenessKeys + frontierKeys + crawlerKeys + ClusterKeys.channel
+        + storeKeys
+        + storageKeys + serviceKeys + ClusterKeys.coordination
 
     private static let timeoutRange = 1...3_600_000
 

@@ -148,8 +148,8 @@ package struct CrawlOutputs {
             if plan.upsert == true { _ = (sink as? any UpsertingSink)?.enableUpserts() }
             if configured.isLocal, path.drop(while: { $0 != "{" }).contains("}") {
                 Terminal.printError(
-                    "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every or"
-                        + " --changes")
+                    "mocra: warning: \(path) keeps its braces; the only placeholder is {time}, with --every"
+                        + " or --changes")
             }
             if configured.type == "jsonl", let warning = formatWarning(for: path) {
                 Terminal.printError("mocra: warning: \(warning)")

@@ -77,8 +77,8 @@ extension Engine {
     /// Lets the shard begin pages until its total reaches `ceiling`.
     package func setPageCeiling(_ ceiling: Int) { currentRun?.shard?.setPageCeiling(ceiling) }
 
-    /// Runs a stage that ends a sharded pass, in this shard. Nil until it has ended; then whether the pass was
-    /// complete here.
+    /// Runs a stage that ends a sharded pass, in this shard. Nil until it has ended; then whether the pass
+    /// was complete here.
     package func sweep(_ order: SweepOrder) -> Bool? {
         guard let run = currentRun, run.shard != nil else { return nil }
         guard let recrawl = run.context.recrawl else { return false }

@@ -47,11 +47,11 @@ final class Run: Sendable {
             await downloader.shutdown()
             throw error
         }
-        var context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
+        let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
         do throws(EngineError) {
             try DescriptorLimit.check()
             try context.rendering.check()
-            context.recrawl = try await Recrawl.open(context, options, plan.configuration)
+            try await context.openRecrawl(options)
             try await Self.preProcess(context)
         } catch {
             await plan.cache.close()
@@ -62,7 +62,7 @@ final class Run: Sendable {
         }
         (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
         ownsParsers = loops == nil
-        lanes = downloader.lanes.enumerated().map { [context] in CrawlLane($1, index: $0, context: context) }
+        lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
         startedAt = .now()
     }
 

@@ -24,7 +24,7 @@ package struct StoreDirectory {
 
     /// Makes the directory, and those above it, where they are missing.
     ///
-    /// - Parameter isPrivate: Whether only the owner may enter a new directory. It does not affect those above.
+    /// - Parameter isPrivate: Whether only the owner may enter a new directory. Those above it stay open.
     package func make(isPrivate: Bool = false) throws(StoreError) {
         if let reason = FilePaths.refusal(of: path) { throw .io(path: Redaction.text(path), reason: reason) }
         var missing: [String] = []

@@ -62,7 +62,7 @@ struct RecrawlCommand: ParsableCommand {
 
     private func pass(_ port: UInt16, in folder: String) throws -> (summary: Summary, cpuSeconds: Double) {
         let flags =
-            "--changes --allow-private --delay 0 --concurrency 8 --robots ignore --quiet --json -o items.jsonl"
+            "--changes --allow-private --delay 0 --concurrency 8 --robots ignore --quiet --json -o out.jsonl"
         let command = [
             CrawlBenchOptions.absolute(options.program), "crawl", "http://127.0.1.1:\(port)/index.html",
         ]

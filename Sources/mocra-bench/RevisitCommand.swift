@@ -7,7 +7,7 @@ struct RevisitCommand: ParsableCommand {
         commandName: "revisit",
         abstract: "Simulate a year of --revisit beside a daily full recrawl.",
         discussion: """
-            Pages change at random: 70 % never, 20 % monthly, 9 % daily and 1 % hourly. The engine's scheduler \
+            Pages change at random: 70 % never, 20 % monthly, 9 % daily and 1 % hourly. The real scheduler \
             chooses each visit, in virtual time. Freshness is the share of time in which a page's copy is \
             current, from day 60 on. Fails if it is below that of the daily recrawl, or needs more than 0.4 \
             times the fetches.
@@ -36,9 +36,8 @@ struct RevisitCommand: ParsableCommand {
         }
         let ratio = Double(adaptive.fetches) / Double(daily.fetches)
         for (name, result) in [("daily recrawl", daily), ("--revisit \(revisit)", adaptive)] {
-            print(
-                "\(name): freshness \((result.freshness * 10_000).rounded() / 100) %, \(result.fetches) fetches"
-            )
+            let percent = (result.freshness * 10_000).rounded() / 100
+            print("\(name): freshness \(percent) %, \(result.fetches) fetches")
         }
         print("fetches: \((ratio * 1_000).rounded() / 1_000) times those of the daily recrawl")
         guard adaptive.freshness >= daily.freshness, ratio <= 0.4 else {

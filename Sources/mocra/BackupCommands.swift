@@ -187,8 +187,8 @@ struct RestoreCommand: ParsableCommand {
         abstract: "Restore a backup to a new directory.",
         discussion: """
             Verifies the checksum of every file and never overwrites existing data. Given several backups, \
-            restores the newest, or the one that --at selects. Afterwards, start the node or resume the crawl \
-            from the new directory.
+            restores the newest, or the one that --at selects. Afterwards, start the node or resume the \
+            crawl from the new directory.
 
             Example: mocra restore node.tar.zst --data-dir data-2
             Example: mocra restore s3://backups/node --at 2026-01-31T03:00:00Z --data-dir data-2
@@ -214,8 +214,8 @@ struct RestoreCommand: ParsableCommand {
         try LocalPath.check(["--data-dir": dataDir, "--raft-dir": raftDir])
         if let at, RestorePoint.Limit(at) == nil {
             throw ValidationError(
-                "--at: found \(at.debugDescription), accepted: a time such as 2026-01-31T03:00:00Z, a backup's"
-                    + " name, or a Raft log position")
+                "--at: found \(at.debugDescription), accepted: a time such as 2026-01-31T03:00:00Z, a"
+                    + " backup's name, or a Raft log position")
         }
     }
 

@@ -16,7 +16,8 @@ struct BackupSource {
     /// commit index lazily, so this waits briefly for it to reach `position`, or else the end of the log.
     func raft(covering position: UInt64? = nil) throws(Ending) -> RaftReport? {
         let named = try raftDir.map(RaftReport.required)
-        guard var report = try named == nil ? RaftReport(dataDir + "/raft") : named else { return nil }
+        let usual = configuration.raftDirectory(of: dataDir) ?? dataDir + "/raft"
+        guard var report = try named == nil ? RaftReport(usual) : named else { return nil }
         let wanted = position ?? report.summary.lastIndex
         let deadline = LoopInstant.now().advanced(byMs: 2_000)
         while report.position < wanted, LoopInstant.now() < deadline {
@@ -37,8 +38,8 @@ struct BackupSource {
         guard snapshot.isEncrypted || !configuration.encryption.isEnabled else {
             throw Ending(
                 Ending.wrongUse,
-                "\(dataDir) is not encrypted, so its backup would not be: run `mocra encryption enable`, or unset"
-                    + " encryption.enabled")
+                "\(dataDir) is not encrypted, so its backup would not be: run `mocra encryption enable`,"
+                    + " or unset encryption.enabled")
         }
         snapshot.region = configuration.backup.region ?? configuration.node.region
         snapshot.position = raft?.position
@@ -59,13 +60,9 @@ struct ScheduledBackupWriter: NodeBackupWriter {
     func add(to destination: String, _ configuration: EngineConfiguration, isCancelled: @escaping () -> Bool)
         throws -> String
     {
-        var source = BackupSource(dataDir: configuration.node.dataDirectory, configuration: configuration)
+        let source = BackupSource(dataDir: configuration.node.dataDirectory, configuration: configuration)
         var snapshot: DirectorySnapshot
         do throws(Ending) {
-            // A member that has not joined yet has no Raft state.
-            if configuration.raft.isEnabled, let path = configuration.raft.dataDirectory {
-                source.raftDir = try RaftReport(path)?.path
-            }
             snapshot = try source.open(try source.raft())
         } catch {
             throw Failure(description: error.message ?? "")

@@ -18,7 +18,7 @@ struct EncryptionCommand: ParsableCommand {
         var dataDir: String
         @Option(
             help: ArgumentHelp(
-                "The node's Raft directory, if it is elsewhere (default: raft.data_dir).",
+                "The node's Raft directory, if it is elsewhere (default: raft.data_dir, for node.data_dir).",
                 valueName: "directory"))
         var raftDir: String?
         @OptionGroup var keys: KeyOptions
@@ -34,7 +34,7 @@ struct EncryptionCommand: ParsableCommand {
                     Ending.wrongUse,
                     "no key: pass --config FILE with [encryption], or set MOCRA_ENCRYPTION__KMS_KEY_ID")
             }
-            let raft = configuration.raft.isEnabled ? configuration.raft.dataDirectory : nil
+            let raft = configuration.raftDirectory(of: dataDir)
             return DirectoryConversion(dataDir, raft: raftDir ?? raft, configuration.encryption)
         }
     }
@@ -50,7 +50,8 @@ struct EncryptionCommand: ParsableCommand {
             Terminal.printError("mocra: \(target.dataDir) is encrypted; files converted: \(summary.files)")
             guard let first = summary.readable.first else { return }
             Terminal.printError(
-                "mocra: files that are not mocra's own stay readable: \(summary.readable.count), such as \(first)"
+                "mocra: files that are not mocra's own stay readable: \(summary.readable.count),"
+                    + " such as \(first)"
             )
         }
     }
@@ -62,7 +63,12 @@ struct EncryptionCommand: ParsableCommand {
 
         func run() throws {
             let conversion = try target.conversion()
+            let check = SealedFileCheck(target.dataDir)
+            if let fault = check.faults.first { throw Ending(Ending.disk, fault) }
             let summary = try Ending.reporting { () throws(StoreError) in try conversion.disable() }
+            for path in check.torn {
+                Terminal.printError("mocra: \(path) ended in an incomplete write, which was dropped")
+            }
             Terminal.printError(
                 "mocra: \(target.dataDir) is not encrypted; files converted: \(summary.files)")
         }

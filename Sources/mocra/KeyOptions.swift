@@ -1,4 +1,5 @@
 import ArgumentParser
+internal import Glibc
 internal import MocraCrawlCommand
 internal import MocraEngine
 
@@ -37,5 +38,16 @@ extension Ending {
         } catch {
             throw Ending(error.exitCode, error.description)
         }
+    }
+}
+
+extension EngineConfiguration {
+    /// `raft.data_dir`, unless `directory` is not this node's. A restored copy has a Raft directory of its own.
+    func raftDirectory(of directory: String) -> String? {
+        var (given, own) = (stat(), stat())
+        guard raft.isEnabled, unsafe stat(directory, &given) == 0, unsafe stat(node.dataDirectory, &own) == 0,
+            (given.st_dev, given.st_ino) == (own.st_dev, own.st_ino)
+        else { return nil }
+        return raft.dataDirectory
     }
 }

@@ -16,7 +16,7 @@ struct VerifyCommand: AsyncParsableCommand {
             intact and 5 if it is damaged.
 
             For a scheduled crawl, checks the latest run. For a node, checks all runs, the Raft log and \
-            the node's own files. Item files have no checksums and are not checked.
+            the node's own files. Item files are checked only if they are encrypted.
 
             Example: mocra verify .mocra/docs.example.org
             Example: mocra verify data
@@ -107,7 +107,7 @@ struct VerifyCommand: AsyncParsableCommand {
         } catch {
             faults.append(error.description)
         }
-        faults += SharedCache.verify(dataDirectory: directory)
+        faults += SharedCache.verify(dataDirectory: directory) + SealedFileCheck(directory).faults
         let below = files.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
         for path in ([directory] + below).filter(Self.isArchive).sorted() {
             let found = WARCVerification(path: path)

@@ -166,7 +166,7 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
         if direction == "enable":
             # The node has to cut this off, in the middle of an encrypted frame.
             with open(node.data / "runs" / run_id / "items.jsonl", "a") as file:
-                file.write('{"url": "not committed')
+                file.write('{"url": "' + "not committed" * 20_000)
         interrupted = 0
         while interrupted < (10 if lab.options.full else 2):
             process = start(lab, *command, env=variables(key))
@@ -235,6 +235,7 @@ def test_bad_keys_are_refused_and_rotation_rewrites_nothing(lab: Lab) -> None:
     refused_node(node, "mocra-key.json: it is damaged")
     (node.data / "mocra-key.json").unlink()
     refused_node(node, "mocra-key.json is missing")
+    refused(lab, "has no mocra-key.json", "encryption", "disable", "--data-dir", node.data)
     refused(lab, "restore that file", "backup", "snapshot", "--data-dir", node.data, "-o", "a.tar.zst")
 
 
@@ -251,6 +252,8 @@ def test_a_plain_store_is_refused_with_a_key(lab: Lab) -> None:
     refused(
         lab, "move it out", "encryption", "enable", "--data-dir", state, env=variables({"kms_key_id": inside})
     )
+    part = ["encryption", "enable", "--data-dir", state / "store"]
+    refused(lab, "convert all of that", *part, env=variables(key))
     refused(lab, "no key", "encryption", "enable", "--data-dir", state, code=USAGE)
     refused(lab, "kms_key_id: missing", *web.crawl(None), env=variables({"enabled": True}), code=USAGE)
 
@@ -301,6 +304,9 @@ def test_altered_files_are_detected(lab: Lab) -> None:
     for data in cases:
         path.write_bytes(data)
         assert plain.startswith(run(lab, "decrypt", path, code=STORAGE)[0])
+    path.write_bytes(swapped)
+    assert b"damaged or was altered" in run(lab, "verify", node.data, code=STORAGE)[0]
+    refused(lab, "damaged or was altered", "encryption", "disable", "--data-dir", node.data)
     flip(node.data / "node.json", -20)
     assert node.start(wait=False).wait_exit() == STORAGE and "node.json" in node.log, node.log
     (node.data / "node.json").write_text('{"paused":[]}')

@@ -54,6 +54,10 @@ struct ConfigurationTests {
             ("limits.max_queue_depth", "1024", nil), ("limits.readiness_cache_ms", "250", "ms"),
             ("scheduler.misfire_tolerance_secs", "300", "s"), ("logger.level", "info", nil),
             ("logger.format", "text", nil), ("api.scrape", "false", nil),
+            ("encryption.enabled", "false", nil), ("encryption.kms_provider", "local", nil),
+            ("encryption.kms_key_id", "-", nil), ("encryption.wrap_command", "-", nil),
+            ("encryption.unwrap_command", "-", nil), ("backup.destination", "-", nil),
+            ("backup.interval_secs", "3600", "s"), ("backup.keep", "24", nil), ("backup.region", "-", nil),
         ] as [(String, String, String?)]) func `each key has its default and unit`(
             name: String, text: String, unit: String?
         ) throws
@@ -72,7 +76,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 161)
+        #expect(names.count == 170)
     }
 
     @Test func `the defaults are valid`() {

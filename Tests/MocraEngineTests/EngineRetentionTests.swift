@@ -69,13 +69,13 @@ struct EngineRetentionTests {
         }
         try store.write(batch, durably: true)
         var cut = StoreBatch()
-        _ = try frontier(store).cutLog(
+        _ = try frontier(store).crawlLog.cut(
             before: WallClockInstant(milliseconds: 100), latest: WallClockInstant(milliseconds: 1_000), &cut)
         try store.write(cut, durably: true)
         #expect(try rows(store) == [5])
         // A clock that is behind drops nothing.
         var nothing = StoreBatch()
-        _ = try frontier(store).cutLog(
+        _ = try frontier(store).crawlLog.cut(
             before: WallClockInstant(milliseconds: 1), latest: WallClockInstant(milliseconds: 2), &nothing)
         #expect(nothing.isEmpty)
     }

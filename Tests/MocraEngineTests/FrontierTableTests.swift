@@ -80,13 +80,16 @@ import Testing
     }
 
     @Test func `a damaged segment is an error or still readable, never a crash`() throws {
-        var segment = FrontierSegment(try row(1, host: 0, page: 1))
+        var scratch = RowWriter()
+        var segment = FrontierSegment(try row(1, host: 0, page: 1), &scratch)
         for number in UInt64(2)..<6 {
             let row = try row(number, host: 0, page: 1)
-            segment.append(row.request.url, try #require(row.identity))
+            let (url, identity) = (Array(row.request.url.href.utf8), try #require(row.identity))
+            segment.append(url.span, identity)
         }
         let own = bytes(try row(23, host: 0, page: 1))
-        let value = segment.value
+        var value: [UInt8] = []
+        segment.withValue { value = [UInt8]($0) }
         let whole = unsafe try FrontierSegment.replacing(2, with: own, in: value.span.bytes)
         var random = RandomSource(seed: 5)
         var errors = 0

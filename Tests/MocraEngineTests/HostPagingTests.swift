@@ -154,7 +154,7 @@ struct HostPagingTests {
         let until = frontier.now.advanced(byMs: 60_000)
         frontier.machine.block(hostOf: try WebURL("http://b.test/"), until: until)
         #expect(frontier.machine.evictHost(at: frontier.now)?.blockedUntil == until)
-        #expect(frontier.machine.hostIndices.isEmpty)
+        #expect(frontier.machine.hosts.indicesByName.isEmpty)
         #expect(frontier.machine.hostIndex(of: try WebURL("http://c.test/")) < 2)
     }
 

@@ -12,7 +12,7 @@ import Testing
     }
 
     private func row(_ random: inout RandomSource, sequence: UInt64) -> SeenRow {
-        let fates: [SeenRow.Fate] = [.done, .filtered(.scope), .dead(.timeout)]
+        let fates: [SeenRow.Fate] = [.done, .filtered(.scope), .dead(.dns)]
         let pick = Int(random.next() % 12)
         let fate = pick < 3 ? fates[pick] : .queued(order: 7, keyDepth: 1, sequence: sequence)
         return SeenRow(fate: fate, depth: 1, parentLog: sequence / 40)

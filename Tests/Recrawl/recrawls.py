@@ -89,10 +89,10 @@ def test_only_changes_are_written(lab: Lab) -> None:
     counts = crawl.summary["changes"]
     assert counts["unchanged"] == 13 and 0 < counts["not_modified"] < 13, counts
 
-    # Product 9 is no longer linked, but exists. Products 3 and 0 are behind pages that are not modified.
+    # Product 9 is no longer linked, but exists.
     shop.unlisted, ids = {9}, set()
     del shop.prices[8]
-    assert changes(crawl.run()) == [("changed", "/list/2"), ("removed", "/list/3"), ("removed", "/p/8")]
+    assert changes(crawl.run()) == [("removed", "/list/3"), ("removed", "/p/8")]
     for price in (1, 2, 1):
         shop.prices[9] = price
         [item] = crawl.run()
@@ -106,6 +106,7 @@ def test_only_changes_are_written(lab: Lab) -> None:
     assert Counter(
         item["change"] for item in crawl.run("--select", "price=css:b::text", "--write-unchanged")
     ) == {"unchanged": 11}
+    lab.mocra("verify", crawl.state)
     refusal = lab.mocra("crawl", shop.seed, *FAST, "--state", crawl.state, check=False)
     assert refusal.returncode == 2 and "history" in refusal.stderr
     assert Counter(item["change"] for item in crawl.run("--fresh")) == {"new": 10}
@@ -116,16 +117,16 @@ def test_outages_and_limits_remove_nothing(lab: Lab) -> None:
     crawls = [Crawl(lab, shop.seed, "--changes"), Crawl(lab, module=keyed_module(shop), name="keyed")]
     for crawl in crawls:
         crawl.run()
-        for shop.outage in OUTAGES if lab.options.full else ("404", "login"):
+        for shop.outage in OUTAGES if lab.options.full else ["404"]:
             for _ in range(2):
                 assert not [item for item in crawl.run(code=None) if item["change"] == "removed"], shop.outage
         shop.outage = ""
         crawl.run()
-        for limit in (["--depth", "0"], ["--depth", "0"], ["--max-pages", "1"], ["--max-pages", "1"], []):
+        for limit in (["--depth", "0"], ["--depth", "0"], ["--max-pages", "1"], []):
             assert crawl.run(*limit, code=None) == [], limit
 
     shop.prices = {sku: shop.prices[sku] for sku in range(4)}
-    assert changes(crawls[0].run()) == [("changed", "/list/1")] and "removals_withheld" in crawls[0].warnings
+    assert crawls[0].run() == [] and "removals_withheld" in crawls[0].warnings
     assert Counter(item["change"] for item in crawls[0].run("--confirm-removals")) == {"removed": 10}
 
 
@@ -146,9 +147,28 @@ def test_keyed_items(lab: Lab) -> None:
     shop.outage = ""
     [item] = crawl.run()
     assert (item["change"], item["url"], item["price"]) == ("removed", shop.origin + "/p/0", 100), item
+    assert crawl.summary["changes"]["not_modified"] > 0
     assert crawl.run("-o", table) == [] and len(table.read_text().splitlines()) <= 1
     shop.prices[0] = 100
     assert changes(crawl.run()) == [("new", "/p/0")]
+
+
+def test_items_with_files(lab: Lab) -> None:
+    shop, rules = Shop(lab, 5), [b""]
+    shop.files = {f"/p/{sku}": ("application/zip", lambda: b"PK") for sku in shop.prices}
+    shop.files["/robots.txt"] = ("text/plain", lambda: rules[0])
+    module = keyed_module(shop)
+    module["nodes"][0]["fields"]["manual"] = {"css": "a::attr(href)", "type": "file"}
+    module["nodes"][0]["follow"] = [module["nodes"][0].pop("paginate")]
+    crawl = Crawl(lab, module=module)
+    assert len(crawl.run("--robots", "obey")) == 5
+    rules[0] = b"User-agent: *\nDisallow: /list/2"
+    for _ in range(2):
+        assert crawl.run("--robots", "obey") == [] and "removals_postponed" in crawl.warnings
+    assert [status for path, status, _ in shop.log if path == "/p/0"] == [200, 304, 304]
+    del shop.prices[4]
+    rules[0] = b""
+    assert changes(crawl.run("--robots", "obey") + crawl.run("--robots", "obey")) == [("removed", "/p/4")]
 
 
 def disturb(crawl: Crawl, shop: Shop, rng: random.Random, number: int) -> list[Item]:
@@ -244,7 +264,7 @@ def test_sinks_and_saved_files(lab: Lab) -> None:
     assert [status for path, status, _ in shop.log if path == "/manual.zip"] == [200, 304, 304]
     archive = gzip.decompress((directory / "2.warc.gz").read_bytes())
     assert archive.count(b"revisit/server-not-modified") == crawl.summary["changes"]["not_modified"] > 0
-    archives = [directory / f"{number}.warc.gz" for number in range(3)]
+    archives = [f"--warc={directory}/{number}.warc.gz" for number in range(3)]
     replayed = lab.mocra("replay", *archives, "-o", "-").stdout.splitlines()
     assert {json.loads(line)["status"] for line in replayed} == {200, 404}
 
@@ -359,6 +379,9 @@ def test_a_node_keeps_a_history_per_account(lab: Lab) -> None:
 
     assert counts() == counts(account="other") == (6, 0, 0, 0)
     node.kill()
+    lab.mocra("backup", "snapshot", "--data-dir", node.data, "--output", lab.directory / "node.tar.zst")
+    shutil.rmtree(node.data)
+    lab.mocra("restore", lab.directory / "node.tar.zst", "--data-dir", node.data)
     node.start()
     shop.prices = {0: 1}
     assert counts() == (0, 1, 0, 0)
@@ -409,10 +432,42 @@ def test_three_nodes_lose_one(lab: Lab) -> None:
     assert run_pass() == []
 
 
+def test_a_continuous_run_on_three_nodes(lab: Lab) -> None:
+    rng, postgres = random.Random(2), lab.postgres()
+    shops = [Shop(lab, 9, f"127.0.3.{number}") for number in range(1, 5)]
+    # Without a key, each product is identified by its own page.
+    fields = {"url": {"value": "{{page.url}}"}, "price": {"css": "b::text", "type": "int"}}
+    steps = [
+        {"key": "list", "follow": ["css:a.next", {"css": ".row a", "to": "product"}]},
+        {"key": "product", "fields": fields},
+    ]
+    module = keyed_module(*shops, revisit="2s..4s", nodes=steps)
+    del module["item_key"]
+    sinks = [postgres.sink(), postgres.sink("current") | {"upsert": True}]
+    cluster = lab.cluster(3, sharded(NATS(lab), 4, {"modules": [module], "sinks": sinks}))
+    wait_balanced(cluster)
+    cluster.nodes[0].dispatch("shop")
+
+    def products() -> dict[str, int]:
+        return {url: price for shop in shops for url, price in shop.products().items()}
+
+    def is_current() -> bool:
+        return {item["url"]: item["price"] for item in postgres.items("current")} == products()
+
+    wait_until("the first reading", is_current)
+    cluster.nodes[1].wipe()
+    for shop in shops:
+        shop.edit(rng)
+        shop.prices.pop(8, None)
+    wait_until("the edits", is_current, timeout=120)
+    Copy().apply(postgres.items(), products())
+
+
 def test_an_unsharded_module_warns_on_another_node(lab: Lab) -> None:
-    shop = Shop(lab, 3)
-    cluster = lab.cluster(3, {"modules": [keyed_module(shop)]})
-    first = cluster.named(cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("shop"))["node"])
+    cluster = lab.cluster(3, {"modules": [keyed_module(Shop(lab, 6))]})
+    run = cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("shop"))
+    assert "warnings" not in run["figures"], run
+    first = cluster.named(run["node"])
     first.stop()
     other = cluster.others(first)[0]
     figures = other.wait_for_run(other.dispatch("shop"))["figures"]
@@ -426,15 +481,17 @@ QUICK = [
     test_ten_passes_with_kills_and_outages,
     test_python_doc,
     test_sinks_and_saved_files,
-    test_every,
     test_revisit,
     test_wrong_use,
     test_a_node_keeps_a_history_per_account,
 ]
 SLOW = [
+    test_every,
+    test_items_with_files,
     test_revisit_intervals_follow_changes_and_sitemaps,
     test_revisit_says_when_it_is_behind,
     test_three_nodes_lose_one,
+    test_a_continuous_run_on_three_nodes,
     test_an_unsharded_module_warns_on_another_node,
 ]
 

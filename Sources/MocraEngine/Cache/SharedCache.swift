@@ -61,6 +61,8 @@ public final class SharedCache: Sendable {
         exists(dataDirectory: dataDirectory) ? CacheStore.verify(dataDirectory + "/" + directoryName) : []
     }
 
+    var isLocal: Bool { backend is LocalCache }
+
     /// Closes a local backend, after which its operations fail. Any other backend belongs to its creator.
     package func close() async { await (backend as? LocalCache)?.close() }
 

@@ -12,36 +12,13 @@ struct EvictedHost: Sendable, Equatable {
 }
 
 extension FrontierMachine {
-    /// Eviction waits for a delay that ends within this time, and persists a longer one.
-    private static var evictionWaitMs: Int { 2_000 }
-
     /// The index of the URL's host, which is created if it is not in memory. In a persistent run, the index
     /// is stable only while the host has requests or a robots.txt fetch.
     mutating func hostIndex(of url: WebURL) -> Int { hostIndex(named: url.host) }
 
     private mutating func hostIndex(named host: Substring) -> Int {
-        if let known = hostIndices[host] { return known }
-        let name = String(host)
-        var machine = HostMachine(
-            name: name,
-            politeness: HostPoliteness(
-                delayMs: limits.delayMs, concurrency: limits.perHostConcurrency,
-                adaptiveMsMax: limits.adaptsDelay ? limits.crawlDelayMaxMs : nil),
-            budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
-            guardsTraps: limits.guardsTraps)
-        if let order = orders[name[...]] { machine.heed(order) }
-        if let restartedAt {
-            let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)
-            machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
-        }
-        if hasStoredHosts {
-            machine.isLoading = true
-            hostsToLoad.append(name)
-        }
-        let index = vacantHosts.popLast() ?? hosts.count
-        if index == hosts.count { hosts.append(machine) } else { hosts[index] = machine }
-        hostIndices[name[...]] = index
-        hostsSeen += 1
+        if let known = hosts.indicesByName[host] { return known }
+        let index = hosts.create(host)
         workingSet.register(index)
         cacheIfIdle(index)
         return index
@@ -50,13 +27,7 @@ extension FrontierMachine {
     /// Restores what the store has about a host. No request to it starts before `instant`.
     mutating func remember(_ name: Substring, _ known: StoredHost, blockedUntil instant: LoopInstant) {
         let host = hostIndex(named: name)
-        hosts[host].isLoading = false
-        hosts[host].traps?.close(known.closedShapes)
-        hosts[host].traps?.suspect(known.suspects)
-        hosts[host].budget.restore(known)
-        hosts[host].politeness.crawlDelay(ms: min(known.crawlDelayMs, limits.crawlDelayMaxMs))
-        hosts[host].politeness.restore(penaltyMs: known.penaltyMs)
-        hosts[host].politeness.block(until: instant)
+        hosts.restore(host, known, blockedUntil: instant)
         reschedule(host)
     }
 
@@ -95,16 +66,8 @@ extension FrontierMachine {
             idleHosts.insert(host, bytes: hosts[host].estimatedBytes, isPreferred: false, at: now)
             return nil
         }
-        let owedUntil = hosts[host].politeness.owedUntil
-        guard owedUntil <= now || owedUntil > now.advanced(byMs: Self.evictionWaitMs) else { return nil }
-        let evicted = EvictedHost(
-            index: host, name: hosts[host].name, penaltyMs: hosts[host].politeness.penaltyMs,
-            blockedUntil: owedUntil > now ? owedUntil : nil)
-        hostIndices[evicted.name[...]] = nil
-        hosts[host] = HostMachine(
-            name: "", politeness: HostPoliteness(delayMs: 0, concurrency: 1), budget: HostBudget(limits))
+        guard let evicted = hosts.evict(host, at: now) else { return nil }
         idleHosts.remove(host)
-        vacantHosts.append(host)
         reschedule(host)
         return evicted
     }

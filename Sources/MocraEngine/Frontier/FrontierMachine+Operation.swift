@@ -19,26 +19,10 @@ extension FrontierMachine {
 
     /// An operator's word on a host takes the place of the one before.
     mutating func order(_ order: FrontierOrder, host name: String) {
-        orders[name[...]] = order == FrontierOrder() ? nil : order
-        guard let host = hostIndices[name[...]] else { return }
-        hosts[host].heed(order)
+        guard let host = hosts.apply(order, to: name) else { return }
         // Refusing its URLs takes no connection.
         if order.isDropped { workingSet.expedite(host) }
         reschedule(host)
-    }
-
-    /// A host for whoever operates the crawl.
-    func look(at host: Int, _ now: LoopInstant) -> HostLook {
-        let politeness = hosts[host].politeness
-        var look = HostLook(host: hosts[host].name)
-        look.queued = hosts[host].waitingCount
-        look.active = politeness.active
-        look.delayMs = politeness.distanceMs
-        look.nextMs = max(0, now.milliseconds(to: politeness.nextStart))
-        look.isResting = politeness.restCount > 0 || politeness.isLost
-        look.isBlocked = politeness.isBlocked(at: now)
-        look.isDropped = hosts[host].isDropped
-        return look
     }
 
     /// What waits first for a host, at any of its origins; nil: nothing that could go does.

@@ -61,22 +61,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// The seen-set is a store's, and so is the ledger that counts: this one then counts what was taken in
     /// here. `seen` holds queued URLs alone, and only where a smaller depth matters.
     let seenElsewhere: Bool
-    /// When the process began, where another one crawled before: no host is asked before its delay is over.
-    let restartedAt: LoopInstant?
     /// Changed here and in FrontierMachine+Leased alone, like `hosts` and `table`.
     var ledger = LedgerCounts()
     /// How many URLs were refused, by reason. The sum is the ledger's `filtered`.
     private(set) var skips: [SkipReason: Int] = [:]
-    var hosts: [HostMachine] = []
-    var hostIndices: [Substring: Int] = [:]
-    /// Indices in `hosts` whose hosts were evicted.
-    var vacantHosts: [Int] = []
-    /// Hosts created so far. One that returns after its eviction counts again.
-    var hostsSeen = 0
-    /// Whether the store may know hosts that are not in memory. A new host is then listed in `hostsToLoad`,
-    /// and waits for `remember`.
-    var hasStoredHosts = false
-    var hostsToLoad: [String] = []
+    var hosts: HostTable
     /// Only its members may fetch pages.
     var workingSet: WorkingSetMachine
     var idleHosts: IdleHostsMachine
@@ -98,9 +87,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     /// Nil where domains have no budget.
     let domains: DomainBudgets?
     private let lane: Int
-    /// What operators want of hosts, also of those that are yet to be found.
-    /// Changed by FrontierMachine+Operation alone.
-    var orders: [Substring: FrontierOrder] = [:]
     /// Hosts that have got a place at their address: of this lane, and of others.
     private var served: [Int] = []
     private var servedElsewhere: [AddressPlace.Host] = []
@@ -120,7 +106,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.lane = lane
         self.limits = limits
         self.seenElsewhere = seenElsewhere
-        self.restartedAt = restartedAt
+        hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
         errands = RobotsErrandMachine(runningMax: limits.robotsFetchesMax)
         workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
         idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)

@@ -108,9 +108,9 @@ public struct ModuleOptions: Sendable {
     public var maxQueueDepth: Int?
     /// What happens to a run beyond `maxQueueDepth`, which it requires. Nil for `limits.overflow_policy`.
     public var overflowPolicy: OverflowPolicy?
-    /// Set to emit only the items that changed since the last run. A node then runs the module once at a time.
+    /// Set to emit only the items that changed since the last run. On a node, it implies `lock`.
     public var changes: ChangeTracking?
-    /// With `changes`, the fields that identify an item on its host, unless a step has its own `Node.itemKey`.
+    /// With `changes`, the fields that identify an item on its host, unless a step has a `Node.itemKey`.
     /// Nil identifies an item by its page and its position there.
     public var itemKey: [String]?
     /// What extraction depends on besides the version. Pages are read in full again when it changes.

@@ -30,8 +30,6 @@ struct HostLog {
     private var used: Int = 0
     /// The group that can take more members, and the row that its next member must have.
     private var open: (group: Int, next: SeenRow)?
-    /// Keeps the optimiser from removing the loads of `select`.
-    private var loaded: UInt8 = 0
 
     var byteCount: Int { bytes.count }
     var memoryBytes: Int { bytes.capacity + slots.count * 4 }
@@ -49,11 +47,16 @@ struct HostLog {
     ///
     /// A host's log has usually left the processor's cache since its last page. The first two passes therefore
     /// load what the lookups will need, without branches, so that the cache misses overlap.
+    ///
+    /// - Returns: A sum of those loads, which keeps the optimizer from removing them.
     @inline(never)
-    mutating func select(
+    func select(
         _ links: Span<PlainLinks.Link>, wanted: SeenRow.States, into selected: inout [UInt32]
-    ) {
-        guard used > 0 else { return selected.append(contentsOf: 0..<UInt32(links.count)) }
+    ) -> UInt8 {
+        guard used > 0 else {
+            selected.append(contentsOf: 0..<UInt32(links.count))
+            return 0
+        }
         let (table, log) = (slots.span, bytes.span)
         var sum: UInt8 = 0
         for index in links.indices {
@@ -68,7 +71,7 @@ struct HostLog {
             if let entry = find(links[index].identity), wanted.isDisjoint(with: state(of: entry)) { continue }
             selected.append(UInt32(index))
         }
-        loaded = sum
+        return sum
     }
 
     /// Cheaper than `row`.

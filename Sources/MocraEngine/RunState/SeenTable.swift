@@ -76,6 +76,8 @@ final class SeenTable {
     private var touched: [Host] = []
     private var expected: [Key] = []
     private var memoryBytes: Int = 0
+    /// Only stored, so that `HostLog.select` keeps its loads.
+    private var loadedSum: UInt8 = 0
     private var scratch: RowWriter = RowWriter()
 
     init(_ store: any Store, _ layout: KeyLayout, storesLogs: Bool) {
@@ -113,7 +115,7 @@ final class SeenTable {
         let (host, links) = (try host(key), plain.links)
         var selected: [UInt32] = []
         selected.reserveCapacity(links.count)
-        host.log.select(links.span, wanted: wanted, into: &selected)
+        loadedSum = host.log.select(links.span, wanted: wanted, into: &selected)
         host.debt -= Self.lookupCostBytes * (links.count - selected.count)
         guard host.hasSpilled else { return selected }
         for index in selected { try expect(Key(links[Int(index)].identity, host: key)) }

@@ -20,9 +20,11 @@ extension CrawlLane {
 
     /// The hosts that a query asks for. Complexity: O(hosts), or O(1) for a name.
     func hosts(_ query: HostQuery) -> [HostLook] {
-        if let name = query.name { return frontier.hostIndices[name[...]].map { [look(at: $0)] } ?? [] }
+        if let name = query.name {
+            return frontier.hosts.indicesByName[name[...]].map { [look(at: $0)] } ?? []
+        }
         var looks: [HostLook] = []
-        for index in frontier.hostIndices.values {
+        for index in frontier.hosts.indicesByName.values {
             looks.append(look(at: index))
             // Cut now and then, so that the list stays short whatever the number of hosts.
             if looks.count > query.limit * 4 + 64 { looks = query.rank.first(query.limit, of: looks) }
@@ -32,7 +34,7 @@ extension CrawlLane {
 
     private func look(at index: Int) -> HostLook {
         let now = LoopInstant.now()
-        var look = frontier.look(at: index, now)
+        var look = frontier.hosts.look(at: index, now)
         look.hasMore = commitPath.hasStoredURLs(host: look.host)
         let fetches = statistics.hostTimings[index]
         (look.fetches, look.meanMs, look.maxMs) = (fetches.count, fetches.meanMs, fetches.maxMs)

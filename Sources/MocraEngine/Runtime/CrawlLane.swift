@@ -75,7 +75,7 @@ import MocraFastPath
             limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
             places: politeness.addressPlaces, domains: politeness.domains, lane: index,
             idleBytesMax: limits.idleHostBytes)
-        frontier.hasStoredHosts = politeness.restartedAt != nil
+        frontier.hosts.hasStoredHosts = politeness.restartedAt != nil
         random = RandomSource(seed: context.seed &+ UInt64(index))
         classifier = context.classifier
         statistics = LaneStatistics(context)

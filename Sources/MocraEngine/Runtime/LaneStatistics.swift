@@ -92,7 +92,7 @@ struct LaneStatistics {
         progress.inFlight = inFlight
         meter.report(to: &progress, context)
         progress.trouble = trouble
-        progress.hosts = frontier.hostsSeen
+        progress.hosts = frontier.hosts.createdCount
         surveyHosts(frontier)
         progress.longestHostMs = hostSurvey.longestMs
         progress.blocked = min(hostSurvey.blocked, progress.ledger.queued)

@@ -1,4 +1,5 @@
 import MocraFastPath
+import Synchronization
 
 /// The parts of a run that all its lanes use. Whatever changes in them is thread-safe.
 final class RunContext: Sendable {
@@ -45,7 +46,8 @@ final class RunContext: Sendable {
     /// Set with `part`.
     let shardCalls: ShardCalls?
     /// Set if a module tracks changes.
-    var recrawl: Recrawl?
+    var recrawl: Recrawl? { openedRecrawl.load() }
+    private let openedRecrawl: AtomicLazyReference<Recrawl> = AtomicLazyReference()
 
     /// - Parameters:
     ///   - state: Nil for an in-memory run.
@@ -110,6 +112,12 @@ final class RunContext: Sendable {
         allowance = part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
         crashWatch = state?.crashWatch
         shardCalls = part.map { ShardCalls($0, modules.count, configuration.crawler) }
+    }
+
+    /// Opens the history of modules that track changes. Call it before the lanes are created.
+    func openRecrawl(_ options: RunOptions) async throws(EngineError) {
+        guard let recrawl = try await Recrawl.open(self, options, plan.configuration) else { return }
+        _ = openedRecrawl.storeIfNil(recrawl)
     }
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.

@@ -127,6 +127,7 @@ public struct ModuleTester: Sendable {
         let answers = Dictionary(pages.map { ($0.url, $0.answer) }) { $1 }
         var options = RunOptions()
         options.cache = cache
+        options.history.isOptional = true
         let summary = try await engine.run(
             options,
             downloader: FunctionDownloader { request throws(FetchError) in

@@ -27,15 +27,10 @@ package struct DirectoryConversion {
             if let existing = try readKeyring() {
                 return try convert(.enable, existing, try existing.key(settings, for: path))
             }
-            guard let first = DirectoryFiles(path).firstNonEmpty() else {
-                throw .foreign(path: path, reason: "no crawl state found")
+            guard try holdsPlainData() else { throw .foreign(path: path, reason: "no crawl state found") }
+            guard !isPart else {
+                throw .io(path: path, reason: "it is part of a data or state directory: convert all of that")
             }
-            guard try Self.keyID(of: first) == nil else {
-                throw .io(path: path, reason: "it is encrypted, and has no \(Keyring.fileName) of its own")
-            }
-            let run = RunDirectory(path)
-            guard !run.isShared, !run.holdsSharedStore, unsafe access(run.recordPath, F_OK) != 0 || !isInRuns
-            else { throw .io(path: path, reason: "it belongs to a node: convert the node's data directory") }
             let key = DataKey()
             return try convert(.enable, try Keyring(wrapping: key, settings, for: path), key)
         }
@@ -43,7 +38,10 @@ package struct DirectoryConversion {
 
     package func disable() throws(StoreError) -> Summary {
         try whileLocked { () throws(StoreError) in
-            guard let keyring = try readKeyring() else { return Summary() }
+            guard let keyring = try readKeyring() else {
+                _ = try holdsPlainData()
+                return Summary()
+            }
             return try convert(.disable, keyring, try keyring.key(settings, for: path))
         }
     }
@@ -60,7 +58,24 @@ package struct DirectoryConversion {
         return keyring
     }
 
-    private var isInRuns: Bool { FilePaths.resolved(path + "/..")?.hasSuffix("/runs") ?? false }
+    /// For a directory without a keyring. Errors: `io` if it is encrypted all the same.
+    private func holdsPlainData() throws(StoreError) -> Bool {
+        guard let first = DirectoryFiles(path).firstNonEmpty() else { return false }
+        guard try Self.keyID(of: first) == nil else {
+            throw .io(path: path, reason: "it is encrypted, and has no \(Keyring.fileName) of its own")
+        }
+        return true
+    }
+
+    /// Whether it is a store, a node's run or a node's shared directory, whose key belongs further up.
+    private var isPart: Bool {
+        let (run, resolved) = (RunDirectory(path), FilePaths.resolved(path) ?? path)
+        let isRun =
+            FilePaths.folder(of: resolved).hasSuffix("/runs") && DirectoryFiles.size(of: run.recordPath) > 0
+        return isRun || run.isShared || run.holdsSharedStore
+            || resolved.hasSuffix("/store")
+                && DirectoryFiles.size(of: path + "/CURRENT") > 0
+    }
 
     private func readKeyring() throws(StoreError) -> Keyring? {
         var found: Keyring?

@@ -27,8 +27,8 @@ package enum KeyProviders {
     static func named(_ name: String) throws(KeyError) -> any KeyProvider {
         guard let provider = providers.withLock({ $0[name] }) else {
             throw KeyError(
-                "this program has no key provider \(name.debugDescription); aws-kms needs the mocra command or"
-                    + " SinkType.connectors")
+                "this program has no key provider \(name.debugDescription); aws-kms needs the mocra command"
+                    + " or SinkType.connectors")
         }
         return provider
     }

@@ -119,8 +119,8 @@ package struct Keyring: Codable, Equatable, Sendable {
             throw .io(
                 path: directory,
                 reason: "it is encrypted, and cannot be unlocked: \(error.message). It needs the"
-                    + " \(HumanText.printable(provider)) key \(HumanText.printable(keyID)): check [encryption] or"
-                    + " the MOCRA_ENCRYPTION__ variables")
+                    + " \(HumanText.printable(provider)) key \(HumanText.printable(keyID)): check"
+                    + " [encryption] or the MOCRA_ENCRYPTION__ variables")
         }
     }
 }

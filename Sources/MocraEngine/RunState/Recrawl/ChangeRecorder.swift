@@ -34,6 +34,7 @@ struct ChangeRecorder {
     ) throws(StoreError) -> HistoryResult {
         let (key, step) = (pass.keys.row(.page, visit.id), pass.module.nodes[visit.page.nodeIndex].key.name)
         let stored: PageRow? = try rows.row(key)
+        if stored == nil, visit.outcome == .refused { return HistoryResult() }
         var recorder = ChangeRecorder(
             visit: visit, pass: pass, rows: rows, now: pass.now,
             page: stored ?? PageRow(url: visit.page.request.url.href, step: step))
@@ -48,11 +49,11 @@ struct ChangeRecorder {
         var isRead = true
         page.triedAt = now
         switch visit.outcome {
-        case .refused: isRead = false
         case .failed: (isRead, page.isFailing) = (false, true)
-        // Login forms, challenges and maintenance pages are reached this way.
-        case .temporaryRedirect where page.hasContent:
+        // Login forms, challenges and maintenance pages are reached by such redirects.
+        case .refused where page.hasContent, .temporaryRedirect where page.hasContent:
             (isRead, page.isFailing) = (false, now - page.readAt < HistoryPass.horizonMs)
+        case .refused: isRead = false
         case .gone: recordGone()
         case .notModified: try recordNotModified()
         case .content, .permanentRedirect, .temporaryRedirect: try recordContent()

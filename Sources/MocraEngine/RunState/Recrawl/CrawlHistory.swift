@@ -40,6 +40,8 @@ package struct HistoryOptions: Sendable {
     package var account = ""
     /// Whether a mass removal is emitted instead of withheld.
     package var confirmsRemovals = false
+    /// Whether a run without a store emits all items, instead of being refused.
+    var isOptional = false
 
     package init(account: String = "", confirmsRemovals: Bool = false) {
         (self.account, self.confirmsRemovals) = (account, confirmsRemovals)

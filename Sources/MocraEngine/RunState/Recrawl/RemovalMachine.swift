@@ -28,7 +28,8 @@ struct RemovalMachine: Sendable {
     let now: Int64
     /// Whether no page of the run has failed or been missed.
     let isComplete: Bool
-    private let confirms: Bool
+    /// Whether a mass removal is emitted.
+    let confirms: Bool
     /// Pages whose last attempt failed, in this pass.
     private(set) var failures = 0
     /// Pages with items that this pass has not read.
@@ -44,8 +45,8 @@ struct RemovalMachine: Sendable {
 
     private var isContinuous: Bool { pass.revisits != nil }
 
-    init(_ pass: HistoryPass, isComplete: Bool, confirms: Bool) {
-        (self.pass, now, self.isComplete, self.confirms) = (pass, pass.now, isComplete, confirms)
+    init(_ pass: HistoryPass, at now: Int64, isComplete: Bool, confirms: Bool) {
+        (self.pass, self.now, self.isComplete, self.confirms) = (pass, now, isComplete, confirms)
     }
 
     /// All of a host's items, or more than a third of them, rarely go at once unless the site is broken.

@@ -83,9 +83,10 @@ extension PageTrail {
         }
         guard let found = output.links else { return }
         var plain: Set<URLFingerprint> = []
-        var scratch: [UInt8] = []
+        let (urls, ends) = found.plainURLs()
         for index in found.indices {
-            if let hash = found.plainFingerprint(at: index, &scratch), !plain.insert(hash).inserted {
+            let range = Int(index == 0 ? 0 : ends[index - 1])..<Int(ends[index])
+            if !range.isEmpty, !plain.insert(URLFingerprint(urls.span.extracting(range))).inserted {
                 continue
             }
             add(found.target(at: index), &listed)

@@ -124,8 +124,8 @@ struct FrontierPager {
     /// ends the writer's batch.
     private mutating func read(_ readings: [FrontierWindowMachine.Reading], _ frontier: inout LaneFrontier) {
         if !readings.isEmpty { query.readings += readings }
-        guard !isQuerying, !query.isEmpty || !frontier.hostsToLoad.isEmpty else { return }
-        swap(&query.hosts, &frontier.hostsToLoad)
+        guard !isQuerying, !query.isEmpty || !frontier.hosts.namesToLoad.isEmpty else { return }
+        swap(&query.hosts, &frontier.hosts.namesToLoad)
         isQuerying = true
         durable.read(query, for: lane)
         query = FrontierReader.Query()

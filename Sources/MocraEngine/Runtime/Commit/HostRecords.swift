@@ -21,7 +21,7 @@ struct HostRecords {
         change(&row)
         guard rows.updateValue(row, forKey: name) != row else { return }
         // Writing now would replace the row that is being read. `loaded` merges the two.
-        if let index = frontier.hostIndices[name[...]], frontier.hosts[index].isLoading { return }
+        if let index = frontier.hosts.indicesByName[name[...]], frontier.hosts[index].isLoading { return }
         durable.note(name, row)
     }
 
@@ -79,6 +79,6 @@ struct HostRecords {
                     milliseconds: WallClockInstant.now().milliseconds + waitMs)
             }
         }
-        if rows.removeValue(forKey: host.name) != nil { frontier.hasStoredHosts = true }
+        if rows.removeValue(forKey: host.name) != nil { frontier.hosts.hasStoredHosts = true }
     }
 }

@@ -97,7 +97,7 @@ struct HistoryOpening {
 
     /// Whether the cluster's last pass over this history ran on another node, or that cannot be known.
     private func isElsewhere(_ keys: HistoryKeys, _ lastStamp: Int64, next: Int64) async -> Bool {
-        guard configuration.cache.backend != .local else { return lastStamp == 0 }
+        guard !context.cache.shared.isLocal else { return lastStamp == 0 }
         let key = "mocra/history/\(URLFingerprint(keys.prefix.span).low)"
         do throws(SharedCacheError) {
             let known = try await context.cache.shared.string(key)

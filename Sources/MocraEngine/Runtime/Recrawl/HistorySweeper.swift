@@ -60,10 +60,11 @@ struct HistorySweeper: Sendable {
     }
 
     /// Emits the removals, and drops the rows that are no longer needed.
-    func remove(isComplete: Bool) async throws {
+    func remove(isComplete: Bool, confirms: Bool) async throws {
         var warnings = WarningTable()
         try await forEachHost { host in
-            try await sweep(host, try await survey(host, isComplete: isComplete), &warnings)
+            try await sweep(
+                host, try await survey(host, isComplete: isComplete, confirms: confirms), &warnings)
         }
         recrawl.setWarnings(warnings.sorted, module: module)
     }
@@ -77,8 +78,8 @@ struct HistorySweeper: Sendable {
             for (_, item) in rows { try count(item, of: host, machine, &tally) }
         }
         guard let name else { return }
-        let isWithheld = !recrawl.confirmsRemovals && RemovalMachine.isMass(tally.removals, of: tally.items)
-        if isWithheld || machine.lacksWitness && !recrawl.confirmsRemovals {
+        let isWithheld = !machine.confirms && RemovalMachine.isMass(tally.removals, of: tally.items)
+        if isWithheld || machine.lacksWitness && !machine.confirms {
             let count = isWithheld ? tally.removals : machine.gone
             warnings.add(.removalsWithheld(count, host: name, example: machine.example))
         }
@@ -178,8 +179,10 @@ struct HistorySweeper: Sendable {
         }
     }
 
-    private func survey(_ host: UInt64, isComplete: Bool) async throws -> RemovalMachine {
-        var machine = RemovalMachine(pass, isComplete: isComplete, confirms: recrawl.confirmsRemovals)
+    private func survey(_ host: UInt64, isComplete: Bool, confirms: Bool = false) async throws
+        -> RemovalMachine
+    {
+        var machine = RemovalMachine(pass, at: pass.now, isComplete: isComplete, confirms: confirms)
         try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
             for (id, page) in rows { machine.add(page, id) }
         }

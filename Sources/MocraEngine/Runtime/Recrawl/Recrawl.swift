@@ -36,6 +36,7 @@ final class Recrawl: Sendable {
     ) async throws(EngineError) -> Recrawl? {
         guard let first = context.modules.first(where: { $0.changes != nil }) else { return nil }
         guard let durable = context.durable else {
+            if options.history.isOptional { return nil }
             throw .moduleStep(module: first.name, step: "changes", reason: "it needs a persistent run")
         }
         do throws(StoreError) {
@@ -117,7 +118,8 @@ final class Recrawl: Sendable {
     /// Records a page that ends without its step: as a dead letter, or refused.
     func pageEnded(_ entry: RequestEntry<PendingRequest>, hasFailed: Bool) {
         let page = entry.payload
-        guard let pass = passes[page.moduleIndex], hasFailed || RepeatedRequest.dueTime(of: page) != nil
+        guard let pass = passes[page.moduleIndex],
+            hasFailed || !pass.module.listsPages || RepeatedRequest.dueTime(of: page) != nil
         else { return }
         let change = change(
             recording: PageVisit(hasFailed ? .failed : .refused, of: page, depth: entry.depth, pass), pass)

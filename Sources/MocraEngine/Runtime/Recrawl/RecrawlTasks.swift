@@ -112,7 +112,9 @@ final class RecrawlTasks: Sendable {
             switch order.stage {
             case .recheck: try await sweeper.recheck()
             case .inspect: if try await !sweeper.isComplete() { isComplete = false }
-            case .remove: try await sweeper.remove(isComplete: order.isComplete)
+            case .remove:
+                try await sweeper.remove(
+                    isComplete: order.isComplete, confirms: sweeper.recrawl.confirmsRemovals)
             }
         }
         return isComplete

@@ -42,10 +42,12 @@ struct RevisitFeeder: Sendable {
 
     func audit() async throws {
         var waitMs = machine.minMs
+        // A confirmation is for what has gone so far, not for later outages.
+        var confirms = sweeper.recrawl.confirmsRemovals
         while !pass.isPartial {
             try await Task.sleep(for: .milliseconds(waitMs))
             let startedAt = LoopInstant.now()
-            try await sweeper.remove(isComplete: true)
+            try await sweeper.remove(isComplete: true, confirms: exchange(&confirms, with: false))
             // A large history gets at most 2 % of a core.
             waitMs = max(machine.minMs, 50 * Int64(startedAt.milliseconds(to: .now())))
         }

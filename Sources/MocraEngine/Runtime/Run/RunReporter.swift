@@ -52,8 +52,10 @@ struct RunReporter: Sendable {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
         // A shard sees only some of the run's pages.
+        // So does a recrawl that skips the pages that were not modified.
+        let seesAll = context.part == nil && progress.changes?.notModified ?? 0 == 0
         summary.progress.counters.warnings.add(
-            contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: context.part == nil ? 1 : 100))
+            contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: seesAll ? 1 : 100))
         if progress.seedsUnread > 0 {
             summary.progress.counters.warnings.add(
                 .seedsUnread(

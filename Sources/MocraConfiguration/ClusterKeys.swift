@@ -1,10 +1,9 @@
-// The keys of the shared cache, the brokers and Raft.
-
 import MocraFastPath
 
-extension EngineConfiguration {
-    static let clusterKeys = cacheKeys + raftKeys
-    static let channelKeys = queueKeys + kafkaKeys + natsKeys
+/// The keys of the shared cache, the brokers and Raft.
+enum ClusterKeys {
+    static let coordination: [ConfigurationKey] = cacheKeys + raftKeys
+    static let channel: [ConfigurationKey] = queueKeys + kafkaKeys + natsKeys
 
     private static let queueKeys: [ConfigurationKey] = [
         ConfigurationKey(

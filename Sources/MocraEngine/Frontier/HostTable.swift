@@ -1,0 +1,108 @@
+import MocraFastPath
+
+/// The hosts that a lane has in memory, by index and by name. The index of an evicted host is reused.
+struct HostTable: Sendable {
+    /// Whether the store may know hosts that are not in memory. A new host is then listed in `namesToLoad`,
+    /// and waits for `restore`.
+    var hasStoredHosts: Bool = false
+    var namesToLoad: [String] = []
+    private(set) var indicesByName: [Substring: Int] = [:]
+    /// Hosts created so far. One that returns after its eviction counts again.
+    private(set) var createdCount: Int = 0
+
+    private let limits: FrontierLimits
+    /// Nil where domains have no budget.
+    private let domains: DomainBudgets?
+    /// When the process began, if another one crawled before. Each host first waits its delay from then.
+    private let restartedAt: LoopInstant?
+    private var machines: [HostMachine] = []
+    private var vacant: [Int] = []
+    /// Operators' overrides, also of hosts that are not in memory.
+    private var orders: [Substring: FrontierOrder] = [:]
+
+    init(_ limits: FrontierLimits, domains: DomainBudgets?, restartedAt: LoopInstant?) {
+        (self.limits, self.domains, self.restartedAt) = (limits, domains, restartedAt)
+    }
+
+    /// Vacant ones included.
+    var indices: Range<Int> { machines.indices }
+
+    subscript(index: Int) -> HostMachine {
+        _read { yield machines[index] }
+        _modify { yield &machines[index] }
+    }
+
+    /// Adds a host that is not in memory, and returns its index.
+    mutating func create(_ host: Substring) -> Int {
+        let name = String(host)
+        var machine = HostMachine(
+            name: name,
+            politeness: HostPoliteness(
+                delayMs: limits.delayMs, concurrency: limits.perHostConcurrency,
+                adaptiveMsMax: limits.adaptsDelay ? limits.crawlDelayMaxMs : nil),
+            budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
+            guardsTraps: limits.guardsTraps)
+        if let order = orders[name[...]] { machine.heed(order) }
+        if let restartedAt {
+            let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)
+            machine.politeness.block(until: restartedAt.advanced(byMs: delayMs))
+        }
+        if hasStoredHosts {
+            machine.isLoading = true
+            namesToLoad.append(name)
+        }
+        let index = vacant.popLast() ?? machines.count
+        if index == machines.count { machines.append(machine) } else { machines[index] = machine }
+        indicesByName[name[...]] = index
+        createdCount += 1
+        return index
+    }
+
+    /// Applies what the store has about a host. No request to it starts before `instant`.
+    mutating func restore(_ index: Int, _ known: StoredHost, blockedUntil instant: LoopInstant) {
+        machines[index].isLoading = false
+        machines[index].traps?.close(known.closedShapes)
+        machines[index].traps?.suspect(known.suspects)
+        machines[index].budget.restore(known)
+        machines[index].politeness.crawlDelay(ms: min(known.crawlDelayMs, limits.crawlDelayMaxMs))
+        machines[index].politeness.restore(penaltyMs: known.penaltyMs)
+        machines[index].politeness.block(until: instant)
+    }
+
+    /// Removes an idle host. Nil, keeping it, if its delay ends within two seconds: a longer one is returned
+    /// for the caller to persist.
+    mutating func evict(_ index: Int, at now: LoopInstant) -> EvictedHost? {
+        let owedUntil = machines[index].politeness.owedUntil
+        guard owedUntil <= now || owedUntil > now.advanced(byMs: 2_000) else { return nil }
+        let evicted = EvictedHost(
+            index: index, name: machines[index].name, penaltyMs: machines[index].politeness.penaltyMs,
+            blockedUntil: owedUntil > now ? owedUntil : nil)
+        indicesByName[evicted.name[...]] = nil
+        machines[index] = HostMachine(
+            name: "", politeness: HostPoliteness(delayMs: 0, concurrency: 1), budget: HostBudget(limits))
+        vacant.append(index)
+        return evicted
+    }
+
+    /// Replaces a host's override. Returns its index if it is in memory.
+    mutating func apply(_ order: FrontierOrder, to name: String) -> Int? {
+        orders[name[...]] = order == FrontierOrder() ? nil : order
+        guard let index = indicesByName[name[...]] else { return nil }
+        machines[index].heed(order)
+        return index
+    }
+
+    /// A host's state as operators see it.
+    func look(at index: Int, _ now: LoopInstant) -> HostLook {
+        let politeness = machines[index].politeness
+        var look = HostLook(host: machines[index].name)
+        look.queued = machines[index].waitingCount
+        look.active = politeness.active
+        look.delayMs = politeness.distanceMs
+        look.nextMs = max(0, now.milliseconds(to: politeness.nextStart))
+        look.isResting = politeness.restCount > 0 || politeness.isLost
+        look.isBlocked = politeness.isBlocked(at: now)
+        look.isDropped = machines[index].isDropped
+        return look
+    }
+}
