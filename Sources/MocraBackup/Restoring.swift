@@ -81,7 +81,7 @@ struct Restoring: ~Copyable {
         defer { DataKeys.protect(partial, with: nil) }
         try Backup.checkRegion(listed.region, is: region, of: target)
         do throws(StoreError) {
-            for run in runs { try KeptRun.checkFormat(partial + run) }
+            for run in runs { try StoredRun.checkFormat(partial + run) }
         } catch {
             guard case .format(_, let found, let known) = error else { throw error }
             throw .format(path: "the backup", found: found, known: known)

@@ -91,7 +91,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
             // A crawl that goes on replaces nothing: a file that it knows is cut back to its commit point.
             // One that never came to its first item has yet to begin its file.
-            let isBegun = goesOn && state.map { KeptRun.hasBegunOutput($0.path) } ?? false
+            let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             let sinks = try CrawlOutputs(plan).sinks(
                 appending: isBegun ? plan.outputs : continued, capacity: configuration.channel.capacity,
                 directory: state?.path)

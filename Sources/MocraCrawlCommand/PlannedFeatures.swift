@@ -91,7 +91,7 @@ extension CrawlPlan {
         guard checksLinks, summary.outcome != .stopped, summary.outcome != .cancelled else { return nil }
         let index = try Self.index(state: state)
         do {
-            let run = try state.map { try KeptRun(reading: $0) }
+            let run = try state.map { try StoredRun(reading: $0) }
             let report = try await LinkReport.read(index, run: run)
             await run?.close()
             await index.close()

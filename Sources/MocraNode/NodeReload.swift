@@ -18,7 +18,7 @@ public struct NodeReload: Sendable, Equatable {
     ]
 
     /// Compares, and gives `new` back what it cannot change.
-    init(from old: RunOffice.Setup, to new: inout RunOffice.Setup) {
+    init(from old: NodeSetup, to new: inout NodeSetup) {
         keepClusterSections(of: old.configuration, in: &new.configuration)
         let isSwitched = (old.configuration.api.tlsCert == nil) != (new.configuration.api.tlsCert == nil)
         for key in EngineConfiguration.keys {
@@ -48,13 +48,13 @@ public struct NodeReload: Sendable, Equatable {
         if old.configuration.limits.accounts != new.configuration.limits.accounts {
             applied.append("limits.accounts")
         }
-        func times(_ setup: RunOffice.Setup) -> [String: String] {
+        func times(_ setup: NodeSetup) -> [String: String] {
             Dictionary(
                 uniqueKeysWithValues: setup.modules.compactMap { module in
                     module.cron.map { (module.name, $0) }
                 })
         }
-        func digests(_ setup: RunOffice.Setup) -> [String: String] {
+        func digests(_ setup: NodeSetup) -> [String: String] {
             Dictionary(uniqueKeysWithValues: setup.modules.map { ($0.name, $0.definition ?? $0.digest) })
         }
         if digests(old) != digests(new) { applied.append("modules") }

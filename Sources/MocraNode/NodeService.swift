@@ -30,7 +30,7 @@ public final class NodeService: Service {
     private struct State {
         var port: Int?
         var isCancelled = false
-        var office: RunOffice?
+        var office: RunManager?
         var runIndex: RunIndex?
         var server: APIServer?
         var certificate: APICertificate?
@@ -46,7 +46,7 @@ public final class NodeService: Service {
 
     private let name: String
     private let middleware: [String: any Middleware]
-    private let setup: RunOffice.Setup
+    private let setup: NodeSetup
     private let log: NodeLog
     private let backups: NodeBackups?
     private let sinkClients = BrokerClients()
@@ -137,7 +137,7 @@ public final class NodeService: Service {
         let traces = try NodeTraces(setup, logger)
         let link = try ClusterLink(name: name, setup, logger) { [end] in end.yield(.failed($0)) }
         link?.client.raft.tracer.callback = traces.tracer?.raftSpans
-        let office = try RunOffice(
+        let office = try RunManager(
             setup, files, runtime, pulse, logger, middleware: middleware, tracer: traces.tracer,
             sharedCache: try link?.replicatedCache(configuration.cache) ?? localCache(files),
             grants: link.map { RunGrants(onChange: $0.wake) }
@@ -202,7 +202,7 @@ public final class NodeService: Service {
 
     /// Warms up and begins; then looks after what is left of that, until it is cancelled.
     private func open(
-        _ office: RunOffice, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
+        _ office: RunManager, _ dispatcher: any RunDispatcher, _ warmup: NodeWarmup, _ health: NodeHealth
     ) async {
         async let connecting: Void? = health.tasks?.warmUp()
         await warmup.warmUp()
@@ -288,7 +288,7 @@ public final class NodeService: Service {
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
         guard configuration.api.port == nil, configuration.channel.broker == nil else { return }
         for module in setup.modules where module.cron == nil {
-            var order = RunOffice.Order(modules: [module.name], origin: .start)
+            var order = RunOrder(modules: [module.name], origin: .start)
             order.idempotencyKey = "start \(module.name) \(module.digest)"
             while !Task.isCancelled {
                 do {
@@ -304,7 +304,7 @@ public final class NodeService: Service {
     }
 
     private func openAPI(
-        _ office: RunOffice, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ gate: AccountGate,
+        _ office: RunManager, _ cluster: ClusterMember?, _ schedules: NodeSchedules?, _ gate: AccountGate,
         _ health: NodeHealth, _ listeners: inout [APIListener]
     ) async throws {
         let logger = office.log

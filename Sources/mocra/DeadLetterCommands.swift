@@ -91,7 +91,7 @@ struct DeadLetterSelection: ParsableArguments {
     }
 
     /// The letters that are named, or all that match when `all` or a filter asks for them.
-    func chosen(_ ids: [String], all: Bool, of run: KeptRun) throws -> [UUIDv7] {
+    func chosen(_ ids: [String], all: Bool, of run: StoredRun) throws -> [UUIDv7] {
         try checkChoice(ids, all: all)
         if !ids.isEmpty { return try ids.map { try Self.identifier($0) } }
         return try run.letters.list(filter).compactMap { entry in

@@ -13,7 +13,7 @@ struct KeptCrawl: ParsableArguments {
 
     /// Opens the crawl and closes it after `body`; its errors come out as the command's.
     func open<Result>(
-        changing: Bool = false, _ body: (KeptRun) async throws -> Result
+        changing: Bool = false, _ body: (StoredRun) async throws -> Result
     ) async throws -> Result {
         let path = try StatePath.find(state)
         if changing, FileManager.default.fileExists(atPath: path + "/run.json") {
@@ -22,7 +22,7 @@ struct KeptCrawl: ParsableArguments {
                 "\(path) belongs to a node: change it through the node's API (for mocra dlq, use --api URL)")
         }
         do {
-            let run = changing ? try KeptRun(changing: path) : try KeptRun(reading: path)
+            let run = changing ? try StoredRun(changing: path) : try StoredRun(reading: path)
             do {
                 let result = try await body(run)
                 await run.close()

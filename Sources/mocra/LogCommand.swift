@@ -35,7 +35,7 @@ struct LogCommand: AsyncParsableCommand {
         let path = try StatePath.find(state)
         var failure: Ending?
         do throws(StoreError) {
-            let run = try KeptRun(reading: path)
+            let run = try StoredRun(reading: path)
             try run.forEachFetch(last: last, host: host?.lowercased(), failedOnly: failed) { row in
                 do throws(Ending) {
                     try StandardOutput.write(line(row))

@@ -215,7 +215,7 @@ struct VerifyCommand: AsyncParsableCommand {
         -> StoreVerification.Report
     {
         do throws(StoreError) {
-            return try KeptRun.verify(run, in: shared)
+            return try StoredRun.verify(run, in: shared)
         } catch {
             throw Ending(error.exitCode, error.description)
         }

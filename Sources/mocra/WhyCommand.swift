@@ -39,7 +39,7 @@ struct WhyCommand: AsyncParsableCommand {
         let histories: [URLHistory]
         var seedsUnread = 0
         do {
-            let run = try KeptRun(reading: path)
+            let run = try StoredRun(reading: path)
             histories = try run.history(of: url)
             if histories.isEmpty, let files = try CrawlState.plan(in: path)?.seedFiles {
                 seedsUnread = try run.unreadSeedCount(of: files)

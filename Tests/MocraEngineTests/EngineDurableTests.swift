@@ -257,7 +257,7 @@ struct EngineDeadLetterTests {
         let site = FakeSite(["http://a.test/": .page(["/1"]), "http://a.test/65": .page()])
         for page in 1..<65 { site.set("http://a.test/\(page)", .page(["/\(page + 1)"])) }
         #expect(try await run(site, directory.path).summary.pages == 66)
-        let stored = try KeptRun(reading: directory.path)
+        let stored = try StoredRun(reading: directory.path)
         for (page, isCut) in [(64, false), (65, true)] {
             let history = try #require(try stored.history(of: WebURL("http://a.test/\(page)")).first)
             #expect(history.referrers.pages.count == 64 && history.referrers.reachesSeed != isCut)
@@ -275,7 +275,7 @@ struct EngineDeadLetterTests {
         #expect(first.summary.ledger.dead == 1 && first.summary.ledger.done == 2)
         #expect(first.lines.count == 2)
 
-        let kept = try KeptRun(changing: directory.path)
+        let kept = try StoredRun(changing: directory.path)
         let letters = try kept.letters.list(.init())
         guard case .letter(let letter) = letters.first else {
             Issue.record("no letter: \(letters)")
@@ -297,11 +297,11 @@ struct EngineDeadLetterTests {
         #expect(second.summary.ledger.dead == 0 && second.summary.ledger.done == 3)
         #expect(second.summary.ledger.discovered == 3 && second.summary.pages == 3)
         #expect(second.lines.count == 1 && second.lines[0].contains("healed"))
-        let after = try KeptRun(reading: directory.path)
+        let after = try StoredRun(reading: directory.path)
         #expect(try after.letters.list(.init()).isEmpty)
         #expect(try after.history(of: url).first?.fate == .done)
         await after.close()
-        #expect(try KeptRun.verify(directory.path).isWhole)
+        #expect(try StoredRun.verify(directory.path).isWhole)
     }
 
     @Test func `a page that takes the process down three times is given up`() async throws {
@@ -333,7 +333,7 @@ struct EngineDeadLetterTests {
             #expect(try await run(site, directory.path, maxPages: 1).summary.ledger == summary.ledger)
         }
         #expect(site.count("http://a.test/1") == 0)
-        let kept = try KeptRun(reading: directory.path)
+        let kept = try StoredRun(reading: directory.path)
         #expect(try kept.letters.counts() == ["poison": 1])
         let history = try #require(try kept.history(of: try WebURL("http://a.test/1")).first)
         #expect(history.fate == .dead(.poison))

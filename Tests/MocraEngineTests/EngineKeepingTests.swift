@@ -123,14 +123,14 @@ struct EngineKeepingTests {
 
     /// Queues all letters again, and says what they were about.
     private func requeue(_ directory: TemporaryDirectory) async throws -> [DeadLetter] {
-        let kept = try KeptRun(changing: directory.path)
+        let kept = try StoredRun(changing: directory.path)
         let letters = try kept.letters.list(.init()).compactMap { entry in
             if case .letter(let letter) = entry { return letter }
             return nil
         }
         #expect(try await kept.requeue(letters.map(\.id)).done.count == letters.count)
         await kept.close()
-        #expect(try KeptRun.verify(directory.path).isWhole)
+        #expect(try StoredRun.verify(directory.path).isWhole)
         return letters
     }
 

@@ -120,7 +120,7 @@ struct EngineRetentionTests {
             let summary = try await engine.run(
                 RunOptions(startsAgain: true), downloader: FakeDownloader(site))
             #expect(summary.outcome == .completed && summary.ledger.done == 2)
-            let kept = try KeptRun(reading: directory.path)
+            let kept = try StoredRun(reading: directory.path)
             let history = try kept.history(of: try WebURL("http://a.test/1")).first
             await kept.close()
             return history
@@ -134,6 +134,6 @@ struct EngineRetentionTests {
         #expect(after.fate == .done && after.fetches.isEmpty && after.rowsDropped == 2)
         #expect(after.text().contains("store.retention.crawl_log"))
         #expect(site.visits.count == 2)
-        #expect(try KeptRun.verify(directory.path).isWhole)
+        #expect(try StoredRun.verify(directory.path).isWhole)
     }
 }

@@ -92,7 +92,7 @@ struct EngineShardTests {
         let exported = try change { shards throws(StoreError) in try shards.export(shard, to: file) }
         #expect(exported.seen > 0)
         #expect(try change { shards throws(StoreError) in try shards.drop(exportedTo: file) } == exported)
-        #expect(try KeptRun.verify(state).isWhole)
+        #expect(try StoredRun.verify(state).isWhole)
         let visits = { site.visits.count { $0.url.contains("h3.test") } }
         let (before, allBefore) = (visits(), site.visits.count)
 
@@ -102,12 +102,12 @@ struct EngineShardTests {
             #expect(partial.warnings.first { $0.code == "shard_absent" }?.subject == "\(shard)")
         }
         #expect(visits() == before && site.visits.count > allBefore)
-        #expect(try KeptRun.verify(state).isWhole)
+        #expect(try StoredRun.verify(state).isWhole)
 
         #expect(try change { shards throws(StoreError) in try shards.import(from: file) } == exported)
         try expectExact(try await crawl(lanes: 2))
         #expect(site.visits.count == urls.count)
-        #expect(try KeptRun.verify(state).isWhole)
+        #expect(try StoredRun.verify(state).isWhole)
     }
 
     @Test func `a stale, damaged or foreign export changes nothing`() async throws {

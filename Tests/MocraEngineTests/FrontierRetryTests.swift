@@ -50,22 +50,22 @@ struct FrontierRetryTests {
 
     // MARK: The verdict
 
-    private let machine = AnswerMachine(
+    private let machine = ResponseClassifier(
         errors: ErrorPolicyMachine(ErrorPolicy(requestMaxRetries: 3)), maxRedirects: 2)
 
     private func verdict(
         _ status: Int, to target: String? = nil, retryAfterMs: Int? = nil, redirects: Int = 0,
         retries: Int = 0
-    ) throws -> AnswerMachine.Step {
+    ) throws -> ResponseClassifier.Step {
         var machine = machine
         return machine.answered(
             status, redirectTarget: try target.map { try WebURL($0) }, retryAfterMs: retryAfterMs,
-            AnswerMachine.Progress(redirects: redirects, retries: retries), random: .max, at: .now()
+            ResponseClassifier.Progress(redirects: redirects, retries: retries), random: .max, at: .now()
         ).step
     }
 
     @Test func `an answer's status decides`() throws {
-        let page = AnswerMachine.Step.status(isDeadLetter: false)
+        let page = ResponseClassifier.Step.status(isDeadLetter: false)
         #expect(try verdict(200) == .parse)
         #expect(try verdict(204) == .parse)
         #expect(try verdict(304) == page)
@@ -91,12 +91,12 @@ struct FrontierRetryTests {
 
     @Test func `a failure's kind decides`() {
         func verdict(_ kind: ErrorKind, isRetryable: Bool = true, localRetries: Int = 0)
-            -> AnswerMachine.Step
+            -> ResponseClassifier.Step
         {
             var machine = machine
             return machine.failed(
                 FetchFailure(kind: kind, message: "", isRetryable: isRetryable),
-                AnswerMachine.Progress(localRetries: localRetries), random: .max, at: .now()
+                ResponseClassifier.Progress(localRetries: localRetries), random: .max, at: .now()
             ).step
         }
         #expect(verdict(.blocked) == .skip(.blocked))
@@ -104,7 +104,7 @@ struct FrontierRetryTests {
         #expect(verdict(.tls) == .retry(afterMs: 30_000, blocksHost: false))
         guard case .fail = verdict(.tls, isRetryable: false), case .fail = verdict(.protocol),
             case .fail = verdict(.internal, isRetryable: false),
-            case .fail = verdict(.internal, localRetries: AnswerMachine.localRetriesMax)
+            case .fail = verdict(.internal, localRetries: ResponseClassifier.localRetriesMax)
         else {
             Issue.record("a failure that cannot be helped was retried")
             return

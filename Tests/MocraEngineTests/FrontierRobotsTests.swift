@@ -283,7 +283,7 @@ struct FrontierRobotsAnswerTests {
         #expect(machine.step(ticket, .failed(decode), random: 0) == .disallowAll)
         let local = FetchFailure(kind: .internal, message: "busy", isRetryable: true)
         guard
-            case .fetch(let again, AnswerMachine.localRetryMs, false) = machine.step(
+            case .fetch(let again, ResponseClassifier.localRetryMs, false) = machine.step(
                 last, .failed(local), random: 0)
         else {
             Issue.record("a fault of this machine was not retried")

@@ -297,7 +297,7 @@ struct SharedStoreTests {
         try FileManager.default.moveItem(atPath: folder.file("runs/a"), toPath: folder.file("runs/b"))
         let verification = try SharedStoreVerification(path: folder.file("shared/store"))
         #expect(verification.hasStarted(RunDirectory(folder.file("runs/b"))))
-        #expect(try !KeptRun.verify(folder.file("runs/b"), in: verification).isWhole)
+        #expect(try !StoredRun.verify(folder.file("runs/b"), in: verification).isWhole)
     }
 
     @Test func aMigrationWithoutFreeSpaceCopiesNothing() async throws {

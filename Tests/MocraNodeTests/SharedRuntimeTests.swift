@@ -65,7 +65,7 @@ struct SharedRuntimeTests {
         node = try await TestNode(TestNode.titles(origin.url()), in: folder)
         #expect(try files.records() == before)
         for run in runs {
-            let kept = try KeptRun(reading: files.directory(of: run.id))
+            let kept = try StoredRun(reading: files.directory(of: run.id))
             #expect(kept.ledger.done == 1)
             await kept.close()
         }
@@ -115,7 +115,7 @@ struct SharedRuntimeTests {
         _ = try BackupFolder.write(snapshot, in: folder.file("b"), at: .now()) { _ in }
         try await node.stop()
         _ = try BackupFolder.restore(folder.file("b"), to: folder.file("one"))
-        let report = try KeptRun.verify(folder.file("one"))
+        let report = try StoredRun.verify(folder.file("one"))
         #expect(report.isWhole && report.tables[.log]?.rows == 1)
         #expect(try readText(folder.file("one/run.json")).contains(run.id))
         #expect(try readText(folder.file("one/items.jsonl")).contains("Page"))

@@ -45,11 +45,11 @@ struct OriginRobotsMachine: Sendable {
             return step(ticket, status: status, retryAfterMs: retryAfterMs, random: random)
         case .failed(let failure):
             if failure.kind == .internal, failure.isRetryable,
-                ticket.localRetries < AnswerMachine.localRetriesMax
+                ticket.localRetries < ResponseClassifier.localRetriesMax
             {
                 var next = ticket
                 next.localRetries += 1
-                return .fetch(next, afterMs: AnswerMachine.localRetryMs, blocksHost: false)
+                return .fetch(next, afterMs: ResponseClassifier.localRetryMs, blocksHost: false)
             }
             var facts = facts(failure.kind, ticket)
             facts.isRetryable = failure.isRetryable

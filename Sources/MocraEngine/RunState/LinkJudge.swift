@@ -12,7 +12,7 @@ struct LinkJudge {
     }
 
     let index: any Store
-    let run: KeptRun?
+    let run: StoredRun?
 
     /// Failures that say nothing about the target.
     private static let inconclusive: Set<ErrorKind> = [

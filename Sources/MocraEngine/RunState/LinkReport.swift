@@ -23,7 +23,7 @@ package struct LinkReport: Sendable {
     /// Reads what `LinkRecorder` wrote.
     ///
     /// - Parameter run: Explains URLs without a result. Nil for a crawl in memory.
-    package static func read(_ index: SiteIndex, run: KeptRun?) async throws(OutputFailure) -> LinkReport {
+    package static func read(_ index: SiteIndex, run: StoredRun?) async throws(OutputFailure) -> LinkReport {
         try await index.use { store throws(StoreError) in
             let judge = LinkJudge(index: store, run: run)
             var report = LinkReport()

@@ -26,7 +26,7 @@ struct BlockedHostWatch {
     /// Counts a response, and returns the block that it belongs to. After a long block, fails the host's
     /// queued URLs.
     mutating func check(
-        _ id: RequestID, status: Int, _ step: AnswerMachine.Step, _ frontier: inout LaneFrontier,
+        _ id: RequestID, status: Int, _ step: ResponseClassifier.Step, _ frontier: inout LaneFrontier,
         at now: LoopInstant
     ) -> Block? {
         guard status == 403 || !hosts.isEmpty else { return nil }

@@ -40,9 +40,9 @@ extension CrawlLane {
     }
 
     /// The redirects and retries that the page has had.
-    func attempts(_ id: RequestID) -> AnswerMachine.Progress {
+    func attempts(_ id: RequestID) -> ResponseClassifier.Progress {
         let entry = frontier.entry(id)
-        return AnswerMachine.Progress(
+        return ResponseClassifier.Progress(
             host: entry.url.host, redirects: entry.payload.redirectChain.count, retries: entry.retries,
             localRetries: entry.localRetries, retriesMax: entry.payload.request.maxRetries)
     }

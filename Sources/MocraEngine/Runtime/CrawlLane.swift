@@ -39,7 +39,7 @@ import MocraFastPath
 
     var frontier: LaneFrontier
     var random: RandomSource
-    var classifier: AnswerMachine
+    var classifier: ResponseClassifier
     var statistics: LaneStatistics
     var blockedHosts = BlockedHostWatch()
     /// How often a page was retried because the site rejected its session or login.

@@ -22,7 +22,7 @@ struct PageArchiver {
 
     mutating func add(
         _ response: borrowing Response, of id: RequestID, _ entry: RequestEntry<PendingRequest>,
-        _ step: AnswerMachine.Step
+        _ step: ResponseClassifier.Step
     ) {
         var pending = entry.payload
         // The response has the request with the session that it used.
@@ -54,7 +54,7 @@ struct PageArchiver {
     }
 
     /// Whether a page ends with this step, without reaching its module.
-    func endsWithoutModule(_ step: AnswerMachine.Step) -> Bool {
+    func endsWithoutModule(_ step: ResponseClassifier.Step) -> Bool {
         switch step {
         case .status(let isDeadLetter), .fail(_, let isDeadLetter): isDeadLetter && keepsDeadLetters
         case .skip: true
@@ -63,7 +63,7 @@ struct PageArchiver {
     }
 
     /// Which function of its step gets the response, now and in a replay.
-    private func replayTurn(_ step: AnswerMachine.Step) -> ArchivedFacts.Turn? {
+    private func replayTurn(_ step: ResponseClassifier.Step) -> ArchivedFacts.Turn? {
         switch step {
         case .parse: .parse
         case .redirect: .status

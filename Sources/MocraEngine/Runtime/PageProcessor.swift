@@ -247,7 +247,7 @@ final class PageProcessor {
     private func classify(
         _ response: borrowing Response, of id: RequestID, _ record: FetchRecord,
         _ access: LoginHandler.Access, at now: LoopInstant, on lane: isolated CrawlLane
-    ) -> AnswerMachine.Step {
+    ) -> ResponseClassifier.Step {
         let retryAfterMs = RetryAfter.waitMs(status: response.status, response.header("retry-after"))
         // The host asked for the pause, whether or not this URL is retried.
         if let retryAfterMs { lane.hold(response.url, forMs: retryAfterMs, from: now) }
@@ -298,9 +298,10 @@ final class PageProcessor {
 
     /// Ends a page early if its response shows that the host refuses the crawl.
     private func checkHost(
-        _ id: RequestID, _ step: AnswerMachine.Step, status: Int, retryAfterMs: Int?, at now: LoopInstant,
+        _ id: RequestID, _ step: ResponseClassifier.Step, status: Int, retryAfterMs: Int?,
+        at now: LoopInstant,
         on lane: isolated CrawlLane
-    ) -> AnswerMachine.Step {
+    ) -> ResponseClassifier.Step {
         if abandonsLimitedHost(id, status: status, retryAfterMs: retryAfterMs, at: now, on: lane) {
             return .status(isDeadLetter: false)
         }
@@ -334,7 +335,7 @@ final class PageProcessor {
 
     /// Counts each page once, with its final response.
     private func meter(
-        _ response: borrowing Response, of id: RequestID, _ step: AnswerMachine.Step,
+        _ response: borrowing Response, of id: RequestID, _ step: ResponseClassifier.Step,
         on lane: isolated CrawlLane
     ) {
         switch step {

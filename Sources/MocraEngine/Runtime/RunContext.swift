@@ -20,7 +20,7 @@ final class RunContext: Sendable {
     let telemetry: RunTelemetry
 
     /// The retry policy, of which each lane takes a copy.
-    let classifier: AnswerMachine
+    let classifier: ResponseClassifier
     let seed: UInt64
     /// Nil for a run without a cluster lease.
     let fence: RunFence?
@@ -104,7 +104,7 @@ final class RunContext: Sendable {
         let policy = ErrorPolicy(
             requestMaxRetries: configuration.crawler.requestMaxRetries,
             overrides: configuration.policy.overrides)
-        classifier = AnswerMachine(
+        classifier = ResponseClassifier(
             errors: ErrorPolicyMachine(policy, budget: Self.retryBudget), maxRedirects: download.maxRedirects)
         (seed, waitsForDecisions) = (options.seed ?? system.next(), options.waitsForDecisions)
         fence = options.lease.map { RunFence($0, coordinator) }

@@ -1,7 +1,7 @@
 import MocraEngine
 
 /// The body of `POST /tasks/dispatch`, which is also the plain form of a task on a broker.
-extension RunOffice.Order {
+extension RunOrder {
     private static let name = APISchema.text(APIBody.textMax)
     private static let members: [APISchema.Member] = [
         .init("module", .several(.string)), .init("account", name, isRequired: false),

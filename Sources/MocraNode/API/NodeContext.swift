@@ -5,7 +5,7 @@ import MocraFastPath
 /// The parts of a node that its routes read and change.
 struct NodeContext: Sendable {
     let name: String
-    let office: RunOffice
+    let office: RunManager
     /// Nil on a standalone node.
     let cluster: ClusterMember?
     /// Nil in a cluster, whose leader fires the schedules.
@@ -40,11 +40,11 @@ struct NodeContext: Sendable {
 
     /// Reads a run's rows, also while its engine runs. Nil if the run has not started.
     @concurrent func reading<Value: Sendable>(
-        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
+        _ id: String, _ body: @Sendable (StoredRun) async throws -> Value
     ) async throws -> Value? {
         let (directory, store) = (office.files.directory(of: id), office.runtime.store)
-        return try await KeptRun.with(
-            { () throws(StoreError) in try KeptRun(reading: directory, in: store) }, body)
+        return try await StoredRun.with(
+            { () throws(StoreError) in try StoredRun(reading: directory, in: store) }, body)
     }
 
     /// The counts of the node's own runs and of sharded ones together.
@@ -70,7 +70,7 @@ protocol RouteGroup: Sendable {
 }
 
 extension RouteGroup {
-    var office: RunOffice { node.office }
+    var office: RunManager { node.office }
     var cluster: ClusterMember? { node.cluster }
     var shards: ShardHost? { node.cluster?.shards }
     var pulse: NodePulse { node.office.pulse }

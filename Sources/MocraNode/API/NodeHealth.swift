@@ -67,13 +67,13 @@ final class NodeHealth: Sendable {
     /// Nil without a broker.
     let tasks: TaskQueue?
     let meter = APIMeter()
-    private let office: RunOffice
+    private let office: RunManager
     private let warmup: NodeWarmup
     private let cluster: ClusterMember?
     private let startedAt = LoopInstant.now()
     private let state = Mutex(State())
 
-    init(_ office: RunOffice, _ warmup: NodeWarmup, _ cluster: ClusterMember?, _ tasks: TaskQueue?) {
+    init(_ office: RunManager, _ warmup: NodeWarmup, _ cluster: ClusterMember?, _ tasks: TaskQueue?) {
         self.tasks = tasks
         self.cluster = cluster
         self.office = office

@@ -27,7 +27,7 @@ struct AccountEraser: Sendable {
     let node: NodeContext
     let account: String
 
-    private var office: RunOffice { node.office }
+    private var office: RunManager { node.office }
     private var scope: AccountScope { AccountScope(names: [account]) }
 
     func erase(_ call: APICall) async throws -> Result {
@@ -154,7 +154,7 @@ struct AccountEraser: Sendable {
     }
 
     /// Removes the account's runs with their rows and directories. Returns one that is still in use.
-    private static func removeRuns(of account: String, from office: isolated RunOffice) -> String? {
+    private static func removeRuns(of account: String, from office: isolated RunManager) -> String? {
         var busy: String?
         for id in office.table.runs.values.filter({ $0.account == account }).map(\.id) {
             guard office.table.hold(id) else {

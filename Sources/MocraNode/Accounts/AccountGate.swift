@@ -18,11 +18,11 @@ final class AccountGate: Sendable {
     private static let retryAfterS: Int = 10
 
     let runIndex: RunIndex
-    private let office: RunOffice
+    private let office: RunManager
     private let control: ClusterControl?
     private let state = Mutex(State())
 
-    init(_ office: RunOffice, _ control: ClusterControl?) {
+    init(_ office: RunManager, _ control: ClusterControl?) {
         (self.office, self.control) = (office, control)
         runIndex = RunIndex(office, control?.client)
     }
@@ -30,13 +30,13 @@ final class AccountGate: Sendable {
     var dispatcher: any RunDispatcher { control ?? office }
 
     /// The run that an earlier request with the same id, or the same account and idempotency key, created.
-    func knownRun(_ order: RunOffice.Order) async -> RunRecord? {
+    func knownRun(_ order: RunOrder) async -> RunRecord? {
         if let control { return control.knownRun(order) }
         return await office.acceptedRun(order.scopedKey, id: order.id?.description)
     }
 
     /// Errors: `APIFault` 429 at a limit, and those of `RunDispatcher.dispatch`.
-    func dispatch(_ requested: RunOffice.Order) async throws -> RunRecord {
+    func dispatch(_ requested: RunOrder) async throws -> RunRecord {
         let limits = office.setup.configuration.limits
         let queuedMax = limits.accounts.first { $0.matches(requested.account) }?.queuedMax
         let accountsMax = requested.account.isEmpty ? nil : limits.maxAccounts

@@ -48,6 +48,6 @@ extension RunRecord {
     var scopedKey: String? { scopedIdempotencyKey(idempotencyKey, account: account) }
 }
 
-extension RunOffice.Order {
+extension RunOrder {
     var scopedKey: String? { scopedIdempotencyKey(idempotencyKey, account: account) }
 }

@@ -26,12 +26,12 @@ final class RunIndex: Sendable {
         func includes(_ id: String) -> Bool { ids?.contains(id) ?? true }
     }
 
-    private let office: RunOffice
+    private let office: RunManager
     private let client: ControlClient?
     /// By run id, so that a cluster's record is decoded only when it has changed.
     private let decoded = Mutex<[String: (source: ControlRun, run: Run)]>([:])
 
-    init(_ office: RunOffice, _ client: ControlClient?) { (self.office, self.client) = (office, client) }
+    init(_ office: RunManager, _ client: ControlClient?) { (self.office, self.client) = (office, client) }
 
     /// Nil if the run is unknown.
     func account(of id: String) async -> String? {
@@ -74,12 +74,12 @@ final class RunIndex: Sendable {
         return run
     }
 
-    private static func account(of id: String, in office: isolated RunOffice) -> String? {
+    private static func account(of id: String, in office: isolated RunManager) -> String? {
         office.table.runs[id]?.account
     }
 
     /// An active run has the figures of the latest sample.
-    private static func runs(in office: isolated RunOffice, where isWanted: @Sendable (RunRecord) -> Bool)
+    private static func runs(in office: isolated RunManager, where isWanted: @Sendable (RunRecord) -> Bool)
         -> [Run]
     {
         let active = office.pulse.last.runs

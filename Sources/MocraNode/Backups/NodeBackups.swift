@@ -35,7 +35,7 @@ package final class NodeBackups: Sendable {
     private let state = Mutex(State())
 
     /// Nil without `backup.destination`.
-    init?(_ setup: RunOffice.Setup, _ log: Logger) throws(NodeError) {
+    init?(_ setup: NodeSetup, _ log: Logger) throws(NodeError) {
         guard let destination = setup.configuration.backup.destination else { return nil }
         guard let writer = Self.writer.callback else {
             throw .configuration(

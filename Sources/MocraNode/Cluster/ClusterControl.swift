@@ -11,9 +11,9 @@ struct ClusterControl: RunDispatcher {
     private static let identifiers = UUIDv7Generator()
 
     let client: ControlClient
-    let office: RunOffice
+    let office: RunManager
 
-    init(_ client: ControlClient, _ office: RunOffice) {
+    init(_ client: ControlClient, _ office: RunManager) {
         self.client = client
         self.office = office
     }
@@ -36,7 +36,7 @@ struct ClusterControl: RunDispatcher {
     func runID(forKey key: String?) -> String? { client.replica.read { $0.runs.id(forKey: key) } }
 
     /// The run that an earlier request with the same id, or the same account and idempotency key, created.
-    func knownRun(_ order: RunOffice.Order) -> RunRecord? {
+    func knownRun(_ order: RunOrder) -> RunRecord? {
         for case let id? in [order.id?.description, runID(forKey: order.scopedKey)] {
             if let known = record(id) { return known }
         }
@@ -70,7 +70,7 @@ struct ClusterControl: RunDispatcher {
 
     // MARK: Runs
 
-    func dispatch(_ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
+    func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord {
         if let known = knownRun(order) { return known }
         let record = sharded(try await office.makeRecord(for: order, knownModules: moduleNames))
         return try await withinModuleQueues(record, order) { () throws(NodeError) in
@@ -78,12 +78,12 @@ struct ClusterControl: RunDispatcher {
         }
     }
 
-    private func submit(_ record: RunRecord, _ order: RunOffice.Order) async throws(NodeError) -> RunRecord {
+    private func submit(_ record: RunRecord, _ order: RunOrder) async throws(NodeError) -> RunRecord {
         let limits = office.setup.configuration.limits
         var run = ControlRun(record, office)
         // An older member that gets the repeated request looks for the key as it was given.
         if !supportsAccounts { run.idempotencyKey = record.idempotencyKey }
-        let deadline = LoopInstant.now().advanced(byMs: RunOffice.roomMs)
+        let deadline = LoopInstant.now().advanced(byMs: RunManager.roomMs)
         while true {
             let command = ControlCommand.submit(
                 run: run, queueLimit: limits.maxQueueDepth,
@@ -120,7 +120,7 @@ struct ClusterControl: RunDispatcher {
 
     /// The run for a cron time, or for a manual trigger if `time` is nil.
     func scheduledRun(of module: String, at time: WallClockInstant?) -> ControlRun {
-        var order = RunOffice.Order(modules: [module], origin: .schedule)
+        var order = RunOrder(modules: [module], origin: .schedule)
         order.idempotencyKey = time.map { "schedule \(module) \(ScheduledRun.text(of: $0))" }
         return ControlRun(sharded(RunRecord(order, id: Self.identifiers.next())), office)
     }

@@ -14,7 +14,7 @@ struct ClusterLink: Sendable {
     ///
     /// - Parameter onFailure: Called if the member cannot continue, for example on a full disk.
     init?(
-        name: String, _ setup: RunOffice.Setup, _ log: Logger,
+        name: String, _ setup: NodeSetup, _ log: Logger,
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
         let raft = setup.configuration.raft

@@ -14,14 +14,14 @@ final class ClusterMember: Sendable {
     /// Nil without `raft.shards`.
     let shards: ShardHost?
     private let link: ClusterLink
-    private let office: RunOffice
+    private let office: RunManager
     private let lease: NodeLease
     private let faults: FaultWatch
     private let synchronizer: RunSynchronizer
     private let loops = Mutex<[Task<Void, Never>]>([])
 
     init(
-        name: String, _ link: ClusterLink, _ office: RunOffice,
+        name: String, _ link: ClusterLink, _ office: RunManager,
         onFailure: @escaping @Sendable (NodeError) -> Void
     ) throws(NodeError) {
         self.link = link

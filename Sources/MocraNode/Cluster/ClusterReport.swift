@@ -44,7 +44,7 @@ struct ClusterReport: Sendable {
     private static let skewMsMax: Int64 = 30_000
 
     private let status: RaftStatus
-    private let setup: RunOffice.Setup
+    private let setup: NodeSetup
     private let hasLease: Bool
     /// This node's own, which the control state may not have yet.
     private let fault: ControlNode.Fault?
@@ -56,7 +56,7 @@ struct ClusterReport: Sendable {
     private let shards: ShardTable?
     private let skewsMs: [MemberID: Int64]
 
-    init(_ client: ControlClient, _ setup: RunOffice.Setup, hasLease: Bool, fault: ControlNode.Fault?) {
+    init(_ client: ControlClient, _ setup: NodeSetup, hasLease: Bool, fault: ControlNode.Fault?) {
         status = client.raft.status
         self.setup = setup
         (self.hasLease, self.fault) = (hasLease, fault)

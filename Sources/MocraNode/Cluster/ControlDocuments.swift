@@ -14,7 +14,7 @@ private func json(_ value: some Encodable) -> String {
 
 extension ControlRun {
     /// A module that this node lacks gets version 0, which asks for the newest one in the cluster.
-    init(_ record: RunRecord, _ office: RunOffice) {
+    init(_ record: RunRecord, _ office: RunManager) {
         let setup = office.setup
         let versions = record.modules.map { name in
             (name, setup.modules.first { $0.name == name }?.version ?? 0)

@@ -13,11 +13,11 @@ final class FaultWatch: Sendable {
     }
 
     private let client: ControlClient
-    private let office: RunOffice
+    private let office: RunManager
     private let probe: BrokerProbe?
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ client: ControlClient, _ office: RunOffice, _ probe: BrokerProbe?) {
+    init(_ client: ControlClient, _ office: RunManager, _ probe: BrokerProbe?) {
         (self.client, self.office, self.probe) = (client, office, probe)
     }
 
@@ -69,6 +69,6 @@ extension ControlNode.Fault {
     }
 }
 
-extension RunOffice.Setup {
+extension NodeSetup {
     var hasBrokerSink: Bool { usedSinks.contains { BrokerKind(rawValue: $0.sink.type) != nil } }
 }

@@ -14,10 +14,10 @@ final class NodeLease: Sendable {
     }
 
     private let client: ControlClient
-    private let office: RunOffice
+    private let office: RunManager
     private let state = Mutex(State())
 
-    init(_ client: ControlClient, _ office: RunOffice) {
+    init(_ client: ControlClient, _ office: RunManager) {
         self.client = client
         self.office = office
     }
@@ -64,7 +64,7 @@ final class NodeLease: Sendable {
 }
 
 extension ControlNode.Profile {
-    fileprivate init(_ setup: RunOffice.Setup) {
+    fileprivate init(_ setup: NodeSetup) {
         self.init(name: setup.nodeID)
         let configuration = setup.configuration
         capacity = configuration.crawler.taskConcurrency

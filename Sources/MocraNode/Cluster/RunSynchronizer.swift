@@ -49,7 +49,7 @@ actor RunSynchronizer {
     }
 
     private static func commands(
-        for updates: [RunOffice.Update], from member: MemberID
+        for updates: [RunManager.Update], from member: MemberID
     ) -> [(command: ControlCommand, runs: [String])] {
         var commands: [(command: ControlCommand, runs: [String])] = []
         var batches: [(runs: [ControlRun], bytes: Int)] = []

@@ -5,7 +5,7 @@ enum RegionRules {
     /// Validates the node's region and its sinks', and reads the directory.
     ///
     /// Errors: `FileFaults`, `NodeError.configuration`.
-    static func read(_ setup: RunOffice.Setup) throws -> RegionDirectory? {
+    static func read(_ setup: NodeSetup) throws -> RegionDirectory? {
         let node = setup.configuration.node
         if let region = node.region, !RegionDirectory.isName(region) {
             throw NodeError.configuration(
@@ -59,7 +59,7 @@ enum RegionRules {
     }
 
     /// Refuses a reload that changes the region, or that moves an account with unfinished runs away.
-    static func checkReload(from old: RunOffice.Setup, to new: RunOffice.Setup, _ runs: RunIndex?)
+    static func checkReload(from old: NodeSetup, to new: NodeSetup, _ runs: RunIndex?)
         async throws
     {
         guard old.configuration.node.region == new.configuration.node.region else {

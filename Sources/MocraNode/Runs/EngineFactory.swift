@@ -164,7 +164,7 @@ final class EngineFactory: Sendable {
             try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.format == "warc" }.map(\.name))
             for sink in sinks { try engine.add(sink, named: sink.name) }
         } else {
-            let isBegun = KeptRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
+            let isBegun = StoredRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
             for (name, sink) in try openSinks(of: record, configuration, appending: isBegun) {
                 try engine.add(sink, named: name)
             }

@@ -78,7 +78,7 @@ package struct NodeFiles: Sendable {
             where record.starts > 0 && !record.state.isOver
                 && RunDirectory(directory(of: record.id)).hasOwnStore
             {
-                try KeptRun.checkFormat(directory(of: record.id))
+                try StoredRun.checkFormat(directory(of: record.id))
             }
         } catch {
             throw .store(error)

@@ -116,11 +116,11 @@ struct NodeLetters: Sendable {
 
     private func change(
         _ run: String, goesOn: Bool, live: @Sendable (Engine) async throws(StoreError) -> DeadLetterChange?,
-        kept: @escaping @Sendable (KeptRun) async throws(StoreError) -> (DeadLetterChange, hasMore: Bool)
+        kept: @escaping @Sendable (StoredRun) async throws(StoreError) -> (DeadLetterChange, hasMore: Bool)
     ) async throws -> DeadLetterChange {
         if let engine = await office.engine(of: run), let change = try await live(engine) { return change }
         return try await office.withDirectory(of: run, goesOn: goesOn) { directory in
-            let run = try KeptRun(changing: directory, in: office.runtime.store)
+            let run = try StoredRun(changing: directory, in: office.runtime.store)
             do {
                 let result = try await kept(run)
                 await run.close()
@@ -164,9 +164,9 @@ struct NodeLetters: Sendable {
         if let engine = await office.engine(of: run), let found = try await engine.deadLetters(body) {
             return found
         }
-        let kept: KeptRun
+        let kept: StoredRun
         do throws(StoreError) {
-            kept = try KeptRun(reading: office.files.directory(of: run), in: office.runtime.store)
+            kept = try StoredRun(reading: office.files.directory(of: run), in: office.runtime.store)
         } catch {
             // A run that is about to begin has none.
             if case .foreign = error { return [] }

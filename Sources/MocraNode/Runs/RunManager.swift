@@ -3,8 +3,6 @@ import MocraCluster
 import MocraEngine
 import MocraFastPath
 
-typealias RunOffice = RunManager
-
 /// Accepts, starts and ends a node's runs as `RunTableMachine` decides, and stores a record for each change.
 ///
 /// Isolation: an actor on a thread of its own, since it writes to the disk.

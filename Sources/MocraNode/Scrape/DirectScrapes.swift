@@ -15,9 +15,9 @@ final class DirectScrapes: Sendable {
     private static let scrapeMs = 60_000
     private static let mapMs = 30_000
 
-    private let office: RunOffice
+    private let office: RunManager
 
-    init(_ office: RunOffice) { self.office = office }
+    init(_ office: RunManager) { self.office = office }
 
     func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
         let slot = try acquireSlot(for: admitted)
@@ -78,7 +78,7 @@ final class DirectScrapes: Sendable {
     }
 
     private func execute(
-        _ run: RunOffice.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
+        _ run: RunManager.DirectRun, in slot: Int, _ call: APICall, until deadline: LoopInstant
     ) async throws -> RunSummary {
         let engine = run.engine
         office.scrapes.attach(engine, to: slot)
@@ -126,7 +126,7 @@ final class DirectScrapes: Sendable {
     }
 }
 
-extension RunOffice {
+extension RunManager {
     /// A run that is neither queued nor stored.
     fileprivate struct DirectRun: Sendable {
         let record: RunRecord

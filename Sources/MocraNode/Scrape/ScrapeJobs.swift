@@ -117,7 +117,7 @@ struct ScrapeJobs: Sendable {
 
     /// The last log rows of the pages without a document. A page with an error status has one, unless it
     /// became a dead letter.
-    private static func failures(in run: KeptRun) throws -> Failures {
+    private static func failures(in run: StoredRun) throws -> Failures {
         var (rows, bytes) = ([LogRow](), 0)
         try run.forEachFetch(failedOnly: true) { row in
             // Step 0 is that of the pages; the others look for sitemaps.
@@ -166,6 +166,6 @@ struct ScrapeJobs: Sendable {
     }
 }
 
-extension RunOffice {
+extension RunManager {
     fileprivate func record(_ id: String) -> RunRecord? { table.runs[id] }
 }

@@ -80,7 +80,7 @@ struct ScrapeRoutes: RouteGroup {
     /// A request that the node can take, with the order for its run.
     struct Admitted: Sendable {
         let request: ScrapeRequest
-        let order: RunOffice.Order
+        let order: RunOrder
     }
 
     private func admit(_ kind: ScrapeRequest.Kind, _ call: APICall) async throws -> Admitted {
@@ -100,7 +100,7 @@ struct ScrapeRoutes: RouteGroup {
         if let reason = await node.health.refusal(of: [ScrapeModule.name]) {
             throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
-        var order = RunOffice.Order(modules: [ScrapeModule.name], account: account)
+        var order = RunOrder(modules: [ScrapeModule.name], account: account)
         order.scrapeJob = ScrapeJob(request, json: json)
         order.mayShed = !call.caller.accounts.isBound
         return Admitted(request: request, order: order)

@@ -34,7 +34,7 @@ package enum NodeValidation {
     static func read(
         _ layers: ConfigurationLayers, _ modules: [NodeModule], _ sinkClients: BrokerClients,
         needsModule: Bool = true
-    ) throws -> (name: String, RunOffice.Setup) {
+    ) throws -> (name: String, NodeSetup) {
         var layers = layers
         layers.registry.linkBrokers(clients: sinkClients)
         let configuration = try layers.finish()
@@ -61,7 +61,7 @@ package enum NodeValidation {
         guard !modules.isEmpty || !needsModule else {
             throw NodeError.configuration("a node needs a module: declare one in [[modules]], or pass it")
         }
-        var setup = RunOffice.Setup(
+        var setup = NodeSetup(
             configuration: configuration, sinks: layers.configuredSinks, modules: modules)
         if let target = setup.usedSinks.map(\.sink).repeatedUploadTarget {
             throw NodeError.configuration("two sinks write to \(target): give each its own key")
@@ -76,7 +76,7 @@ package enum NodeValidation {
         return (name, setup)
     }
 
-    private static func check(_ module: NodeModule, _ setup: RunOffice.Setup) throws(NodeError) {
+    private static func check(_ module: NodeModule, _ setup: NodeSetup) throws(NodeError) {
         _ = try module.schedule()
         let (traits, subject) = (module.traits, "module \"\(module.name)\"")
         guard traits.maxQueueDepth ?? 1 >= 1 else {
@@ -91,7 +91,7 @@ package enum NodeValidation {
         }
     }
 
-    private static func check(_ route: [String], of subject: String, _ setup: RunOffice.Setup)
+    private static func check(_ route: [String], of subject: String, _ setup: NodeSetup)
         throws(NodeError)
     {
         let names = setup.sinks.names
@@ -107,7 +107,7 @@ package enum NodeValidation {
     }
 
     /// Reads the keys, certificates and addresses that the configuration names. Returns warnings.
-    static func checkFiles(of name: String, _ setup: RunOffice.Setup) throws(NodeError) -> [String] {
+    static func checkFiles(of name: String, _ setup: NodeSetup) throws(NodeError) -> [String] {
         let configuration = setup.configuration
         var warnings = configuration.warnings + setup.usedSinks.flatMap(\.sink.common.warnings)
         warnings += routesWithoutItems(setup)
@@ -127,7 +127,7 @@ package enum NodeValidation {
         }
     }
 
-    private static func routesWithoutItems(_ setup: RunOffice.Setup) -> [String] {
+    private static func routesWithoutItems(_ setup: NodeSetup) -> [String] {
         let takers = Set(setup.usedSinks.filter { $0.sink.format != "warc" }.map(\.name))
         return setup.modules.filter { module in
             let routes = [module.traits.sinks].compactMap(\.self) + module.traits.stepSinks.values

@@ -96,7 +96,7 @@ extension ShardHost {
 
     /// Reads a run's rows in each of this node's shards that has some.
     nonisolated func reading<Value: Sendable>(
-        _ id: String, _ body: @Sendable (KeptRun) async throws -> [Value]
+        _ id: String, _ body: @Sendable (StoredRun) async throws -> [Value]
     ) async throws -> [Value] {
         var values: [Value] = []
         for shard in await openShards { values += try await shard.reading(id, body) ?? [] }
@@ -143,19 +143,19 @@ extension ShardHost {
 extension OpenShard {
     /// Nil if the run has no rows here yet.
     @concurrent nonisolated func reading<Value: Sendable>(
-        _ id: String, _ body: @Sendable (KeptRun) async throws -> Value
+        _ id: String, _ body: @Sendable (StoredRun) async throws -> Value
     ) async throws -> Value? {
         guard let view = store.view(of: id) else { return nil }
-        return try await KeptRun.with({ () throws(StoreError) in try KeptRun(shard: view) }, body)
+        return try await StoredRun.with({ () throws(StoreError) in try StoredRun(shard: view) }, body)
     }
 }
 
-extension KeptRun {
+extension StoredRun {
     /// Opens a run for `body`, and closes it. Nil if it has not started.
     static func with<Value: Sendable>(
-        _ open: () throws(StoreError) -> KeptRun, _ body: @Sendable (KeptRun) async throws -> Value
+        _ open: () throws(StoreError) -> StoredRun, _ body: @Sendable (StoredRun) async throws -> Value
     ) async throws -> Value? {
-        let run: KeptRun
+        let run: StoredRun
         do throws(StoreError) {
             run = try open()
         } catch {

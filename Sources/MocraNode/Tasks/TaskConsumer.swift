@@ -222,7 +222,7 @@ actor TaskConsumer {
     }
 
     /// Producers choose module names, which must not make a metric's labels unbounded.
-    private func label(of order: RunOffice.Order) -> String {
+    private func label(of order: RunOrder) -> String {
         let known = runs.office.setup.modules.map(\.name)
         return order.modules.first.flatMap { known.contains($0) ? $0 : nil } ?? "unknown"
     }

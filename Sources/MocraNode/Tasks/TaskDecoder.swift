@@ -5,7 +5,7 @@ import MocraFastPath
 /// A message of the task topic, decoded as far as possible.
 struct DecodedTask: Sendable {
     /// Nil if the message is invalid.
-    var order: RunOffice.Order?
+    var order: RunOrder?
     /// Why the message is invalid.
     var error = ""
     /// The account that an invalid message names, so that erasing the account finds its dead letter.
@@ -62,7 +62,7 @@ struct TaskDecoder: Sendable {
         return root["account"]?.text ?? ""
     }
 
-    private func order(in bytes: [UInt8], _ envelope: inout Envelope?) throws -> RunOffice.Order {
+    private func order(in bytes: [UInt8], _ envelope: inout Envelope?) throws -> RunOrder {
         guard bytes.count <= Self.bytesMax else {
             throw Invalid(reason: "the task is over the limit of \(Self.bytesMax) bytes: split its seeds")
         }
@@ -100,7 +100,7 @@ struct TaskDecoder: Sendable {
         if root["step"] != nil { throw Invalid(reason: "in an envelope, the field for the step is node") }
     }
 
-    private func order(in envelope: Envelope) throws -> RunOffice.Order {
+    private func order(in envelope: Envelope) throws -> RunOrder {
         guard envelope.namespace.isEmpty || envelope.namespace == namespace else {
             let found = String(envelope.namespace.prefix(63)).debugDescription
             throw Invalid(reason: "the envelope's namespace is \(found), but this node's is \"\(namespace)\"")
@@ -138,8 +138,8 @@ struct TaskDecoder: Sendable {
         return try Self.order(json: writer.bytes)
     }
 
-    private static func order(json: [UInt8]) throws(APIFault) -> RunOffice.Order {
-        try RunOffice.Order(APIBody(json, known: RunOffice.Order.fields))
+    private static func order(json: [UInt8]) throws(APIFault) -> RunOrder {
+        try RunOrder(APIBody(json, known: RunOrder.fields))
     }
 
     /// The same on every node and in every delivery.

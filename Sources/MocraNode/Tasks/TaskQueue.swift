@@ -38,7 +38,7 @@ final class TaskQueue: Sendable {
     private let state = Mutex(State())
 
     /// Nil if no broker is configured.
-    init?(name: String, _ office: RunOffice, _ gate: AccountGate, _ log: Logger) throws(NodeError) {
+    init?(name: String, _ office: RunManager, _ gate: AccountGate, _ log: Logger) throws(NodeError) {
         configuration = office.setup.configuration
         do throws(BrokerError) {
             guard let broker = try Brokers.open(configuration) else { return nil }

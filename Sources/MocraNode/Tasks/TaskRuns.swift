@@ -12,14 +12,14 @@ struct TaskRuns: Sendable {
         case postponed(ms: Int)
     }
 
-    let office: RunOffice
+    let office: RunManager
     let gate: AccountGate
 
     var dispatcher: any RunDispatcher { gate.dispatcher }
 
     /// Dispatches the run and, unless it is replicated, waits for its end. `observe` hears of the run at
     /// both moments.
-    func attempt(_ order: RunOffice.Order, observe: (RunRecord) -> Void) async -> Result {
+    func attempt(_ order: RunOrder, observe: (RunRecord) -> Void) async -> Result {
         let record: RunRecord
         do {
             record = try await dispatch(order)
@@ -36,7 +36,7 @@ struct TaskRuns: Sendable {
         return ended.state == .failed ? .failed(.internal, "the run failed: \(ended.reason ?? "")") : .done
     }
 
-    private func dispatch(_ order: RunOffice.Order) async throws -> RunRecord {
+    private func dispatch(_ order: RunOrder) async throws -> RunRecord {
         var order = order
         var record = try await gate.dispatch(order)
         if dispatcher.isReplicated { return record }
@@ -75,7 +75,7 @@ extension RunRecord {
     fileprivate var wasShed: Bool { state == .cancelled && starts == 0 && reason != nil }
 }
 
-extension RunOffice {
+extension RunManager {
     /// Those of the runs that a pause, a gate, a circuit breaker or an account limit keeps from starting.
     func blockedRuns(among ids: [String]) -> Set<String> {
         Set(

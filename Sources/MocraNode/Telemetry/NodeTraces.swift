@@ -14,7 +14,7 @@ struct NodeTraces {
     /// To the collector that is configured, or to the tracer that the process has.
     ///
     /// Errors: `configuration`, for an endpoint that is none.
-    init(_ setup: RunOffice.Setup, _ log: Logger) throws(NodeError) {
+    init(_ setup: NodeSetup, _ log: Logger) throws(NodeError) {
         guard Self.isEnabled != false else {
             (tracer, sending) = (nil, nil)
             return

@@ -132,9 +132,9 @@ struct ControlRoutes: RouteGroup {
                 used = try await engine.fallbackGates(of: module, resets: resets)
             } else if resets {
                 used = try await office.withDirectory(of: id, goesOn: false) { directory in
-                    let run: KeptRun
+                    let run: StoredRun
                     do throws(StoreError) {
-                        run = try KeptRun(changing: directory, in: office.runtime.store)
+                        run = try StoredRun(changing: directory, in: office.runtime.store)
                     } catch {
                         // One that never began has none.
                         if case .foreign = error { return (nil, hasMore: false) }

@@ -91,7 +91,7 @@ struct RunRoutes: RouteGroup {
             APIRoute(
                 method: .post, pattern: "/tasks/dispatch", access: .write, scope: .accounts,
                 text: "Queue a run of one or more modules. A repeated idempotency key returns the same run.",
-                body: RunOffice.Order.schema,
+                body: RunOrder.schema,
                 others: [
                     RegionDirectory.redirection, (404, "Module not found."),
                     (409, "A module is listed twice, is disabled or cannot take the task."),
@@ -146,7 +146,7 @@ struct RunRoutes: RouteGroup {
 
     private func dispatch(_ call: APICall) async throws -> APIAnswer {
         guard let body = call.body else { preconditionFailure("a route without its body") }
-        var order = try RunOffice.Order(body)
+        var order = try RunOrder(body)
         order.account = try node.account(try body.text("account"), for: call.caller)
         order.mayShed = !call.caller.accounts.isBound
         order.traceparent = HTTPField.Name("traceparent").flatMap { call.headers[$0] }.flatMap {
@@ -194,7 +194,7 @@ struct RunRoutes: RouteGroup {
             throw APIFault(400, "failed", "failed: accepted: true or false")
         }
         let host = call.query["host"]?.lowercased()
-        @Sendable func latest(in run: KeptRun) throws -> [LogRow] {
+        @Sendable func latest(in run: StoredRun) throws -> [LogRow] {
             var rows: [LogRow] = []
             try run.forEachFetch(last: limit, host: host, failedOnly: failed == "true") { row in
                 rows.append(row)
@@ -234,7 +234,7 @@ struct RunRoutes: RouteGroup {
         let ids = sharded.union(whole.map(\.id)).filter { visible.includes($0) }.sorted(by: >)
         var runs: [String: [URLHistory]] = [:]
         let rules = office.setup.configuration.frontier.canonicalization
-        @Sendable func search(_ run: KeptRun) throws -> [URLHistory] {
+        @Sendable func search(_ run: StoredRun) throws -> [URLHistory] {
             // As a link, or else as the target of a redirect.
             let found = try run.history(of: url.canonicalized(rules))
             return try found.isEmpty ? run.history(of: url) : found

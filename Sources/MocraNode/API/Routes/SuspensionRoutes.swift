@@ -99,7 +99,7 @@ struct SuspensionRoutes: RouteGroup {
             return .done
         }
         let isFound = try await office.withDirectory(of: run, goesOn: true) { directory in
-            let run = try KeptRun(changing: directory, in: office.runtime.store)
+            let run = try StoredRun(changing: directory, in: office.runtime.store)
             do {
                 let found = try await !run.decide([number], decision).isEmpty
                 await run.close()

@@ -4,7 +4,7 @@
 package import MocraFastPath
 
 /// The decision after a fetch.
-package struct AnswerMachine: Sendable {
+package struct ResponseClassifier: Sendable {
     /// What is to be done about a URL that was fetched.
     package enum Step: Sendable, Equatable {
         /// Parse the page.

@@ -8,7 +8,7 @@ internal import Synchronization
 /// The run in a state directory.
 ///
 /// Errors: `StoreError`; `foreign` where the directory holds no run.
-package final class KeptRun: Sendable {
+package final class StoredRun: Sendable {
     private let store: any Store
     private let opening: RunOpening
     private let frontier: FrontierStore
