@@ -20,6 +20,8 @@ final class Run: Sendable {
     private let state: RunState?
     private let ownsParsers: Bool
     private let startedAt: LoopInstant
+    /// Whether the run was stopped from outside, and not by a limit or its module.
+    private let wasInterrupted: Atomic<Bool> = Atomic(false)
     /// The deliveries, once the lanes have ended.
     private let lastDeliveries = Mutex<Task<EngineError?, Never>?>(nil)
 
@@ -70,7 +72,10 @@ final class Run: Sendable {
 
     /// Finishes the fetches in flight and starts no more.
     func stop(_ cause: RunCoordinator.StopCause) {
-        _ = context.coordinator.noteStop(cause)
+        // A shard is also stopped when its run completes.
+        if context.coordinator.noteStop(cause), cause == .asked, context.part == nil {
+            wasInterrupted.store(true, ordering: .relaxed)
+        }
         for lane in lanes { lane.requestStop() }
     }
 
@@ -216,7 +221,9 @@ final class Run: Sendable {
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? unwritten }
-        if failure == nil, !isLate, !end.isCancelled { await context.recrawl?.markDelivered() }
+        if failure == nil, !isLate, !end.isCancelled {
+            await context.recrawl?.markDelivered(wasInterrupted: wasInterrupted.load(ordering: .relaxed))
+        }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
             (end, failure) = (.cancelled, end.failure)

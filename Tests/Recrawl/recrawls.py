@@ -153,6 +153,32 @@ def test_keyed_items(lab: Lab) -> None:
     assert changes(crawl.run()) == [("new", "/p/0")]
 
 
+def test_doubtful_readings_remove_nothing(lab: Lab) -> None:
+    shop = Shop(lab, 17)
+    keyed, site = Crawl(lab, module=keyed_module(shop), name="keyed"), Crawl(lab, shop.seed, "--changes")
+    assert keyed.run() and site.run()
+    shop.outage, shop.outage_prefix = "empty", "/list/1"
+    for _ in range(2):
+        assert keyed.run() == [] and "list_emptied" in keyed.warnings
+
+    shop.outage, shop.outage_prefix = "404", "/"
+    assert site.run("--exclude", "/p/", code=None) == [] and "removals_withheld" in site.warnings
+
+
+def test_a_pass_after_an_interrupted_one_repeats_its_changes(lab: Lab) -> None:
+    shop = Shop(lab, 12)
+    crawl = Crawl(lab, shop.seed, "--changes", "--concurrency", "1")
+    crawl.run()
+    shop.prices = dict.fromkeys(shop.prices, 1)
+    process = crawl.start()
+    shop.on_request = lambda path: process.send_signal(signal.SIGINT) if path == "/p/5" else None
+    process.communicate(timeout=120)
+    shop.on_request = lambda _: None
+    assert crawl.items
+    if process.returncode != 0:
+        assert {item["url"] for item in crawl.run()} == shop.pages()
+
+
 def test_items_with_files(lab: Lab) -> None:
     shop, rules = Shop(lab, 5), [b""]
     shop.files = {f"/p/{sku}": ("application/zip", lambda: b"PK") for sku in shop.prices}

@@ -56,6 +56,9 @@ struct ChangeRecorder {
         case .refused: isRead = false
         case .gone: recordGone()
         case .notModified: try recordNotModified()
+        case .content where isEmptiedList, .permanentRedirect where isEmptiedList:
+            (isRead, page.isFailing, page.validators) = (false, true, Validators())
+            result.warnings.append(.listEmptied(visit.page.request.url))
         case .content, .permanentRedirect, .temporaryRedirect: try recordContent()
         }
         if isRead { page.readAt = now }
@@ -76,6 +79,16 @@ struct ChangeRecorder {
         let due = page.request.isEmpty ? 0 : now + waitMs
         rows.schedule(&page, visit.id, at: due, pass.keys)
         try announce(machine)
+    }
+
+    /// Whether a list that the crawl still leads to has lost all its items, as it does behind a login form or
+    /// an error page. A counter that runs past the end, and a page that is only rechecked, may be empty.
+    private var isEmptiedList: Bool {
+        guard !pass.module.listsPages, !pass.confirmsRemovals, visit.items.isEmpty, page.isList,
+            page.itemCount > 0, now - page.readAt < HistoryPass.horizonMs
+        else { return false }
+        return visit.page.isStart
+            || RepeatedRequest.dueTime(of: visit.page) == nil && !visit.page.request.has(.guessed)
     }
 
     private mutating func recordGone() {

@@ -7,7 +7,8 @@ extension CrawlWarning {
     private static let missedPageCodes: Set<String> = [
         "browser_protection", "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json",
         "login_rejected", "login_required", "malformed_xml", "needs_javascript", "pages_failed",
-        "redirect_refused", "render_skipped", "response_incomplete", "robots_unavailable", "selector_failed",
+        "redirect_refused", "render_skipped", "response_incomplete", "robots_unavailable", "seeds_unread",
+        "selector_failed",
         "shared_redirect", "sitemap_unreadable", trapCode,
     ]
 
@@ -54,6 +55,13 @@ extension CrawlWarning {
             cause: "so many items disappeared at once that the site may be broken; none of them was removed",
             remedy: "if they are really gone, crawl again with --confirm-removals (on a node: dispatch with"
                 + " meta.confirm_removals = \"true\")")
+    }
+
+    static func listEmptied(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "list_emptied", subject: String(url.host), example: url.href,
+            cause: "a list that had items has none, so it may be a login or error page; nothing was removed",
+            remedy: "if the list is really empty, crawl again with --confirm-removals")
     }
 
     static func removalsPostponed(_ count: Int, host: String, example: String) -> CrawlWarning {

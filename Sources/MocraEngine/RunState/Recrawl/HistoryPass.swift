@@ -19,6 +19,8 @@ struct HistoryPass: Sendable {
     let scope: UInt64
     /// Whether the run reads only a part of the module's pages, and so may remove nothing.
     let isPartial: Bool
+    /// Whether the operator has confirmed removals that would be withheld.
+    let confirmsRemovals: Bool
     /// Set for a continuous run.
     let revisits: RevisitMachine?
     /// Separates the keys of accounts and modules.
@@ -30,10 +32,10 @@ struct HistoryPass: Sendable {
 
     init(
         _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
-        scope: UInt64, isPartial: Bool
+        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool
     ) {
         (self.module, self.reader, self.header) = (module, reader, header)
-        (self.scope, self.isPartial) = (scope, isPartial)
+        (self.scope, self.isPartial, self.confirmsRemovals) = (scope, isPartial, confirmsRemovals)
         revisits = module.changes?.revisit.map(RevisitMachine.init)
         salt = HistoryKeys.hash("\(module.name)/\(account)")
         keyNames = module.nodes.map { node in

@@ -17,7 +17,7 @@ struct PageVisit: Sendable {
     struct Item: Sendable {
         let key: URLFingerprint
         let isKeyed: Bool
-        let digest: UInt64
+        var digest: UInt64
         let line: [UInt8]
         let members: ChangeItem
     }
@@ -76,13 +76,19 @@ struct PageVisit: Sendable {
         let (module, url) = (pass.module, page.request.url)
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
+        // The target of such a redirect often has a token.
+        if module.listsPages, outcome == .temporaryRedirect {
+            for index in items.indices { items[index].digest = 0 }
+        }
         hasLinks = output.hasRequests || !output.dispatches.isEmpty
         isIncomplete = output.warnings.contains(where: \.meansMissedPages)
         if pass.revisits != nil {
             announcements = output.announcements.filter { $0.url.host == url.host }
                 .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
         }
-        guard outcome == .content, !isRendered, module.changes?.writesUnchanged != true,
+        // A duplicate must be read again, in case its original goes away.
+        guard outcome == .content, !isRendered, output.skips[.dropped] == nil,
+            module.changes?.writesUnchanged != true,
             HistoryPass.mayBeConditional(page.request), let found = output.validators,
             !found.isEmpty || pass.revisits != nil
         else { return }

@@ -73,7 +73,8 @@ struct HistoryOpening {
         }
         return HistoryPass(
             module, account: account, reader, header, scope: scope(of: module),
-            isPartial: own?.wasOvertaken == true || module.taskStep != nil)
+            isPartial: own?.wasOvertaken == true || module.taskStep != nil,
+            confirmsRemovals: options.history.confirmsRemovals)
     }
 
     /// A digest of what turns a response into items and links.

@@ -94,7 +94,9 @@ struct HistorySweeper: Sendable {
     {
         let page = try page(of: item, host, machine)
         let verdict = machine.verdict(item, page: page)
-        if item.kind != .removed { tally.items += 1 }
+        // Pages outside a narrower scope say nothing about the site's health.
+        let isUntried = pass.module.listsPages && pass.revisits == nil && page?.triedAt ?? .max < pass.stamp
+        if item.kind != .removed, !isUntried { tally.items += 1 }
         if verdict != .keep { tally.hasEdits = true }
         if verdict == .remove {
             tally.removals += 1

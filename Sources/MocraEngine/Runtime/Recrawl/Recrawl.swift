@@ -199,9 +199,11 @@ final class Recrawl: Sendable {
     }
 
     /// Records that the sinks have all items so far. Otherwise the next pass emits them again.
-    func markDelivered() async {
+    ///
+    /// - Parameter wasInterrupted: The next pass may replace this one's output, and so repeats its items.
+    func markDelivered(wasInterrupted: Bool) async {
         var changes = StoreBatch()
-        for case let pass? in passes {
+        for case let pass? in passes where !wasInterrupted || pass.revisits != nil {
             // A later pass that has begun meanwhile owns the header.
             guard var header: HistoryHeader = try? pass.reader.row(pass.keys.header),
                 header.stamp == pass.stamp
