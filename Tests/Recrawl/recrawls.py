@@ -171,12 +171,17 @@ def test_a_pass_after_an_interrupted_one_repeats_its_changes(lab: Lab) -> None:
     crawl.run()
     shop.prices = dict.fromkeys(shop.prices, 1)
     process = crawl.start()
-    shop.on_request = lambda path: process.send_signal(signal.SIGINT) if path == "/p/5" else None
+
+    def interrupt(path: str) -> None:
+        if path == "/p/5":
+            process.send_signal(signal.SIGINT)
+            wait_until("the crawl to begin stopping", lambda: "stopping" in crawl.log.lower())
+
+    shop.on_request = interrupt
     process.communicate(timeout=120)
     shop.on_request = lambda _: None
-    assert crawl.items
-    if process.returncode != 0:
-        assert {item["url"] for item in crawl.run()} == shop.pages()
+    assert 0 < len(crawl.items) < len(shop.pages())
+    assert {item["url"] for item in crawl.run()} == shop.pages()
 
 
 def test_items_with_files(lab: Lab) -> None:
@@ -504,6 +509,8 @@ QUICK = [
     test_only_changes_are_written,
     test_outages_and_limits_remove_nothing,
     test_keyed_items,
+    test_doubtful_readings_remove_nothing,
+    test_a_pass_after_an_interrupted_one_repeats_its_changes,
     test_ten_passes_with_kills_and_outages,
     test_python_doc,
     test_sinks_and_saved_files,
