@@ -100,18 +100,18 @@ final class Run: Sendable {
     func execute(began: () -> Bool, ended: (RunProgress, _ isFinal: Bool) -> Void) async throws(EngineError)
         -> RunSummary
     {
-        let leaseWatch = context.fence?.watch(context.plan.sinks) { self.cancel() }
-        defer { leaseWatch?.cancel() }
+        context.fence?.guardDeliveries(of: context.plan.sinks)
         context.telemetry.events.tell(.runBegan(context.run))
         workflows.startRestBeforeCompletion()
         context.recrawl?.sweep.start(lanes, context)
         let deliveries = startDeliveries()
         await connectLanes()
         if began() { seed() }
+        let ticker = options.runtime?.ticker ?? RunTicker()
+        let ticks = ticker.add(deadline: [timeLimit, context.fence?.deadline].compactMap(\.self).min(), tick)
+        defer { ticker.remove(ticks) }
         let end = await withTaskCancellationHandler {
-            let timers = startTimers()
-            defer { for timer in timers { timer.cancel() } }
-            return await context.coordinator.waitForEnd()
+            await context.coordinator.waitForEnd()
         } onCancel: {
             cancel()
         }
@@ -153,10 +153,7 @@ final class Run: Sendable {
         let (lanes, context) = (lanes, context)
         for lane in lanes { await lane.connect(lanes) }
         context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
-        context.laneWatch.start(lanes.map(\.pulse), turnMs: context.limits.moduleTimeoutMs) {
-            context.coordinator.end(.failed(.stuck(afterMs: context.limits.moduleTimeoutMs)))
-        }
-        state?.intake?.start { for lane in lanes { lane.resume() } }
+        state?.intake?.onResume { for lane in lanes { lane.resume() } }
         // All seeds are outstanding before the first of them can finish.
         context.coordinator.addOutstanding(state == nil ? context.modules.count : 1)
     }
@@ -174,21 +171,33 @@ final class Run: Sendable {
         }
     }
 
-    private func startTimers() -> [Task<Void, Never>] {
-        let heartbeat = Task {
-            while !Task.isCancelled {
-                context.storage.heartbeat()
-                workflows.releaseExpired()
-                // A cancelled task does not sleep, and the loop ends.
-                try? await Task.sleep(for: .seconds(1))
-            }
+    // MARK: Timers
+
+    private var timeLimit: LoopInstant? { options.maxTimeMs.map { startedAt.advanced(byMs: max(0, $0)) } }
+
+    /// As `RunTicker.Tick`.
+    @Sendable private func tick(at now: LoopInstant, isPeriodic: Bool) -> LoopInstant? {
+        // Read first: a renewal after a failed check must not postpone the next one.
+        var deadline = context.fence?.deadline
+        if context.fence?.takeExpiry() == true {
+            cancel()
+            for case let sink as any ServerSink in context.plan.sinks { sink.sender.abort() }
         }
-        guard let maxTimeMs = options.maxTimeMs else { return [heartbeat] }
-        let limit = Task {
-            // The sleep fails if the run ends in time.
-            if (try? await Task.sleep(for: .milliseconds(maxTimeMs))) != nil { stop(.maxTime) }
+        if context.fence?.isTripped == true { deadline = nil }
+        let turnMs = context.limits.moduleTimeoutMs
+        if isPeriodic, context.laneWatch.check(lanes.lazy.map(\.pulse), turnMs: turnMs, at: now) {
+            context.coordinator.end(.failed(.stuck(afterMs: turnMs)))
+            context.laneWatch.releaseWaiters()
         }
-        return [heartbeat, limit]
+        guard !context.coordinator.hasEnded else { return deadline }
+        if isPeriodic {
+            state?.tick(at: now)
+            workflows.releaseExpired()
+        }
+        guard let timeLimit, context.coordinator.stopCause == nil else { return deadline }
+        guard timeLimit <= now else { return min(timeLimit, deadline ?? timeLimit) }
+        stop(.maxTime)
+        return deadline
     }
 
     // MARK: Ending
@@ -213,7 +222,6 @@ final class Run: Sendable {
             ended(RunProgress(), true)
             throw .stuck(afterMs: context.limits.moduleTimeoutMs)
         }
-        context.laneWatch.stop()
         context.durable?.connect([])
         await context.recrawl?.sweep.stop()
         context.durable?.outbox.close()

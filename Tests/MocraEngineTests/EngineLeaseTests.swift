@@ -114,8 +114,7 @@ struct EngineLeaseTests {
         ) { _ in }
         let shares = shared.makeShares()
         let coordinator = RunCoordinator(laneCount: 1, moduleCount: 1, pagesMax: nil)
-        let watch = RunFence(isValid ? lease(ms: 3_600_000) : LeaseDeadline(), coordinator).watch(shares) {}
-        defer { watch.cancel() }
+        RunFence(isValid ? lease(ms: 3_600_000) : LeaseDeadline(), coordinator).guardDeliveries(of: shares)
         try await shares[0].write(ItemBatch(lines: Array("1\n".utf8), count: 1))
         if isValid {
             _ = try await shares[0].commit()

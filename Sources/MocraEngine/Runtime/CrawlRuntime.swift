@@ -1,9 +1,10 @@
-/// What the runs of one process share: the store, robots.txt files, per-IP limits, and the I/O loops with
+/// What the runs of one process share: the store, a timer, robots.txt files, per-IP limits, and the I/O loops with
 /// their connections, DNS caches and parser threads.
 package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
+    let ticker = RunTicker()
     package let addresses = AddressLimiter()
 
     /// Opens the store in the node's data directory. Loops start with the first run.

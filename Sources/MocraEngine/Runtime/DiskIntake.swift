@@ -5,7 +5,7 @@ import Glibc
 import MocraFastPath
 import Synchronization
 
-/// The disk guard of one run, with the ticker that looks while nothing is written.
+/// The disk guard of one run.
 ///
 /// Isolation: any thread.
 final class DiskIntake: Sendable {
@@ -15,7 +15,6 @@ final class DiskIntake: Sendable {
         var since: LoopInstant?
         var pausedMs = 0
         var resume: (@Sendable () -> Void)?
-        var ticker: Task<Void, Never>?
     }
 
     /// Apart from the object, since the guard has to know it first.
@@ -29,7 +28,8 @@ final class DiskIntake: Sendable {
     private let reserveBytes: Int
     private let records: Records
     private let freeBytes: FreeBytes
-    private static let intervalMs = 1_000
+    /// Below the period of `tick`, so that no call comes too early.
+    private static let intervalMs = 900
 
     /// - Parameters:
     ///   - directory: the run's; it need not be there yet.
@@ -51,7 +51,7 @@ final class DiskIntake: Sendable {
                 case .resume:
                     if let since = record.since { record.pausedMs += since.milliseconds(to: .now()) }
                     record.since = nil
-                    // Under the lock, so that no lane is called once `stop` has returned.
+                    // Under the lock, so that no lane is called once its closure is replaced.
                     record.resume?()
                 }
             }
@@ -70,34 +70,11 @@ final class DiskIntake: Sendable {
         throw .nearlyFull(path: pause.path, freeBytes: pause.freeBytes, reserveBytes: reserveBytes)
     }
 
-    /// Looks from now on also while nothing is written, or a pause would never end.
-    ///
-    /// - Parameter resume: called when there is room again; must not wait.
-    func start(resume: @escaping @Sendable () -> Void) {
-        let ticker = Task { [diskGuard] in
-            while true {
-                do {
-                    try await Task.sleep(for: .milliseconds(Self.intervalMs))
-                } catch {
-                    // Cancelled: the run is over.
-                    return
-                }
-                diskGuard.look(at: LoopInstant.now().nanoseconds)
-            }
-        }
-        records.all.withLock { record in
-            record.resume = resume
-            record.ticker = ticker
-        }
-    }
+    /// - Parameter resume: Called when the disk has space again, until it is replaced. It must not wait.
+    func onResume(_ resume: (@Sendable () -> Void)?) { records.all.withLock { $0.resume = resume } }
 
-    /// Calls nobody any more.
-    func stop() {
-        records.all.withLock { record in
-            record.ticker?.cancel()
-            record.resume = nil
-        }
-    }
+    /// Call it once a second: a paused run writes nothing, so nothing else would end its pause.
+    func tick(at now: LoopInstant) { diskGuard.look(at: now.nanoseconds) }
 
     /// Why nothing new is begun right now; nil while the run goes on.
     var pause: IntakePause? {

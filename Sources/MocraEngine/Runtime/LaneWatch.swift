@@ -28,12 +28,11 @@ final class LanePulse: Sendable {
 final class LaneWatch: Sendable {
     private struct State {
         var isStuck = false
-        var ticker: Task<Void, Never>?
+        var misses = 0
         var waiting: [Int: @Sendable () -> Void] = [:]
         var waitingMade = 0
     }
 
-    private static let intervalMs = 1_000
     /// How late an alarm may be on a machine that has other things to do.
     private static let graceMsMin = 10_000
     /// A process that was stopped for a while finds all alarms late: its lanes get to them between two looks.
@@ -41,30 +40,18 @@ final class LaneWatch: Sendable {
 
     private let state = Mutex(State())
 
-    /// Looks at the pulses until `stop`; `onStuck` is called once.
-    func start(_ pulses: [LanePulse], turnMs: Int, onStuck: @escaping @Sendable () -> Void) {
-        let graceMs = max(turnMs, Self.graceMsMin)
-        let ticker = Task {
-            var misses = 0
-            while misses < Self.missesMax {
-                do {
-                    try await Task.sleep(for: .milliseconds(Self.intervalMs))
-                } catch {
-                    // Cancelled: the run is over.
-                    return
-                }
-                let now = LoopInstant.now()
-                misses = pulses.contains { $0.isMissing(at: now, graceMs: graceMs) } ? misses + 1 : 0
-            }
-            onStuck()
-            tellAll()
+    /// Call it once a second. Returns true, once, if a lane is stuck. The caller then calls `releaseWaiters`.
+    func check(_ pulses: some Sequence<LanePulse>, turnMs: Int, at now: LoopInstant) -> Bool {
+        let isMissing = pulses.contains { $0.isMissing(at: now, graceMs: max(turnMs, Self.graceMsMin)) }
+        return state.withLock { state in
+            guard !state.isStuck else { return false }
+            state.misses = isMissing ? state.misses + 1 : 0
+            return state.misses == Self.missesMax
         }
-        state.withLock { $0.ticker = ticker }
     }
 
-    func stop() { state.withLock { $0.ticker }?.cancel() }
-
-    private func tellAll() {
+    /// Makes `unlessStuck` return nil, now and from now on.
+    func releaseWaiters() {
         let waiting = state.withLock { state in
             state.isStuck = true
             defer { state.waiting = [:] }

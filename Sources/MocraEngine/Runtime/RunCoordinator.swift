@@ -255,6 +255,7 @@ final class RunCoordinator: Sendable {
     }
 
     var stopCause: StopCause? { gate.withLock { $0.stopCause } }
+    var hasEnded: Bool { gate.withLock { $0.end != nil } }
 
     /// Opens the gate; the first end counts.
     func end(_ end: End) {

@@ -8,6 +8,7 @@ final class RunFence: Sendable {
     private let lease: LeaseDeadline
     private let coordinator: RunCoordinator
     private let tripped = Atomic(false)
+    private let isEnforced = Atomic(false)
 
     init(_ lease: LeaseDeadline, _ coordinator: RunCoordinator) {
         self.lease = lease
@@ -32,24 +33,19 @@ final class RunFence: Sendable {
         return false
     }
 
-    /// Guards the deliveries of `sinks`. At expiry, aborts them and calls `cancel`, which aborts the fetches
-    /// in flight. Cancel the task when the run has ended.
-    func watch(_ sinks: [any Sink], cancel: @escaping @Sendable () -> Void) -> Task<Void, Never> {
-        let senders = sinks.compactMap { ($0 as? any ServerSink)?.sender }
-        for sender in senders { sender.guardDeliveries { [self] in permitsSending() } }
+    /// When the lease expires unless it is renewed.
+    var deadline: LoopInstant { lease.expiresAt }
+
+    /// Makes each delivery of `sinks` check the lease.
+    func guardDeliveries(of sinks: [any Sink]) {
+        for case let sink as any ServerSink in sinks {
+            sink.sender.guardDeliveries { [self] in permitsSending() }
+        }
         for case let share as SinkShare in sinks {
             share.permitsSending.callback = { [self] in permitsSending() }
         }
-        return Task {
-            while true {
-                // Read first: a renewal after a failed check must not prolong the sleep.
-                let deadline = lease.expiresAt
-                guard permitsSending() else { break }
-                let waitMs = min(LoopInstant.now().milliseconds(to: deadline), 60_000)
-                guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
-            }
-            cancel()
-            for sender in senders { sender.abort() }
-        }
     }
+
+    /// Returns true, once, when the lease has expired. The caller then aborts the work in flight.
+    func takeExpiry() -> Bool { !permitsSending() && !isEnforced.exchange(true, ordering: .relaxed) }
 }

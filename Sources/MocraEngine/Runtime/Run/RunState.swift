@@ -19,8 +19,7 @@ struct RunState: Sendable {
     let restedMs: Int
     /// Nil for a store that is no directory.
     let intake: DiskIntake?
-    /// Deletes expired rows. Nil if none expire.
-    let retention: Task<Void, Never>?
+    let retention: RetentionSchedule
     /// Nil where no module has sessions.
     let sessions: SessionCookies?
     /// Nil for a run with legacy defaults.
@@ -46,10 +45,17 @@ struct RunState: Sendable {
         return DurableRun(partitions, outbox: outbox, intake: intake, coordinator: coordinator)
     }
 
+    /// Call it once a second.
+    func tick(at now: LoopInstant) {
+        // The next process learns from it how long the hosts have been idle.
+        board?.beat(at: .now())
+        intake?.tick(at: now)
+        retention.tick(at: now)
+    }
+
     func close() async {
-        intake?.stop()
-        retention?.cancel()
-        await retention?.value
+        intake?.onResume(nil)
+        await retention.stop()
         crashWatch?.close()
         // Partition 0 last, since the others write cookies through it.
         for partition in partitions.reversed() { await partition.writer.stop() }
@@ -179,7 +185,8 @@ struct RunStateOpener {
                 ledger: frontier.counts.ledger, fetched: frontier.counts.fetched, board: board,
                 crashWatch: crashWatch, restedMs: restedMs,
                 intake: intake,
-                retention: Retention.begin(writer, frontier, configuration.store), sessions: sessions,
+                retention: RetentionSchedule(writer, frontier, configuration.store, isNew: opening.isNew),
+                sessions: sessions,
                 seedScope: seedScope)
         } catch {
             await writer.stop()
