@@ -242,7 +242,7 @@ final class Run: Sendable {
         ended(progress, false)
         await gate.close()
         await state?.close()
-        if case .completed = end, options.runtime != nil, !isHeld { state?.board?.deleteFile() }
+        if state != nil { options.runtime?.leases.runStopped(at: .now()) }
         if let notice = await downloader.notice() { progress.notices.insert(notice, at: 0) }
         await releaseThreads(isHeld: isHeld)
         (progress.inFlight, progress.nextMs) = (0, nil)

@@ -323,9 +323,14 @@ struct EngineDeadLetterTests {
         let key = try #require(keys.first)
         for death in 1...3 {
             // What a process leaves that ended while a module had the page.
-            let epoch = try LeaseBoard.remains(directory.path + "/leases").epoch + 1
-            try LeaseBoard(path: directory.path + "/leases", slots: 4, epoch: epoch)
-                .set(2, LeaseMark.request(key).bytes)
+            do {
+                let board = LeaseBoard(try LeaseFile(path: directory.path + "/leases"), owner: .init())
+                board.set(try #require(board.newSlot()), LeaseMark.request(key).bytes)
+                let marked = try withExtendedLifetime(board) {
+                    try #require(try OwnedFile.read(directory.path + "/leases"))
+                }
+                try OwnedFile.replace(directory.path + "/leases", marked)
+            }
             let summary = try await run(site, directory.path, maxPages: 1).summary
             #expect(summary.ledger.dead == (death < 3 ? 0 : 1), "after \(death) deaths")
             #expect(summary.ledger.isBalanced)

@@ -324,12 +324,4 @@ struct SharedStoreTests {
         #expect(try place.open().value(.seen, [1]) == [1])
         #expect(try StoreVerification().verify(place.path).format == 3)
     }
-
-    @Test func theLeaseBoardGrowsWithItsSlots() throws {
-        let path = folder.file("leases")
-        var leases = ModuleLeases(try LeaseBoard(path: path, slots: 200, epoch: 1))
-        #expect(try readBytes(path).count == 4_096)
-        #expect((0..<201).compactMap { leases.take(.task($0)) }.count == 200)
-        #expect(try LeaseBoard.remains(path).marks.map(LeaseMark.init) == (0..<200).map { .task($0) })
-    }
 }

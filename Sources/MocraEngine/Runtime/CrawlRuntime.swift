@@ -1,10 +1,11 @@
-/// What the runs of one process share: the store, a timer, robots.txt files, per-IP limits, and the I/O loops with
+/// What the runs of one process share: the store, a timer, a lease file, robots.txt files, per-IP limits, and the I/O loops with
 /// their connections, DNS caches and parser threads.
 package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
     let ticker = RunTicker()
+    let leases: LeaseFile
     package let addresses = AddressLimiter()
 
     /// Opens the store in the node's data directory. Loops start with the first run.
@@ -16,6 +17,8 @@ package final class CrawlRuntime: Sendable {
         store = try SharedStore(
             dataDirectory: configuration.node.dataDirectory, options: StoreOptions(configuration.store),
             onFailure: onFailure)
+        leases = try LeaseFile(
+            path: "\(configuration.node.dataDirectory)/\(SharedStore.directoryName)/leases")
     }
 
     /// Makes later runs read certificates and fetch robots.txt files again.

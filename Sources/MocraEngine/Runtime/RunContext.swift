@@ -164,8 +164,6 @@ final class RunContext: Sendable {
     /// Retries of a lane beside its pages. Far more than a crawl needs that goes well: hosts are spared by
     /// their delays and breakers, and this is for the moment when everything fails at once.
     static let retryBudget = RetryBudget.Configuration(ratio: 0.5, perSecondMin: 10)
-    /// A worker gives a module one thing at a time.
-    static let leaseSlots = workersLimit
 
     /// The part of a user agent that robots.txt groups name: `mocra` of `mocra/0.1.0 (+https://example.org)`.
     static func productToken(of userAgent: String) -> String {

@@ -35,7 +35,6 @@ package final class RunPart: Sendable {
         /// The number of shards that share the node's memory and connections.
         let sharers: Int
         let limits: DividedLimits
-        let leaseBoardPath: String
         /// No engine has sent a request for this part since then.
         let idleSince: LoopInstant
         let preparation: RunPreparation
@@ -45,11 +44,11 @@ package final class RunPart: Sendable {
         let call: Call
 
         package init(
-            sharers: Int, limits: DividedLimits, leaseBoardPath: String, idleSince: LoopInstant,
+            sharers: Int, limits: DividedLimits, idleSince: LoopInstant,
             preparation: RunPreparation, robots: RobotsHandover?, handover: HandoverWindow,
             call: @escaping Call
         ) {
-            (self.sharers, self.limits, self.leaseBoardPath) = (sharers, limits, leaseBoardPath)
+            (self.sharers, self.limits) = (sharers, limits)
             (self.idleSince, self.preparation, self.robots, self.call) = (
                 idleSince, preparation, robots, call
             )

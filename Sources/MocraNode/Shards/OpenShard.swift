@@ -146,7 +146,6 @@ actor OpenShard {
         let owners = Set(context.table?.shards.compactMap { $0.successor ?? $0.owner } ?? [])
         let node = RunPart.Node(
             sharers: max(1, context.count / max(1, owners.count)), limits: context.shares.limits,
-            leaseBoardPath: context.leaseBoardPath(run: run.id, shard: index),
             idleSince: idleSince, preparation: context.preparation(of: run.id),
             robots: robots.removeValue(forKey: run.id), handover: context.handover
         ) { [peers = ShardPeers(client: context.client), id = run.id] shard, request, timeoutMs in

@@ -1,4 +1,3 @@
-import Glibc
 import Logging
 import MocraCluster
 import MocraEngine
@@ -87,10 +86,6 @@ final class PartSession: Sendable {
         }
         context.courier.remove(part)
         office.pulse.ended(key, progress)
-        // No page is in module code any more.
-        if case .outcome = end {
-            unsafe unlink(context.leaseBoardPath(run: record.id, shard: part.shards.own))
-        }
         let closing = await context.outputs.release(outputs, of: record.id, hasFailed: hasSinkFailed)
         if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
             end = .waits("\(error)")

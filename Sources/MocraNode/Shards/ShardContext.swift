@@ -47,7 +47,6 @@ final class ShardContext: Sendable {
         }
         do throws(StoreError) {
             cache = try ShardStore.openCache(configuration)
-            try OwnedFile.makeDirectory(Self.leaseBoards(office.files))
         } catch {
             throw .store(error)
         }
@@ -132,15 +131,6 @@ final class ShardContext: Sendable {
     /// The modules of these runs are prepared again if the runs resume.
     func forgetPreparations(where isOver: (String) -> Bool) {
         preparations.withLock { $0 = $0.filter { !isOver($0.key) } }
-    }
-
-    /// The file that marks the pages in module code, of one shard of a run.
-    func leaseBoardPath(run: String, shard: Int) -> String {
-        "\(Self.leaseBoards(office.files))/\(run)-\(shard)"
-    }
-
-    static func leaseBoards(_ files: NodeFiles) -> String {
-        "\(files.path)/\(ShardStore.cacheDirectoryName)/leases"
     }
 
     /// All journals are set up alike, so only the first one's warnings are logged.

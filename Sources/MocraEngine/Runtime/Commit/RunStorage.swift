@@ -25,11 +25,6 @@ enum RunStorage: Sendable {
         return durable.intake?.isPaused ?? false
     }
 
-    /// Records that the process is alive, so that the next one knows how long hosts have been idle.
-    func heartbeat() {
-        if case .persistent(_, let board) = self { board?.beat(at: .now()) }
-    }
-
     /// Writes a row of the `meta` table, ahead of the later commits of `host`. An in-memory run needs none.
     func putMeta(_ key: [UInt8], _ value: [UInt8], host: Substring) {
         guard case .persistent(let durable, _) = self else { return }

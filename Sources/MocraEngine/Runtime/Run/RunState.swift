@@ -194,27 +194,28 @@ struct RunStateOpener {
         }
     }
 
-    /// How long after its last heartbeat a process may still have sent a request.
-    private static let aliveMs: Int64 = 5_000
-
-    /// Counts the crash marks of the previous process, and begins a new board. Also returns how long that
-    /// process has been gone, and the marks that were counted.
+    /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run has
+    /// sent no request, and the marks that were counted.
     private func board(_ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore)
         async throws(StoreError) -> (LeaseBoard?, restedMs: Int, counted: [[UInt8]])
     {
-        let part = options.part
         guard configuration.channel.backend == .rocksdb else { return (nil, 0, []) }
-        let path = part?.node.leaseBoardPath ?? configuration.node.dataDirectory + "/leases"
-        let remains = try LeaseBoard.remains(path)
+        let file: LeaseFile
+        let owner: LeaseFile.Owner
+        if let runtime = options.runtime {
+            let shard = UInt64(options.part.map { $0.shards.own + 1 } ?? 0)
+            file = runtime.leases
+            owner = .init(high: opening.run.high, low: opening.run.low ^ shard << 48)
+        } else {
+            file = try LeaseFile(path: configuration.node.dataDirectory + "/leases")
+            owner = .init()
+        }
+        let remains = file.remains(of: owner)
         try await opening.countDeaths(remains, writer, frontier)
-        let board = try LeaseBoard(
-            path: path, slots: laneCount * RunContext.leaseSlots,
-            epoch: max(1, max(remains.epoch, opening.countedEpoch) &+ 1))
-        let now = WallClockInstant.now()
-        board.beat(at: now)
-        let goneMs = remains.aliveAt.map { now.milliseconds - $0.milliseconds - Self.aliveMs } ?? 0
-        // Another node may have had the shard since this board was used.
-        let restedMs = part?.node.idleSince.milliseconds(to: .now()) ?? Int(max(0, goneMs))
-        return (board, restedMs, remains.epoch == opening.countedEpoch ? [] : remains.marks)
+        let goneMs = remains.idleSince.map { WallClockInstant.now().milliseconds - $0.milliseconds } ?? 0
+        // Another node may have had the shard since this one did.
+        let restedMs = options.part?.node.idleSince.milliseconds(to: .now()) ?? Int(max(0, goneMs))
+        let counted = remains.epoch == opening.countedEpoch ? [] : remains.marks
+        return (LeaseBoard(file, owner: owner), restedMs, counted)
     }
 }
