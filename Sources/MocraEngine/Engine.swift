@@ -166,11 +166,13 @@ public final class Engine: Sendable {
             return try await run(options, downloader: cached(downloader), store: nil)
         }
         let settings = LoopPool.Settings(fetch, loops: count, parsers: configuration.parserCount)
+        let plan = try begin(options)
         let loops = try start { () throws(FetchError) in
             try pool.downloader(
-                for: settings, isExclusive: options.needsOwnLoops, part: options.part, home: options.home)
+                for: settings, isExclusive: options.needsOwnLoops, part: options.part,
+                home: options.part == nil ? options.home?.host ?? plan.soleHost : nil)
         }
-        return try await run(options, cached(loops), loops: loops, nil, DiskGuard.freeBytes(of:))
+        return try await run(plan, options, cached(loops), loops: loops, nil, DiskGuard.freeBytes(of:))
     }
 
     private func start<D: Downloader>(_ make: () throws(FetchError) -> D) throws(EngineError) -> D {
@@ -206,21 +208,29 @@ public final class Engine: Sendable {
         _ options: RunOptions, downloader: any Downloader, store: (any Store)?,
         freeBytes: @escaping @Sendable (String) -> UInt64? = DiskGuard.freeBytes(of:)
     ) async throws(EngineError) -> RunSummary {
-        try await run(options, downloader, loops: nil, store, freeBytes)
-    }
-
-    private func run(
-        _ options: RunOptions, _ downloader: any Downloader, loops: PooledDownloader?, _ store: (any Store)?,
-        _ freeBytes: @escaping DiskIntake.FreeBytes
-    ) async throws(EngineError) -> RunSummary {
         let plan: RunPlan
         do throws(EngineError) {
-            plan = try makePlan(options)
+            plan = try begin(options)
         } catch {
-            if error != .alreadyRun { bus.close() }
             await downloader.shutdown()
             throw error
         }
+        return try await run(plan, options, downloader, loops: nil, store, freeBytes)
+    }
+
+    private func begin(_ options: RunOptions) throws(EngineError) -> RunPlan {
+        do throws(EngineError) {
+            return try makePlan(options)
+        } catch {
+            if error != .alreadyRun { bus.close() }
+            throw error
+        }
+    }
+
+    private func run(
+        _ plan: RunPlan, _ options: RunOptions, _ downloader: any Downloader, loops: PooledDownloader?,
+        _ store: (any Store)?, _ freeBytes: @escaping DiskIntake.FreeBytes
+    ) async throws(EngineError) -> RunSummary {
         defer { bus.close() }
         let run = try await Run(
             plan, options, downloader: downloader, loops: loops, store: store, events: bus,

@@ -43,8 +43,11 @@ final class Run: Sendable {
         laneCount = downloader.lanes.count
         do throws(EngineError) {
             try plan.checkRoutes()
-            state = try await RunStateOpener(plan: plan, options: options, laneCount: laneCount)
-                .open(store ?? options.part?.store, freeBytes: freeBytes)
+            let firstThread = options.part == nil ? loops?.firstLoop ?? 0 : 0
+            state = try await RunStateOpener(
+                plan: plan, options: options, laneCount: laneCount, firstThread: firstThread
+            )
+            .open(store ?? options.part?.store, freeBytes: freeBytes)
         } catch {
             await downloader.shutdown()
             throw error

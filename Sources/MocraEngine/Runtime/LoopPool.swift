@@ -60,8 +60,8 @@ package final class LoopPool: Sendable {
     /// - Parameters:
     ///   - isExclusive: No other run uses the loops meanwhile.
     ///   - part: If set, the downloader has only the loop of this shard.
-    ///   - home: If set, it has only the loop of this URL's host.
-    func downloader(for settings: Settings, isExclusive: Bool, part: RunPart? = nil, home: WebURL? = nil)
+    ///   - home: If set, it has only the loop of this host.
+    func downloader(for settings: Settings, isExclusive: Bool, part: RunPart? = nil, home: Substring? = nil)
         throws(FetchError) -> PooledDownloader
     {
         let entry = try state.withLock { state throws(FetchError) in
@@ -84,7 +84,7 @@ package final class LoopPool: Sendable {
             state.entries[index].run = part?.run
             return state.entries[index]
         }
-        let loop = part?.shards.own ?? home.map { RunContext.lane(of: $0, count: settings.loops) }
+        let loop = part?.shards.own ?? home.map { KeyLayout.lane(ofHost: $0, count: settings.loops) }
         return PooledDownloader(entry.set, shard: loop) { await self.release(entry.id) }
     }
 

@@ -3,6 +3,8 @@ final class PooledDownloader: Downloader {
     /// The run's share of each loop's connections, which its lane takes before a fetch.
     let slots: [FetchSlots]
     let lanes: [RingLane]
+    /// The position of the first lane among the loops of the set.
+    let firstLoop: Int
     private let set: LoopSet
     private let release: @Sendable () async -> Void
 
@@ -11,6 +13,7 @@ final class PooledDownloader: Downloader {
 
     init(_ set: LoopSet, shard: Int?, release: @escaping @Sendable () async -> Void) {
         let loops = shard.map { [$0 % set.limiters.count] } ?? Array(set.limiters.indices)
+        firstLoop = loops[0]
         slots = loops.map { FetchSlots(set.limiters[$0]) }
         lanes = loops.map { set.downloader.lanes[$0] }
         self.set = set

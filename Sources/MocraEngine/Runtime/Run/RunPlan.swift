@@ -41,6 +41,20 @@ final class RunPlan: Sendable {
             timeoutMs: configuration.download.fetch.timeoutMs)
     }
 
+    /// The only host that the modules' scopes name. Further lanes would have nothing to do for such a run.
+    var soleHost: Substring? {
+        var sole: Substring?
+        for module in modules {
+            let hosts = module.scope.listedHosts
+            guard hosts.count == 1, sole ?? hosts[0] == hosts[0], module.scope.seedIndex == nil,
+                !module.scope.allows("any." + hosts[0]),
+                module.nodes.allSatisfy({ $0.rules?.reach ?? .scope == .scope })
+            else { return nil }
+            sole = hosts[0]
+        }
+        return sole
+    }
+
     func checkRoutes() throws(EngineError) {
         do throws(SinkError) {
             for module in modules { try routing.check(module) }

@@ -68,6 +68,8 @@ struct RunStateOpener {
     let plan: RunPlan
     let options: RunOptions
     let laneCount: Int
+    /// Which of a shared store's threads the first lane uses.
+    let firstThread: Int
 
     private var configuration: EngineConfiguration { plan.configuration }
 
@@ -143,7 +145,11 @@ struct RunStateOpener {
         frontier.maxURLLength = configuration.frontier.maxURLLength
         let budgetBytes = configuration.frontier.memoryBudgetMb << 20
         frontier.seen.bytesMax = max(2 << 20, budgetBytes / 2 / (options.part?.node.sharers ?? 1))
-        let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard)
+        // A new run's number is being written on thread 0, and its rows must not overtake that.
+        if firstThread > 0, opening.isNew, store is RunStore {
+            try await StoreWriter(store, syncMode: syncMode).commit { _ in }
+        }
+        let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
             if let part = options.part {
