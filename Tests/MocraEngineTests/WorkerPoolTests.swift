@@ -4,10 +4,12 @@ import Testing
 @testable import MocraEngine
 
 @Suite struct WorkerPoolTests {
-    /// Whether the pool's only worker runs again, if `event` happens just before it parks.
+    /// Whether one of the pool's two workers runs again, if `event` happens just before it parks.
     private func resumes(after event: (inout WorkerPool) -> Void) async throws -> Bool {
-        var started = WorkerPool(limit: 1, handover: nil)
-        started.wake { _ in Task {} }
+        var started = WorkerPool(limit: 2, handover: nil)
+        for _ in 0..<2 { started.wake { _ in Task {} } }
+        let retires = started.retires(0)
+        try #require(!retires)
         event(&started)
         let (pool, isResumed) = (Locked(started), Locked(false))
         Task {
@@ -17,6 +19,10 @@ import Testing
             isResumed.set(true)
         }
         return try await eventually { isResumed.value }
+    }
+
+    @Test func `a worker does not park after the last busy one has ended`() async throws {
+        #expect(try await resumes { pool in _ = pool.retires(1) })
     }
 
     @Test func `a worker does not park after the close`() async throws {

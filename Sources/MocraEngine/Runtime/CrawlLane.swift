@@ -195,6 +195,7 @@ import MocraFastPath
                 continue
             }
             if isClosing { return workers.remove(number) }
+            if workers.retires(number) { return }
             // Without a preference the worker would resume by way of the global pool.
             await withTaskExecutorPreference(lane.taskExecutor) {
                 unsafe await withUnsafeContinuation { unsafe workers.park(.init(continuation: $0)) }

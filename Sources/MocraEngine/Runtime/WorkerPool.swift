@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// The long-lived tasks of one lane. Workers are made on demand, and park when there is no work.
+/// The tasks of one lane. Workers are made on demand, and park while others are busy. An idle lane has none.
 ///
 /// Isolation: the lane that owns it.
 struct WorkerPool {
@@ -20,9 +20,12 @@ struct WorkerPool {
     private let handover: HandoverWindow?
     private var tasks: [Int: Task<Void, Never>] = [:]
     private var nextNumber = 0
+    private var freeNumbers: [Int] = []
     private var parked: [Waiter] = []
     /// Workers that are neither parked nor about to resume.
     private var runningCount = 0
+    /// Those of them that are on their way to `park`.
+    private var parkingCount = 0
     /// Workers whose module missed its deadline, with that module if it occupies a parser thread.
     private var abandoned: [Int: Int?] = [:]
     private var closer: Waiter?
@@ -52,8 +55,21 @@ struct WorkerPool {
     mutating func add(_ start: (_ number: Int) -> Task<Void, Never>) {
         // It counts as running from now on, so that one event makes one worker.
         runningCount += 1
-        tasks[nextNumber] = start(nextNumber)
-        nextNumber += 1
+        let number = freeNumbers.popLast() ?? nextNumber
+        if number == nextNumber { nextNumber += 1 }
+        tasks[number] = start(number)
+    }
+
+    /// A worker has found no job. Returns true if it is to end, because no other one is busy: it then wakes
+    /// the next to do the same. Otherwise it calls `park`.
+    mutating func retires(_ number: Int) -> Bool {
+        guard runningCount - parkingCount == 1 else {
+            parkingCount += 1
+            return false
+        }
+        remove(number)
+        if let worker = parked.popLast() { worker.resume() } else if parkingCount > 0 { hasMissedWake = true }
+        return true
     }
 
     /// The worker calls `resumed` when it runs again.
@@ -61,6 +77,7 @@ struct WorkerPool {
     /// A worker suspends on its way here, so it is resumed at once if it may have missed work or the close.
     mutating func park(_ worker: Waiter) {
         runningCount -= 1
+        parkingCount -= 1
         if hasHeldBackWork, isWithinLoadLimit(adding: 1) { (hasMissedWake, hasHeldBackWork) = (true, false) }
         if isClosed || hasMissedWake { worker.resume() } else { parked.append(worker) }
         hasMissedWake = false
@@ -72,6 +89,7 @@ struct WorkerPool {
     mutating func remove(_ number: Int) {
         runningCount -= 1
         tasks[number] = nil
+        if abandoned[number] == nil { freeNumbers.append(number) }
         if tasks.isEmpty { closer.take()?.resume() }
     }
 
