@@ -158,7 +158,8 @@ public final class Engine: Sendable {
     public func run(_ options: RunOptions = RunOptions()) async throws(EngineError) -> RunSummary {
         // Before there is a downloader, whose end would close the cache of the run that goes on.
         if state.withLock({ $0.isBegun }) { throw .alreadyRun }
-        await Self.openClock()
+        // A runtime's owner has slept before.
+        if options.runtime == nil { await Self.openClock() }
         let count = configuration.loopCount
         let fetch = configuration.fetchSettings(loops: count)
         guard let pool = options.runtime?.loops else {

@@ -108,7 +108,7 @@ final class Run: Sendable {
         workflows.startRestBeforeCompletion()
         context.recrawl?.sweep.start(lanes, context)
         let deliveries = startDeliveries()
-        await connectLanes()
+        connectLanes()
         if began() { seed() }
         let ticker = options.runtime?.ticker ?? RunTicker()
         let ticks = ticker.add(deadline: [timeLimit, context.fence?.deadline].compactMap(\.self).min(), tick)
@@ -152,9 +152,9 @@ final class Run: Sendable {
         }
     }
 
-    private func connectLanes() async {
+    private func connectLanes() {
         let (lanes, context) = (lanes, context)
-        for lane in lanes { await lane.connect(lanes) }
+        for lane in lanes { lane.post { $0.connect(lanes) } }
         context.durable?.connect(lanes.map { lane in { lane.post(.frontier(.delivery($0))) } })
         state?.intake?.onResume { for lane in lanes { lane.resume() } }
         // All seeds are outstanding before the first of them can finish.
@@ -220,7 +220,7 @@ final class Run: Sendable {
             }
         }
         // Workers end before the sinks, so that no item comes too late.
-        guard let isHeld = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
+        guard let closing = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
             await abandon()
             ended(RunProgress(), true)
             throw .stuck(afterMs: context.limits.moduleTimeoutMs)
@@ -240,14 +240,12 @@ final class Run: Sendable {
             (end, failure) = (.cancelled, end.failure)
         }
         var progress = await reporter.progress()
-        var isBalanced = progress.ledger.isBalanced
-        for lane in lanes where await !lane.isLedgerRight() { isBalanced = false }
         ended(progress, false)
         await gate.close()
         await state?.close()
         if state != nil { options.runtime?.leases.runStopped(at: .now()) }
         if let notice = await downloader.notice() { progress.notices.insert(notice, at: 0) }
-        await releaseThreads(isHeld: isHeld)
+        await releaseThreads(isHeld: closing.isHeld)
         (progress.inFlight, progress.nextMs) = (0, nil)
         ended(progress, true)
         var summary = reporter.summary(end, progress)
@@ -257,17 +255,20 @@ final class Run: Sendable {
         await context.cache.close()
         context.telemetry.events.tell(.runEnded(summary))
         if let failure { throw failure }
-        guard isBalanced else { throw .ledger(progress.ledger) }
+        guard closing.isLedgerRight, progress.ledger.isBalanced else { throw .ledger(progress.ledger) }
         return summary
     }
 
-    /// Closes all lanes at once, since each may have to wait for a module. Returns whether a module has not
-    /// returned even so.
-    private func closeLanes() async -> Bool {
+    /// Closes all lanes at once, since each may have to wait for a module.
+    private func closeLanes() async -> CrawlLane.Closing {
+        if lanes.count == 1 { return await lanes[0].close() }
         for lane in lanes { lane.requestStop() }
-        return await withTaskGroup(of: Bool.self) { group in
+        return await withTaskGroup(of: CrawlLane.Closing.self) { group in
             for lane in lanes { group.addTask { await lane.close() } }
-            return await group.reduce(false) { $0 || $1 }
+            return await group.reduce(CrawlLane.Closing()) {
+                CrawlLane.Closing(
+                    isHeld: $0.isHeld || $1.isHeld, isLedgerRight: $0.isLedgerRight && $1.isLedgerRight)
+            }
         }
     }
 
@@ -312,16 +313,18 @@ final class Run: Sendable {
 
     /// Closes all sinks at once, since each may have to wait for its server. Returns the first one's error.
     private static func close(_ sinks: [any Sink]) async -> EngineError? {
-        await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
+        @Sendable func close(_ sink: any Sink) async -> SinkError? {
+            do throws(SinkError) {
+                try await sink.close()
+                return nil
+            } catch {
+                return error
+            }
+        }
+        if sinks.count == 1 { return await close(sinks[0]).map(EngineError.sink) }
+        return await withTaskGroup(of: (index: Int, error: SinkError)?.self) { group in
             for (index, sink) in sinks.enumerated() {
-                group.addTask {
-                    do throws(SinkError) {
-                        try await sink.close()
-                        return nil
-                    } catch {
-                        return (index, error)
-                    }
-                }
+                group.addTask { await close(sink).map { (index, $0) } }
             }
             var failures: [(index: Int, error: SinkError)] = []
             for await case let failure? in group { failures.append(failure) }
@@ -345,10 +348,11 @@ final class Run: Sendable {
     /// - Parameter isHeld: A hung module has a response, which keeps its loop from ending. The run does not
     ///   wait for that.
     private func releaseThreads(isHeld: Bool) async {
-        let ending = Task {
-            await downloader.shutdown()
-            if ownsParsers { context.parserPool.stop() }
+        guard !isHeld else {
+            Task { await releaseThreads(isHeld: false) }
+            return
         }
-        if !isHeld { await ending.value }
+        await downloader.shutdown()
+        if ownsParsers { context.parserPool.stop() }
     }
 }

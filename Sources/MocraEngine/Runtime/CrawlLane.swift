@@ -15,6 +15,13 @@ import MocraFastPath
         case lookup(WebURL, host: Int)
     }
 
+    /// How a lane has ended.
+    struct Closing {
+        /// A module still has not returned, and may hold a response.
+        var isHeld = false
+        var isLedgerRight = true
+    }
+
     nonisolated let lane: any DownloadLane
     nonisolated let pulse = LanePulse()
     let index: Int
@@ -131,9 +138,7 @@ import MocraFastPath
 
     /// Cancels the workers, and returns when none is left. After a run that completed or drained, they have
     /// no work that matters.
-    ///
-    /// - Returns: Whether a module still has not returned, and may hold a response.
-    func close() async -> Bool {
+    func close() async -> Closing {
         stop()
         isClosing = true
         workers.cancelAll()
@@ -144,7 +149,7 @@ import MocraFastPath
         }
         deadlines.cancelAlarm()
         peers = []
-        return workers.hasAbandoned
+        return Closing(isHeld: workers.hasAbandoned, isLedgerRight: isLedgerRight())
     }
 
     // MARK: Workers

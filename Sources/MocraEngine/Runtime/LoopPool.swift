@@ -140,6 +140,8 @@ final class LoopSet: Sendable {
     let parsers: ParserPool
     /// One for each loop.
     let limiters: [FetchLimiter]
+    /// Nil until it was read.
+    private let driverNotice = Mutex<RunNotice??>(nil)
 
     init(_ settings: LoopPool.Settings) throws(FetchError) {
         self.settings = settings
@@ -149,6 +151,14 @@ final class LoopSet: Sendable {
         downloader = try RingDownloader(fetch, loops: settings.loops)
         parsers = ParserPool(threads: settings.parsers)
         limiters = downloader.lanes.map { _ in FetchLimiter(machine) }
+    }
+
+    /// Loops keep their driver, so they are asked only once.
+    func notice() async -> RunNotice? {
+        if let known = driverNotice.withLock({ $0 }) { return known }
+        let notice = await downloader.notice()
+        driverNotice.withLock { $0 = .some(notice) }
+        return notice
     }
 
     /// Nil once the loops have stopped.

@@ -20,7 +20,7 @@ final class PooledDownloader: Downloader {
         self.release = release
     }
 
-    func notice() async -> RunNotice? { await set.downloader.notice() }
+    func notice() async -> RunNotice? { await set.notice() }
 
     /// The run's lanes have ended their own fetches by now, and those of other runs continue.
     func shutdown() async { await release() }

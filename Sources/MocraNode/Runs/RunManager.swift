@@ -49,6 +49,9 @@ actor RunManager: RunDispatcher {
     private var rates = RateLimitMachine<String>()
     /// When a run ended last.
     private var endedAt = LoopInstant.now()
+    /// Running runs whose `run.json` does not say so yet, with their starting times.
+    private var unpublished: [String: LoopInstant] = [:]
+    private var isPublishing = false
     var overflow = QueueOverflow()
     /// Runs whose stores could not be read, once that has been logged.
     private var unreadable: Set<String> = []
@@ -313,10 +316,7 @@ actor RunManager: RunDispatcher {
         var end: RunTableMachine.End
         var progress: RunProgress?
         var tracing: Task<Void, Never>?
-        let publishing = Task {
-            guard (try? await Task.sleep(for: .milliseconds(Self.publishAfterMs))) != nil else { return }
-            if !Task.isCancelled { save(record.id) }
-        }
+        publishLater(record.id)
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
             let engine = try engine(for: record)
@@ -346,7 +346,7 @@ actor RunManager: RunDispatcher {
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
         let letters = await letterCount(of: record.id)
-        publishing.cancel()
+        unpublished[record.id] = nil
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
         grants?.recordChanged(record.id)
@@ -542,6 +542,26 @@ actor RunManager: RunDispatcher {
         guard let record = table.runs[id] else { return }
         records.submit(record)
         grants?.recordChanged(id)
+    }
+
+    /// Updates the `run.json` of a run that has started, unless it ends within `publishAfterMs`.
+    private func publishLater(_ id: String) {
+        unpublished[id] = .now()
+        guard !exchange(&isPublishing, with: true) else { return }
+        Task {
+            while let first = unpublished.values.min() {
+                // Nobody cancels this task. Runs that start close together share one wake-up.
+                let waitMs = max(50, Self.publishAfterMs - first.milliseconds(to: .now()))
+                try? await Task.sleep(for: .milliseconds(waitMs))
+                let now = LoopInstant.now()
+                for (id, startedAt) in unpublished
+                where startedAt.milliseconds(to: now) >= Self.publishAfterMs {
+                    unpublished[id] = nil
+                    save(id)
+                }
+            }
+            isPublishing = false
+        }
     }
 
     private func dropOldRuns() {
