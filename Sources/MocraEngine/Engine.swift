@@ -36,6 +36,9 @@ public final class Engine: Sendable {
         self.configuration = configuration
     }
 
+    /// For a configuration that is known to be valid, and has no cluster settings.
+    package init(validated configuration: EngineConfiguration) { self.configuration = configuration }
+
     // MARK: Before the run
 
     /// Adds a module, which is checked.
@@ -162,18 +165,18 @@ public final class Engine: Sendable {
         if options.runtime == nil { await Self.openClock() }
         let count = configuration.loopCount
         let fetch = configuration.fetchSettings(loops: count)
-        guard let pool = options.runtime?.loops else {
+        guard let runtime = options.runtime else {
             let downloader = try start { () throws(FetchError) in try RingDownloader(fetch, loops: count) }
             return try await run(options, downloader: cached(downloader), store: nil)
         }
         let settings = LoopPool.Settings(fetch, loops: count, parsers: configuration.parserCount)
         let plan = try begin(options)
         let loops = try start { () throws(FetchError) in
-            try pool.downloader(
+            try runtime.loops.downloader(
                 for: settings, isExclusive: options.needsOwnLoops, part: options.part,
                 home: options.part == nil ? options.home?.host ?? plan.soleHost : nil)
         }
-        return try await run(plan, options, cached(loops), loops: loops, nil, DiskGuard.freeBytes(of:))
+        return try await run(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
     }
 
     private func start<D: Downloader>(_ make: () throws(FetchError) -> D) throws(EngineError) -> D {

@@ -120,11 +120,12 @@ package struct RunDirectory: Sendable {
     /// Writes `run.json`, and the link unless the run has its own store. Neither is synced, since `repairAll`
     /// rewrites them from the store. The file of a run with its own store counts, and is synced.
     func publish(_ record: [UInt8], linkTarget: String) throws(StoreError) {
-        guard unsafe symlink(linkTarget, storePath) == 0 || errno == EEXIST else {
+        let isLinked = unsafe symlink(linkTarget, storePath) == 0
+        guard isLinked || errno == EEXIST else {
             throw StoreError(errno: errno, path: storePath, what: "cannot be created")
         }
         do throws(SmallFile.Failure) {
-            try SmallFile.replace(recordPath, record, durably: hasOwnStore)
+            try SmallFile.replace(recordPath, record, durably: !isLinked && hasOwnStore)
         } catch {
             throw StoreError(errno: error.code, path: recordPath, what: "cannot be written")
         }

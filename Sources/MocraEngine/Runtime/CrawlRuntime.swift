@@ -1,3 +1,6 @@
+import MocraFastPath
+import Synchronization
+
 /// What the runs of one process share: the store, a timer, a lease file, robots.txt files, per-IP limits, and the I/O loops with
 /// their connections, DNS caches and parser threads.
 package final class CrawlRuntime: Sendable {
@@ -7,6 +10,7 @@ package final class CrawlRuntime: Sendable {
     let ticker = RunTicker()
     let leases: LeaseFile
     package let addresses = AddressLimiter()
+    private let disk = Mutex<(freeBytes: UInt64?, validUntil: LoopInstant)?>(nil)
 
     /// Opens the store in the node's data directory. Loops start with the first run.
     ///
@@ -19,6 +23,15 @@ package final class CrawlRuntime: Sendable {
             onFailure: onFailure)
         leases = try LeaseFile(
             path: "\(configuration.node.dataDirectory)/\(SharedStore.directoryName)/leases")
+    }
+
+    /// As `DiskGuard.freeBytes`, at most 50 ms old. The directories of all runs are on one disk.
+    @Sendable func freeBytes(of path: String) -> UInt64? {
+        let now = LoopInstant.now()
+        if let known = disk.withLock({ $0 }), now < known.validUntil { return known.freeBytes }
+        let bytes = DiskGuard.freeBytes(of: path)
+        if bytes != nil { disk.withLock { $0 = (bytes, now.advanced(byMs: 50)) } }
+        return bytes
     }
 
     /// Makes later runs read certificates and fetch robots.txt files again.

@@ -74,7 +74,7 @@ final class EngineFactory: Sendable {
         }
         guard let task = record.task else { return }
         do throws(EngineError) {
-            let engine = try Engine(configuration: version.setup.configuration.withoutClusterSettings)
+            let engine = Engine(validated: version.setup.configuration.withoutClusterSettings)
             for module in modules { try module.register(engine) }
             try engine.check(task)
         } catch {
@@ -134,7 +134,9 @@ final class EngineFactory: Sendable {
         configuration.channel.backend = .rocksdb
         var scrape = try scrape ?? record.scrapeJob?.module(in: configuration.node.dataDirectory)
         scrape?.restrict(&configuration)
-        let engine = try Engine(configuration: configuration)
+        // The node has validated its own configuration, but not what settings and scrapes make of it.
+        let isChanged = scrape != nil || !settings.resolve(setup.configuration, .init(record)).entries.isEmpty
+        let engine = try isChanged ? Engine(configuration: configuration) : Engine(validated: configuration)
         for name in record.modules {
             guard let module = version.modules[name] else {
                 throw NodeError.noModule(name, nearest: nil)
@@ -164,7 +166,9 @@ final class EngineFactory: Sendable {
             try engine.allowIdleSinks(setup.usedSinks.filter { $0.sink.format == "warc" }.map(\.name))
             for sink in sinks { try engine.add(sink, named: sink.name) }
         } else {
-            let isBegun = StoredRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
+            let isBegun =
+                record.starts > 1
+                && StoredRun.hasBegunOutput(configuration.node.dataDirectory, in: runtime.store)
             for (name, sink) in try openSinks(of: record, configuration, appending: isBegun) {
                 try engine.add(sink, named: name)
             }

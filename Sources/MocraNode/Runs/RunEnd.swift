@@ -19,3 +19,8 @@ extension RunTableMachine.End {
         }
     }
 }
+
+extension RunProgress {
+    /// Without any, the run has added no dead letter.
+    var hasFailures: Bool { ledger.dead > 0 || !counters.errors.isEmpty }
+}

@@ -345,7 +345,8 @@ actor RunManager: RunDispatcher {
         engines[record.id] = nil
         await tracing?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
-        let letters = await letterCount(of: record.id)
+        let hasNone = record.starts == 1 && record.deadLetters == 0 && progress?.hasFailures == false
+        let letters = hasNone ? 0 : await letterCount(of: record.id)
         unpublished[record.id] = nil
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
