@@ -63,7 +63,7 @@ package struct RunRecords: Sendable {
     private func encoding(_ record: RunRecord) -> RunRecordWriter.Encode {
         { [files] () throws(StoreError) in
             do {
-                return Array(try NodeFiles.encoder.encode(record)) + [UInt8(ascii: "\n")]
+                return try record.json() + [UInt8(ascii: "\n")]
             } catch {
                 throw .io(
                     path: files.directory(of: record.id), reason: "its record cannot be encoded: \(error)")

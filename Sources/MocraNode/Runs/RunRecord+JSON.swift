@@ -1,0 +1,89 @@
+import Foundation
+import MocraEngine
+import MocraFastPath
+
+extension RunRecord {
+    /// The same JSON as `NodeFiles.encoder` makes, at a fraction of its cost. Each run needs it three times.
+    func json() throws -> [UInt8] {
+        var writer = JSONWriter(capacity: 768)
+        writer.beginObject()
+        writer.field("account", account)
+        writer.field("created_at", createdAt)
+        writer.field("dead_letters", deadLetters)
+        if let endedAt { writer.field("ended_at", endedAt) }
+        if let epoch { try writer.encode("epoch", epoch) }
+        writer.key("figures")
+        try figures.write(to: &writer)
+        writer.field("id", id)
+        if let idempotencyKey { writer.field("idempotency_key", idempotencyKey) }
+        if let isCancelled { writer.field("is_cancelled", isCancelled) }
+        if let isInPostProcess { writer.field("is_in_post_process", isInPostProcess) }
+        writer.map("meta", meta) { $0.string($1) }
+        writer.field("modules", modules)
+        if let node { writer.field("node", node) }
+        writer.field("origin", origin.rawValue)
+        writer.field("platform", platform)
+        writer.field("priority", priority)
+        if let reason { writer.field("reason", reason) }
+        if let scrapeJob { try writer.encode("scrape_job", scrapeJob) }
+        if let settings { writer.field("settings", settings) }
+        if let shards { writer.field("shards", shards) }
+        if let startedAt { writer.field("started_at", startedAt) }
+        writer.field("starts", starts)
+        writer.field("state", state.rawValue)
+        if let task { try writer.encode("task", task) }
+        if let traceparent { writer.field("traceparent", traceparent) }
+        writer.endObject()
+        return writer.bytes
+    }
+}
+
+extension RunFigures {
+    fileprivate func write(to writer: inout JSONWriter) throws {
+        writer.beginObject()
+        writer.field("bytes", bytes)
+        if let changes { try writer.encode("changes", changes) }
+        writer.field("duration_ms", durationMs)
+        writer.map("errors", errors) { $0.int($1) }
+        writer.field("items", items)
+        writer.key("ledger")
+        writer.beginObject()
+        writer.field("dead", ledger.dead)
+        writer.field("discovered", ledger.discovered)
+        writer.field("done", ledger.done)
+        writer.field("filtered", ledger.filtered)
+        if let inTransit = ledger.inTransit { writer.field("in_transit", inTransit) }
+        writer.field("leased", ledger.leased)
+        writer.field("queued", ledger.queued)
+        writer.endObject()
+        writer.field("notices", notices)
+        writer.field("pages", pages)
+        writer.field("requests", requests)
+        writer.field("retries", retries)
+        writer.map("skipped", skipped) { $0.int($1) }
+        writer.map("status_classes", statusClasses) { $0.int($1) }
+        writer.field("suspended", suspended)
+        if let warnings { try writer.encode("warnings", warnings) }
+        writer.endObject()
+    }
+}
+
+extension JSONWriter {
+    fileprivate mutating func encode(_ name: String, _ value: some Encodable) throws {
+        let bytes = Array(try NodeFiles.encoder.encode(value))
+        key(name)
+        raw(bytes.span)
+    }
+
+    fileprivate mutating func map<Value>(
+        _ name: String, _ values: [String: Value], write: (inout JSONWriter, Value) -> Void
+    ) {
+        key(name)
+        beginObject()
+        for (name, value) in values.sorted(by: { $0.key < $1.key }) {
+            key(name)
+            write(&self, value)
+        }
+        endObject()
+    }
+}

@@ -1,0 +1,60 @@
+import Foundation
+import MocraFastPath
+import Testing
+
+@testable import MocraEngine
+@testable import MocraNode
+
+@Suite("A run's stored record")
+struct RunRecordJSONTests {
+    private static var fresh: RunRecord {
+        RunRecord(id: "a", modules: ["m", "n"], origin: .api, createdAt: .now())
+    }
+
+    private static func full() throws -> RunRecord {
+        var record = fresh
+        (record.account, record.platform, record.priority) = ("\"ü\"/", "p\n", -3)
+        (record.meta, record.idempotencyKey, record.traceparent) = (["someKey": "1", "a": "2"], "k", "t")
+        (record.startedAt, record.endedAt, record.starts, record.reason) = ("s", "e", 2, "r")
+        (record.isCancelled, record.isInPostProcess, record.settings) = (true, false, ["modules/m@1"])
+        (record.deadLetters, record.node, record.shards) = (4, "n1", 32)
+        record.epoch = FencingToken(generation: 1, counter: 2)
+        record.task = TaskInput(seeds: ["http://a.test/"])
+        record.figures = .sample
+        return record
+    }
+
+    @Test func `equals what JSONEncoder writes`() throws {
+        for record in [Self.fresh, try Self.full()] {
+            #expect(
+                String(decoding: try record.json(), as: UTF8.self)
+                    == String(decoding: try NodeFiles.encoder.encode(record), as: UTF8.self))
+        }
+    }
+
+    /// A new optional field would pass the test above while it is nil.
+    @Test func `the sample sets every field`() throws {
+        let record = try Self.full()
+        let unset = ([record, record.figures, record.figures.ledger] as [Any])
+            .flatMap { Mirror(reflecting: $0).children }.filter { "\($0.value)" == "nil" }
+        #expect(unset.map(\.label) == ["scrapeJob"])
+    }
+}
+
+extension RunFigures {
+    /// With a different value in every field.
+    static var sample: RunFigures {
+        var figures = RunFigures()
+        (figures.durationMs, figures.pages, figures.requests, figures.retries) = (1, 2, 3, 4)
+        (figures.items, figures.bytes, figures.suspended, figures.notices) = (5, 6, 7, ["one", "two"])
+        (figures.statusClasses, figures.errors, figures.skipped) = (
+            ["2xx": 8, "4xx": 9], ["dns": 10], ["scope": 11]
+        )
+        figures.ledger = Ledger(
+            discovered: 12, done: 13, queued: 14, leased: 15, filtered: 16, dead: 17, inTransit: 18)
+        figures.warnings = [CrawlWarning(code: "code", subject: "subject", cause: "cause", remedy: "remedy")]
+        figures.changes = ChangeCounts()
+        figures.changes?.notModified = 19
+        return figures
+    }
+}
