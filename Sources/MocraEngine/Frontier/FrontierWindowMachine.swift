@@ -56,7 +56,7 @@ struct FrontierWindowMachine: Sendable {
     static let resumeHosts: Int = 32
 
     /// URLs that windows are made for; half as many again may be in memory while rows are read.
-    private let budget: Int
+    var budget: Int
     /// The most for one host: those that are found later want room too, and none is given back.
     private let shareMax: Int
     private var windows: [UInt64: Window] = [:]

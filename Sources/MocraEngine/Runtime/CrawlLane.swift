@@ -52,6 +52,7 @@ import MocraFastPath
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
     var workers: WorkerPool
+    private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
     private var pacedTurn: LoopInstant?
     private var jobsDone: UInt8 = 0
@@ -95,6 +96,7 @@ import MocraFastPath
         workers = WorkerPool(limit: limits.workersMax, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
+        memory = context.memory.map(MemoryBudget.Share.init)
     }
 
     // MARK: Life cycle
@@ -149,6 +151,7 @@ import MocraFastPath
         }
         deadlines.cancelAlarm()
         peers = []
+        memory?.report(0)
         return Closing(isHeld: workers.hasAbandoned, isLedgerRight: isLedgerRight())
     }
 
@@ -319,6 +322,12 @@ import MocraFastPath
 
     private func filterUnstarted() {
         context.coordinator.removeOutstanding(frontier.refuseUnstarted(.budget))
+    }
+
+    /// How many queued URLs a persistent run may have in this lane's memory now, beside the other runs'.
+    func bufferedURLsMax() -> Int {
+        let (count, own) = (frontier.requestsHeld, context.limits.bufferedURLsMax)
+        return min(own, memory?.limit(holding: count, of: context.limits.runtimeURLsMax) ?? own)
     }
 
     // MARK: Step inputs

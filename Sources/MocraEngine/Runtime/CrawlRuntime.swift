@@ -1,14 +1,15 @@
 import MocraFastPath
 import Synchronization
 
-/// What the runs of one process share: the store, a timer, a lease file, robots.txt files, per-IP limits, and the I/O loops with
-/// their connections, DNS caches and parser threads.
+/// What the runs of one process share: the store, a timer, a lease file, a memory budget, robots.txt files,
+/// per-IP limits, and the I/O loops with their connections, DNS caches and parser threads.
 package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
     let ticker = RunTicker()
     let leases: LeaseFile
+    let memory = MemoryBudget()
     package let addresses = AddressLimiter()
     private let disk = Mutex<(freeBytes: UInt64?, validUntil: LoopInstant)?>(nil)
 

@@ -17,6 +17,8 @@ final class RunContext: Sendable {
     let rendering: RunRendering
     /// By lane. Empty if the run has not borrowed its loops.
     let fetchSlots: [FetchSlots]
+    /// Nil without a shared runtime.
+    let memory: MemoryBudget?
     let telemetry: RunTelemetry
 
     /// The retry policy, of which each lane takes a copy.
@@ -96,7 +98,7 @@ final class RunContext: Sendable {
         sessions = RunSessions(modules, cookies: cookies, marks: marks)
         urlRules = URLRules(plan, sessions, state)
         rendering = RunRendering(download, modules, plan.fetchRouter)
-        fetchSlots = loops?.slots ?? []
+        (fetchSlots, memory) = (loops?.slots ?? [], options.runtime?.memory)
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
         telemetry = RunTelemetry(
             events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),

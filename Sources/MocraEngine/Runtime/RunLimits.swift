@@ -11,6 +11,8 @@ struct RunLimits: Sendable {
     let moduleTimeoutMs: Int
     /// Roughly how many queued URLs a lane of a persistent run has in memory.
     let bufferedURLsMax: Int
+    /// The same for all lanes of all runs of a runtime together.
+    let runtimeURLsMax: Int
     /// The size of each lane's `SeenCache`.
     let seenCacheBytes: Int
 
@@ -38,6 +40,7 @@ struct RunLimits: Sendable {
             poolSize: poolSize, loopShare: share)
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
+        runtimeURLsMax = budgetBytes / RunContext.heldBytes
         seenCacheBytes = memoryBytes / 32 / laneCount
     }
 

@@ -71,6 +71,8 @@ struct FrontierPager {
 
     // MARK: Events from the lane
 
+    mutating func setBudget(_ urls: Int) { windows.budget = urls }
+
     /// Loads waiting hosts if the working set has capacity for them.
     mutating func refill(_ frontier: inout LaneFrontier) {
         let readings = windows.promote(standby: frontier.workingSet.waitingCount)

@@ -309,6 +309,7 @@ final class PersistentCommitPath: CommitPath {
             lane.blockedHosts.evict(host.index)
             lane.statistics.hostTimings.evict(host.index, named: host.name)
         }
+        pager.setBudget(lane.bufferedURLsMax())
         pager.refill(&lane.frontier)
     }
 
