@@ -37,6 +37,8 @@ public struct RunOptions: Sendable, Equatable {
     package var runtime: CrawlRuntime?
     /// Whether the run has loops to itself, because its code could block them.
     package var needsOwnLoops = true
+    /// Whether it has code of the node's author, whose crashes a shard must count.
+    package var hasCode = true
     /// If set, the run has one lane, on the shared loop of this URL's host. That makes a short run cheaper.
     package var home: WebURL?
     /// Set if the engine crawls one shard of the run. It needs `runtime`.

@@ -82,7 +82,7 @@ final class EngineFactory: Sendable {
         }
     }
 
-    /// Whether the run has code of the node's author, which could block a loop.
+    /// Whether the run has code of the node's author, which may have hooks, and could crash the process.
     func hasCode(_ record: RunRecord) -> Bool {
         let modules = modulesByName
         return !middleware.isEmpty || record.modules.contains { modules[$0]?.isDeclared != true }
@@ -92,7 +92,11 @@ final class EngineFactory: Sendable {
     func options(for record: RunRecord) -> RunOptions {
         var options = RunOptions()
         options.runtime = runtime
-        options.needsOwnLoops = hasCode(record)
+        let modules = modulesByName
+        options.hasCode = hasCode(record)
+        options.needsOwnLoops =
+            !middleware.isEmpty
+            || record.modules.contains { modules[$0].map { !$0.isDeclared && !$0.sharesLoops } ?? true }
         options.sharedHosts = hosts
         options.paces = paces
         options.cache = sharedCache.scoped(to: record.account)

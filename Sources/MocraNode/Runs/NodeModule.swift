@@ -20,6 +20,7 @@ public struct NodeModule: Sendable {
     private(set) var fieldTypes: [DeclaredFieldType] = []
     /// A declared module runs no code of its own that could block a loop.
     private(set) var isDeclared = false
+    private(set) var sharesLoops = false
     private(set) var isScrapeAPI = false
     let traits: ModuleTraits
     let register: @Sendable (Engine) throws(EngineError) -> Void
@@ -59,6 +60,15 @@ public struct NodeModule: Sendable {
         self.cron = cron
         graph = ""
         register = { engine throws(EngineError) in try engine.register(spider) }
+    }
+
+    /// The module on the I/O loops that the node's runs share, so that its runs need no threads of their own.
+    ///
+    /// Its code must not block or compute for long, which would delay every other run on the loop.
+    public func sharingLoops() -> NodeModule {
+        var module = self
+        module.sharesLoops = true
+        return module
     }
 }
 

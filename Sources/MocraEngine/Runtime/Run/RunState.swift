@@ -172,7 +172,7 @@ struct RunStateOpener {
             }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
-            let watchesCrashes = options.part != nil && options.needsOwnLoops
+            let watchesCrashes = options.part != nil && options.hasCode
             let crashWatch = watchesCrashes ? try await CrashWatch(writer, frontier, except: counted) : nil
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
