@@ -1,6 +1,4 @@
-// Items on their way to a file: a queue that loops fill, and the one thread that writes.
-// Must not know what the file looks like: ItemFile does.
-
+import Glibc
 import MocraFastPath
 import Synchronization
 
@@ -17,131 +15,149 @@ package protocol ItemOutput: Sendable {
 
 /// What the sinks that write files have in common.
 ///
-/// Shape: loops put batches into a bounded queue; a thread takes them out, in order, and writes. A disk or a
-/// reader that is slow fills the queue, and then the loops' workers wait.
+/// Shape: loops put batches into a bounded queue, and one of the `WriterThreads` writes them in order. A slow
+/// disk or reader fills the queue, and then the loops' workers wait.
 package final class ItemWriter<File: ItemOutput>: Sendable {
+    /// Yields one result, or ends without one after a failure.
+    private typealias Reply = AsyncStream<UInt64?>.Continuation
+
+    private enum Order: Sendable {
+        case write([UInt8])
+        /// Makes all earlier items durable, and replies with their position.
+        case commit(Reply)
+        case close
+    }
+
+    private struct State {
+        var orders: [Order] = []
+        /// Whether a thread has the file, or was asked for.
+        var isScheduled = false
+        var isClosing = false
+        var isClosed = false
+        var failure: SinkError?
+        /// Writers that wait for space in the queue.
+        var writers: [Reply] = []
+        var closers: [CheckedContinuation<Void, Never>] = []
+        var flushedAt = LoopInstant(nanoseconds: 0)
+    }
+
+    /// How long items gather under load, where each would otherwise wake a thread for itself.
+    private static var gatherMs: Int { 5 }
+    /// A smaller queue would be full before that time is over.
+    private static var gatherCapacity: Int { 256 }
+
     package let file: File
-    private let queue: BoundedQueue<Order>
-    private let writer: Writer
-    private let writing: Task<Void, Never>
+    private let capacity: Int
+    private let state = Mutex(State())
 
     /// - Parameter capacity: Batches in the queue; one batch has the items of one page.
     package init(_ file: File, capacity: Int) {
-        let queue = BoundedQueue<Order>(capacity: capacity)
-        let writer = Writer(file)
-        self.file = file
-        self.queue = queue
-        self.writer = writer
-        writing = Task.detached(executorPreference: NamedThreadTasks(writer.thread)) {
-            await writer.run(queue, gathers: capacity >= Writer.gatherCapacity)
-        }
+        precondition(capacity > 0, "a queue needs a capacity")
+        (self.file, self.capacity) = (file, capacity)
     }
 
     package func write(_ items: ItemBatch) async throws(SinkError) {
         guard !items.isEmpty else { return }
-        do {
-            try await queue.send(.write(items))
-        } catch {
-            // Closed by a failed write, by `close`, or because the run was cancelled while it waited for
-            // room.
-            throw writer.failure ?? .closed(path: file.path)
+        while let space = try add(.write(items.lines), limit: capacity) {
+            for await _ in space {}
+            if Task.isCancelled { throw error }
         }
     }
 
     package func commit() async throws(SinkError) -> UInt64? {
-        let (answers, answer) = AsyncStream.makeStream(of: Result<UInt64?, SinkError>.self)
-        do {
-            try await queue.send(.commit(answer))
-        } catch {
-            throw writer.failure ?? .closed(path: file.path)
-        }
-        for await result in answers { return try result.get() }
-        // Unanswered, because this task was cancelled, or because a write failed, which the thread notes
-        // before it drops the answer.
-        if !Task.isCancelled { await writing.value }
-        throw writer.failure ?? .closed(path: file.path)
+        let (replies, reply) = AsyncStream.makeStream(of: UInt64?.self)
+        _ = try add(.commit(reply), limit: .max)
+        for await position in replies { return position }
+        throw error
     }
 
     package func close() async throws(SinkError) {
-        queue.close()
-        await writing.value
-        if let failure = writer.failure { throw failure }
+        // It fails if the file is closing already.
+        _ = try? add(.close, limit: .max)
+        await withCheckedContinuation { closer in
+            let isClosed = state.withLock { state in
+                if !state.isClosed { state.closers.append(closer) }
+                return state.isClosed
+            }
+            if isClosed { closer.resume() }
+        }
+        if let failure = state.withLock({ $0.failure }) { throw failure }
+    }
+
+    /// For a call that a failed write, `close` or its own cancellation has ended.
+    private var error: SinkError { state.withLock { $0.failure } ?? .closed(path: file.path) }
+
+    /// Queues an order. If the queue has `limit` already, returns a stream that ends when it has space.
+    private func add(_ order: Order, limit: Int) throws(SinkError) -> AsyncStream<UInt64?>? {
+        var space: AsyncStream<UInt64?>?
+        let schedules = try state.withLock { state throws(SinkError) in
+            guard !state.isClosing else { throw state.failure ?? .closed(path: file.path) }
+            guard state.orders.count < limit else {
+                let (stream, writer) = AsyncStream.makeStream(of: UInt64?.self)
+                space = stream
+                state.writers.append(writer)
+                return false
+            }
+            state.orders.append(order)
+            if case .close = order { state.isClosing = true }
+            return !exchange(&state.isScheduled, with: true)
+        }
+        if schedules { WriterThreads.shared.run(work) }
+        return space
+    }
+
+    // MARK: On a writer thread
+
+    /// Performs the queued orders. Returns whether more have come.
+    @Sendable private func work() -> Bool {
+        let (orders, writers) = state.withLock {
+            (exchange(&$0.orders, with: []), exchange(&$0.writers, with: []))
+        }
+        for writer in writers { writer.finish() }
+        do throws(SinkError) {
+            for order in orders {
+                switch order {
+                case .write(let lines): try file.write(lines)
+                case .commit(let reply):
+                    reply.yield(try file.commit())
+                    reply.finish()
+                case .close:
+                    try file.close()
+                    end(nil, dropping: [])
+                    return false
+                }
+            }
+            try flushIfIdle(mayGather: orders.allSatisfy { if case .write = $0 { true } else { false } })
+        } catch {
+            // The first failure is the one to report. Closing only frees the descriptor.
+            try? file.close()
+            end(error, dropping: orders)
+            return false
+        }
+        return state.withLock { state in
+            state.isScheduled = !state.orders.isEmpty
+            return state.isScheduled
+        }
+    }
+
+    /// Whoever watches the output sees an item as soon as nothing else is to be written.
+    private func flushIfIdle(mayGather: Bool) throws(SinkError) {
+        guard state.withLock({ $0.orders.isEmpty }) else { return }
+        try file.flush()
+        guard mayGather, capacity >= Self.gatherCapacity else { return }
+        let now = LoopInstant.now()
+        let last = state.withLock { exchange(&$0.flushedAt, with: now) }
+        if last.milliseconds(to: now) < 2 * Self.gatherMs { usleep(UInt32(Self.gatherMs) * 1_000) }
+    }
+
+    private func end(_ failure: SinkError?, dropping taken: [Order]) {
+        let last = state.withLock {
+            exchange(&$0, with: State(isClosing: true, isClosed: true, failure: failure))
+        }
+        for case .commit(let reply) in taken + last.orders { reply.finish() }
+        for writer in last.writers { writer.finish() }
+        for closer in last.closers { closer.resume() }
     }
 }
 
 extension ItemFile: ItemOutput {}
-
-/// What the thread is to do next.
-private enum Order: Sendable {
-    case write(ItemBatch)
-    /// Make everything before this durable, and say up to where.
-    case commit(AsyncStream<Result<UInt64?, SinkError>>.Continuation)
-
-    /// Nothing comes of it: a stream whose writer is merely gone would be waited for without end.
-    func drop() {
-        if case .commit(let answer) = self { answer.finish() }
-    }
-}
-
-/// The thread's side.
-private actor Writer {
-    /// How long items gather after a write. A twentieth of what a person sees as a delay.
-    private static let gatherUs: UInt32 = 5_000
-    /// A queue with room for fewer batches would be full before that is over.
-    static let gatherCapacity = 256
-
-    nonisolated let thread: NamedThread
-    private nonisolated let failed = Mutex<SinkError?>(nil)
-    private let file: any ItemOutput
-
-    nonisolated var unownedExecutor: UnownedSerialExecutor { unsafe thread.asUnownedSerialExecutor() }
-    nonisolated var failure: SinkError? { failed.withLock { $0 } }
-
-    init(_ file: any ItemOutput) {
-        self.file = file
-        thread = NamedThread(name: "mocra-sink")
-    }
-
-    /// Writes what the queue gives until it is closed and empty, or until a write fails.
-    /// `gathers`: the queue has room for what comes meanwhile.
-    func run(_ queue: BoundedQueue<Order>, gathers: Bool) async {
-        defer { thread.stop() }
-        var orders: [Order] = []
-        do throws(SinkError) {
-            while true {
-                preconditionIsolated()
-                orders = await queue.receiveBatch(max: 64)
-                if orders.isEmpty { break }
-                for order in orders {
-                    switch order {
-                    case .write(let items):
-                        try file.write(items.lines)
-                    case .commit(let answer):
-                        // An answer that never comes would hold its asker up; dropped, it ends the wait.
-                        defer { answer.finish() }
-                        answer.yield(.success(try file.commit()))
-                    }
-                }
-                // Whoever watches the output sees an item as soon as nothing else is to be written.
-                guard queue.count == 0 else { continue }
-                try file.flush()
-                // Under load the next items come at once, and each would wake this thread for itself.
-                if gathers { thread.pause(us: Self.gatherUs) }
-            }
-            try file.close()
-        } catch {
-            failed.withLock { $0 = error }
-            // Senders that wait, and all later ones, learn of it from the closed queue.
-            queue.close()
-            while !orders.isEmpty {
-                for order in orders { order.drop() }
-                orders = await queue.receiveBatch(max: 64)
-            }
-            do {
-                try file.close()
-            } catch {
-                // The first failure is the one to report; closing only gives the descriptor back.
-            }
-        }
-    }
-}
