@@ -230,16 +230,25 @@ actor OpenShard {
         }
     }
 
+    /// By the position of their poll. Runs that have no rows here are left out, except in their home shard.
+    func report(on polls: [ShardPoll]) async -> [Int: ShardReport.Part] {
+        var found: [Int: ShardReport.Part] = [:]
+        for (position, poll) in polls.enumerated() {
+            guard let id = poll.run,
+                poll.sweep != nil || store.contains(run: id)
+                    || ShardMap.home(ofRun: id, count: context.count) == index
+            else { continue }
+            found[position] = await report(on: id, poll)
+        }
+        return found
+    }
+
     func report(on id: String, _ poll: ShardPoll) async -> ShardReport.Part {
         let step = poll.step
         let isHome = ShardMap.home(ofRun: id, count: context.count) == index
         // A shard may have history although no link has led to it.
         guard isHome || poll.sweep != nil ? include(id) : store.contains(run: id) else {
-            let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
-            // A home shard that has no rows has not started the run yet.
-            let observation = PartObservation(version: version, isIdle: !isHome, isClosed: true)
-            return ShardReport.Part(
-                observation: observation, totals: PartTotals(), spending: RunPart.Spending.none)
+            return .absent(in: epoch, isHome: isHome)
         }
         parts[id, default: Part()].shouldClose = step == .close
         align(id)
@@ -258,7 +267,8 @@ actor OpenShard {
         let refusal = part.session?.value.part.outbox?.refusal
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
-            totals: part.session?.value.totals ?? part.totals, storedLetters: storedLetters,
+            totals: poll.wantsTotals == false ? nil : part.session?.value.totals ?? part.totals,
+            storedLetters: storedLetters,
             spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,

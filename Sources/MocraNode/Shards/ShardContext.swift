@@ -18,6 +18,7 @@ final class ShardContext: Sendable {
     let probe: BrokerProbe
     let outputs: ShardOutputs
     let courier: LinkCourier
+    let poller: ShardPoller
     let shares: LimitShares
     let addressShares: AddressShares
     let runCounts: ShardedRunCounts
@@ -54,6 +55,7 @@ final class ShardContext: Sendable {
         probe = BrokerProbe(broker, shards: count, leaseMs: configuration.raft.leaseMs)
         outputs = ShardOutputs(office, client)
         courier = LinkCourier(client)
+        poller = ShardPoller(client)
         shares = LimitShares(client)
         addressShares = AddressShares(client, office.runtime.addresses)
         runCounts = ShardedRunCounts(client, courier)

@@ -273,6 +273,11 @@ actor ShardHost {
         case .poll:
             do {
                 let poll = try JSONDecoder().decode(ShardPoll.self, from: Data(payload))
+                if let polls = poll.batch {
+                    var reports: [ShardBatchReport] = []
+                    for runner in runners { reports.append(await runner.report(on: polls)) }
+                    return try ShardBatchReport.encode(reports)
+                }
                 var reports: [ShardReport] = []
                 for runner in runners { reports.append(await runner.report(poll)) }
                 return Array(try JSONEncoder().encode(reports))

@@ -9,7 +9,8 @@ struct ShardPeers: Sendable {
     enum Call: UInt8 {
         /// `LinkBatch`es. The response has one byte for each: 1 if it was committed.
         case links = 1
-        /// A `ShardPoll`, to which the response is a list of `ShardReport`s. Both are JSON.
+        /// A `ShardPoll`, to which the response is a list of `ShardReport`s. Both are JSON, but the
+        /// response to a batch is not.
         case poll = 2
         /// An `EngineCall`.
         case engine = 3
@@ -108,24 +109,53 @@ struct ShardPeers: Sendable {
 
     /// Returns a report for every shard. One whose owner does not respond is not open.
     func poll(_ request: ShardPoll) async -> [ShardReport] {
+        await gather(1) { [try await ask(request, of: $0)] }[0]
+    }
+
+    /// As above for each poll, with one request to each node.
+    func poll(_ polls: [ShardPoll]) async -> [[ShardReport]] {
+        // Numbers and strings always encode.
+        let request = (try? JSONEncoder().encode(ShardPoll(batch: polls))).map { [Call.poll.rawValue] + $0 }
+        return await gather(polls.count) { member in
+            let response = try await client.raft.call(member, request ?? [], timeoutMs: Self.pollTimeoutMs)
+            if let shards = try ShardBatchReport.decode(response) {
+                return polls.indices.map { position in shards.map { $0.report(at: position) } }
+            }
+            // The node has an earlier version.
+            return await withTaskGroup(of: (Int, [ShardReport]?).self) { group in
+                for (position, poll) in polls.enumerated() {
+                    group.addTask { (position, try? await ask(poll, of: member)) }
+                }
+                return await group.reduce(into: polls.map { _ in [] }) { $0[$1.0] = $1.1 ?? [] }
+            }
+        }
+    }
+
+    /// Asks all owners at once. `ask` returns a node's reports for each of `count` polls.
+    private func gather(_ count: Int, _ ask: @escaping @Sendable (MemberID) async throws -> [[ShardReport]])
+        async -> [[ShardReport]]
+    {
         let (table, nodes) = client.replica.read { ($0.shards, $0.nodes) }
         let owners = table?.shards.map(\.owner) ?? []
-        var reports = owners.enumerated().map { shard, owner in
+        let silent = owners.enumerated().map { shard, owner in
             let node = owner.flatMap { nodes[$0]?.profile.name }
             return ShardReport(
                 shard: shard, problem: node.map { "node \($0) does not respond" } ?? "it has no node")
         }
-        await withTaskGroup(of: [ShardReport].self) { group in
+        var reports = Array(repeating: silent, count: count)
+        await withTaskGroup(of: (MemberID, [[ShardReport]]?).self) { group in
+            // After an error, the reports above say that the node did not respond.
             for member in Set(owners.compactMap(\.self)) {
-                group.addTask {
-                    // The reports above say that the node did not respond.
-                    let found = try? await ask(request, of: member)
-                    return (found ?? []).filter {
-                        owners.indices.contains($0.shard) && owners[$0.shard] == member
+                group.addTask { (member, try? await ask(member)) }
+            }
+            for await case (let member, let found?) in group {
+                for (position, found) in found.enumerated() {
+                    for report in found
+                    where owners.indices.contains(report.shard) && owners[report.shard] == member {
+                        reports[position][report.shard] = report
                     }
                 }
             }
-            for await found in group { for report in found { reports[report.shard] = report } }
         }
         return reports
     }

@@ -9,6 +9,10 @@ struct ShardPoll: Codable, Sendable {
     /// Set if the run has a page budget.
     var budget: Budget?
     var sweep: SweepOrder?
+    /// False if the parts' totals are not needed. Earlier versions always want them.
+    var wantsTotals: Bool?
+    /// The polls of several runs, in place of this one. The response is a list of `ShardBatchReport`s.
+    var batch: [ShardPoll]?
 
     struct Budget: Codable, Sendable {
         /// The coordinator's epoch and its round, by which a shard ignores a request that was overtaken.
@@ -37,6 +41,14 @@ struct ShardReport: Codable, Sendable {
         var changedModules: [String: Int]?
         /// The result of the poll's `sweep`, once that has ended.
         var sweepResult: Bool?
+
+        /// Of a run that has no rows in the shard. A home shard has then not started the run yet.
+        static func absent(in epoch: FencingToken, isHome: Bool) -> Part {
+            let version = PartObservation.Version(epoch: epoch, starts: 0, arrivals: 0)
+            return Part(
+                observation: PartObservation(version: version, isIdle: !isHome, isClosed: true),
+                totals: PartTotals(), spending: RunPart.Spending.none)
+        }
     }
 
     let shard: Int
@@ -59,6 +71,11 @@ struct PartEnd: Codable, Sendable, Equatable {
 
 /// What a run has done in one or more shards.
 struct PartTotals: Codable, Sendable, Equatable {
+    /// The figures that add up over shards.
+    static let counters: [any WritableKeyPath<RunFigures, Int> & Sendable] = [
+        \.pages, \.requests, \.retries, \.items, \.bytes, \.suspended, \.ledger.discovered, \.ledger.done,
+        \.ledger.queued, \.ledger.leased, \.ledger.filtered, \.ledger.dead,
+    ]
     private static let noticesMax: Int = 40
 
     var figures: RunFigures = RunFigures()
@@ -66,11 +83,7 @@ struct PartTotals: Codable, Sendable, Equatable {
 
     /// Adds the figures. A coordinator sums dead letters apart, since a shard without totals has them too.
     mutating func add(_ other: PartTotals) {
-        let counters: [WritableKeyPath<RunFigures, Int>] = [
-            \.pages, \.requests, \.retries, \.items, \.bytes, \.suspended, \.ledger.discovered, \.ledger.done,
-            \.ledger.queued, \.ledger.leased, \.ledger.filtered, \.ledger.dead,
-        ]
-        for counter in counters { figures[keyPath: counter] += other.figures[keyPath: counter] }
+        for counter in Self.counters { figures[keyPath: counter] += other.figures[keyPath: counter] }
         figures.ledger.inTransit = (figures.ledger.inTransit ?? 0) + (other.figures.ledger.inTransit ?? 0)
         figures.statusClasses.merge(other.figures.statusClasses, uniquingKeysWith: +)
         figures.errors.merge(other.figures.errors, uniquingKeysWith: +)

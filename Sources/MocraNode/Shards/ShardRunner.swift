@@ -83,12 +83,23 @@ actor ShardRunner {
 
     private var repair: JournalRepair { JournalRepair(index: index, context: context) }
 
+    /// Why the shard is not open.
+    private var unavailability: String? {
+        guard context.lease.isValid else { return "its node has no lease" }
+        return isStalled ? "its node is waiting for the broker to acknowledge a commit" : problem
+    }
+
+    func report(on polls: [ShardPoll]) async -> ShardBatchReport {
+        guard let open else { return ShardBatchReport(shard: index, problem: unavailability) }
+        let parts = await open.report(on: polls)
+        guard self.open === open else { return ShardBatchReport(shard: index) }
+        return ShardBatchReport(shard: index, epoch: open.epoch, parts: parts)
+    }
+
     func report(_ poll: ShardPoll) async -> ShardReport {
         guard let open else {
-            let cause = isStalled ? "its node is waiting for the broker to acknowledge a commit" : problem
             return ShardReport(
-                shard: index, problem: context.lease.isValid ? cause : "its node has no lease",
-                isDamaged: isDamaged && shard == nil ? true : nil)
+                shard: index, problem: unavailability, isDamaged: isDamaged && shard == nil ? true : nil)
         }
         var report = ShardReport(
             shard: index, sequence: open.journal.sequence, inTransit: await open.inTransit)

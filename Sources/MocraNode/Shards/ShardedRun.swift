@@ -27,6 +27,7 @@ struct ShardedRun {
     private var spentBytes: [Int: Int] = [:]
     private var warnings: ShardedRunWarnings
     private var rounds: Int = 0
+    private var totalledAt: LoopInstant?
     private var end: PartEnd?
     private var cancelledAt: LoopInstant?
     private let startedAt: LoopInstant = .now()
@@ -61,7 +62,9 @@ struct ShardedRun {
         await report(.active)
         var reportedAt = LoopInstant.now()
         var endingSince: LoopInstant?
-        while await !isOver() {
+        var waitMs = 0
+        while await !isOver(afterMs: waitMs) {
+            if Task.isCancelled { return }
             if reportedAt.milliseconds(to: .now()) >= Self.reportMs {
                 await report(.active)
                 reportedAt = .now()
@@ -70,8 +73,7 @@ struct ShardedRun {
             endingSince =
                 termination.isEnding || end != nil || pages?.isAwaited == true || sweep.order != nil
                 ? endingSince ?? .now() : nil
-            let waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
-            guard (try? await Task.sleep(for: .milliseconds(waitMs))) != nil else { return }
+            waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
         }
         let end = end ?? completion
         guard await writeManifests(end), await postProcess(end) else { return }
@@ -128,21 +130,28 @@ struct ShardedRun {
     }
 
     /// One round.
-    private mutating func isOver() async -> Bool {
-        let (run, paused) = context.client.replica.read { [id = record.id] in ($0.runs[id], $0.paused) }
-        if let cancellation = run?.cancellation, cancelledAt == nil {
+    private mutating func isOver(afterMs waitMs: Int) async -> Bool {
+        let id = record.id
+        if let cancellation = context.client.replica.read({ $0.runs[id]?.cancellation }), cancelledAt == nil {
             (end, cancelledAt) = (PartEnd(state: .cancelled, reason: cancellation.reason), .now())
         }
-        record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
         if termination.step == .close, sweep.begin() {
-            termination = RunTerminationMachine(home: ShardMap.home(ofRun: record.id, count: context.count))
+            termination = RunTerminationMachine(home: ShardMap.home(ofRun: id, count: context.count))
         }
         let step = end == nil ? termination.step : .close
         rounds += 1
         let budget = pages.map { ShardPoll.Budget(epoch: epoch, round: rounds, ceilings: $0.ceilings) }
-        let reports = await ShardPeers(client: context.client).poll(
-            ShardPoll(run: record.id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil))
-        guard reports.count == context.count else { return false }
+        // Nodes sample their engines once a second.
+        let wantsTotals =
+            step == .close || (totalledAt?.milliseconds(to: .now()) ?? .max / 2) + waitMs >= 1_000
+        let poll = ShardPoll(
+            run: id, step: step, budget: budget, sweep: end == nil ? sweep.order : nil,
+            wantsTotals: wantsTotals)
+        guard let reports = await context.poller.poll(poll, afterMs: waitMs), reports.count == context.count
+        else { return false }
+        let (run, paused) = context.client.replica.read { ($0.runs[id], $0.paused) }
+        record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
+        if wantsTotals { addTotals(of: reports) }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
         update(from: reports)
         if let run {
@@ -177,7 +186,8 @@ struct ShardedRun {
         return PartEnd(state: .limited, reason: RunOutcome.Limit.maxBytes.rawValue)
     }
 
-    private mutating func update(from reports: [ShardReport]) {
+    private mutating func addTotals(of reports: [ShardReport]) {
+        totalledAt = .now()
         for report in reports {
             guard let part = report.part else { continue }
             totals[report.shard] = part.totals ?? totals[report.shard]
@@ -192,6 +202,9 @@ struct ShardedRun {
         if isHigher || !totals.contains(nil) { record.figures = sum.figures }
         let letters = letterCounts.compactMap(\.self).reduce(0, +)
         record.deadLetters = letterCounts.contains(nil) ? max(letters, record.deadLetters) : letters
+    }
+
+    private mutating func update(from reports: [ShardReport]) {
         record.figures.durationMs = earlierMs + startedAt.milliseconds(to: .now())
         let problems = reports.compactMap { report -> String? in
             if report.isOpen { return report.part?.problem.map { "shard \(report.shard) is waiting: \($0)" } }
