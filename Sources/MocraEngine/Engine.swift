@@ -144,6 +144,24 @@ public final class Engine: Sendable {
         for module in state.withLock({ $0.parts.modules }) { _ = try module.starting(with: task) }
     }
 
+    /// Makes the registered modules start with a task, in place of `RunOptions.task`.
+    ///
+    /// Errors: as for `check`; `alreadyRun` once the run began.
+    package func apply(_ task: TaskInput?) throws(EngineError) {
+        try change { state throws(EngineError) in
+            state.parts.modules = try state.parts.modules.map { module throws(EngineError) in
+                try module.starting(with: task)
+            }
+        }
+    }
+
+    /// An engine that shares everything that is registered with this one, for one shard of a run.
+    package func copy() -> Engine {
+        let (copy, parts) = (Engine(validated: configuration), state.withLock { $0.parts })
+        copy.state.withLock { $0.parts = parts }
+        return copy
+    }
+
     private func change(_ body: (inout State) throws(EngineError) -> Void) throws(EngineError) {
         try state.withLock { state throws(EngineError) in
             guard !state.isBegun else { throw .alreadyRun }

@@ -143,9 +143,9 @@ package final class ShardStore: RunStoreHost {
     package func contains(run id: String) -> Bool { prefixes.withLock { $0.byRun[id] != nil } }
 
     /// A view of a run's rows. Nil if it has none.
-    package func view(of id: String) -> (any Store)? {
+    package func view(of id: String, isNew: Bool = false) -> (any Store)? {
         guard let prefix = prefixes.withLock({ $0.byRun[id] }) else { return nil }
-        return RunStore(id: id, path: rows.path, prefix: prefix, in: self, isNew: false)
+        return RunStore(id: id, path: rows.path, prefix: prefix, in: self, isNew: isNew)
     }
 
     /// Gives a run a place for rows, unless it has one.

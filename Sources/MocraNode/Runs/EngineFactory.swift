@@ -8,13 +8,22 @@ import Synchronization
 /// Isolation: any thread.
 final class EngineFactory: Sendable {
     /// One version of the setup, with what is derived from it.
-    private final class Version: Sendable {
+    fileprivate final class Version: Sendable, Equatable {
         let setup: NodeSetup
         let modules: [String: NodeModule]
         /// One pool for all runs, so that they share what is known about each proxy. Nil until its first use.
         let proxies = Mutex<ProxyPool??>(nil)
 
         init(_ setup: NodeSetup) { (self.setup, modules) = (setup, setup.modulesByName) }
+
+        static func == (left: Version, right: Version) -> Bool { left === right }
+    }
+
+    /// Changes whenever a run would get another engine.
+    struct Revision: Sendable, Equatable {
+        fileprivate let version: Version
+        fileprivate let settings: [String]
+        fileprivate let middleware: [String: NodeSettings.Entry]
     }
 
     /// No host is owed a longer delay from an earlier process.
@@ -63,6 +72,13 @@ final class EngineFactory: Sendable {
     func replace(_ setup: NodeSetup) {
         let version = Version(setup)
         current.withLock { $0 = version }
+    }
+
+    func revision(for record: RunRecord) -> Revision {
+        let version = current.withLock { $0 }
+        return Revision(
+            version: version, settings: settings.resolve(version.setup.configuration, .init(record)).entries,
+            middleware: settings.all(.middlewares))
     }
 
     /// Refuses a task that its modules cannot take. A module that only other nodes have is checked there.

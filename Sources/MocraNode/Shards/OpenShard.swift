@@ -140,13 +140,17 @@ actor OpenShard {
         {
             return postpone(run.id, problem, &part)
         }
-        guard let record = RunRecord(run), let view = store.view(of: run.id) else {
+        // Only `include` sets the totals of a part that has never started.
+        let isNew = part.starts == 0 && part.totals != nil
+        guard let plan = context.plan(of: run.id, { RunRecord(run) }),
+            let view = store.view(of: run.id, isNew: isNew)
+        else {
             return postpone(run.id, "its record cannot be decoded: upgrade this node", &part)
         }
         let owners = Set(context.table?.shards.compactMap { $0.successor ?? $0.owner } ?? [])
         let node = RunPart.Node(
             sharers: max(1, context.count / max(1, owners.count)), limits: context.shares.limits,
-            idleSince: idleSince, preparation: context.preparation(of: run.id),
+            idleSince: idleSince, preparation: plan.preparation,
             robots: robots.removeValue(forKey: run.id), handover: context.handover
         ) { [peers = ShardPeers(client: context.client), id = run.id] shard, request, timeoutMs in
             await peers.send(EngineCall(run: id, shard: shard, request: request), timeoutMs: timeoutMs)
@@ -155,8 +159,8 @@ actor OpenShard {
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
             storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs, linkBase: store.linkBase)
-        let session = PartSession(record, share, context)
-        let task = Task { [isNew = part.starts == 0 && part.totals != nil] in
+        let session = PartSession(plan, share, context)
+        let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
         (part.session, part.isClosed, part.activity) = ((session, task), false, nil)

@@ -19,15 +19,15 @@ final class PartSession: Sendable {
     }
 
     let part: RunPart
-    private let record: RunRecord
+    private let plan: SharedRunPlan
     private let context: ShardContext
     /// Names this engine in the node's metrics.
     private let key: String
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
 
-    init(_ record: RunRecord, _ part: RunPart, _ context: ShardContext) {
-        (self.record, self.part, self.context) = (record, part, context)
-        key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: record.id)
+    init(_ plan: SharedRunPlan, _ part: RunPart, _ context: ShardContext) {
+        (self.plan, self.part, self.context) = (plan, part, context)
+        key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: part.run)
     }
 
     var stop: Stop? { state.withLock { $0.stop } }
@@ -53,7 +53,7 @@ final class PartSession: Sendable {
     @concurrent func run(in store: ShardStore, lease: LeaseDeadline, hosts: SharedHosts, isNew: Bool) async
         -> Result
     {
-        let office = context.office
+        let (office, record) = (context.office, plan.record)
         let outputs = await context.outputs.acquire(record)
         var (end, progress): (RunTableMachine.End, RunProgress?)
         var hasSinkFailed = true
@@ -61,9 +61,9 @@ final class PartSession: Sendable {
             let sinks = try await outputs.value.makeShares()
             hasSinkFailed = false
             context.copyOverrides()
-            let engine = try office.factory.engine(for: record, sinks: sinks)
+            let engine = try plan.attach(sinks: sinks, office.factory)
             var options = office.factory.options(for: record)
-            (options.part, options.lease, options.sharedHosts) = (part, lease, hosts)
+            (options.part, options.lease, options.sharedHosts, options.task) = (part, lease, hosts, nil)
             let reason = state.withLock { state in
                 state.engine = engine
                 return state.stop
@@ -71,7 +71,7 @@ final class PartSession: Sendable {
             if reason != nil { engine.cancel() }
             office.pulse.began(
                 record, engine, key: key, isNew: isNew,
-                deadLetters: store.letterCount(of: record.id) ?? 0)
+                deadLetters: isNew ? 0 : store.letterCount(of: record.id) ?? 0)
             context.courier.add(part)
             let summary = try await engine.run(options)
             (end, progress) = (.outcome(summary.outcome), summary.progress)
@@ -90,8 +90,8 @@ final class PartSession: Sendable {
         if let error = closing.error, case .outcome(let outcome) = end, outcome != .cancelled {
             end = .waits("\(error)")
         }
-        var result = Result(
-            end: end, totals: progress.map { totals($0, deadLetters: store.letterCount(of: record.id) ?? 0) })
+        let letters = isNew && progress?.hasFailures == false ? 0 : store.letterCount(of: record.id) ?? 0
+        var result = Result(end: end, totals: progress.map { totals($0, deadLetters: letters) })
         result.totals?.add(closing.warnings)
         if let error = closing.error, stop == .cancel {
             let notice = "some output may not be delivered: \(error)"

@@ -30,7 +30,7 @@ final class ShardContext: Sendable {
     /// The hosts whose override has changed since the running engines were last told.
     private let changedHosts: Mutex<Set<String>> = Mutex([])
     /// By run.
-    private let preparations: Mutex<[String: RunPreparation]> = Mutex([:])
+    private let plans: Mutex<[String: SharedRunPlan]> = Mutex([:])
     private let hasWarned: Atomic<Bool> = Atomic(false)
 
     /// Nil without `raft.shards`.
@@ -122,17 +122,17 @@ final class ShardContext: Sendable {
 
     func takeChangedHosts() -> Set<String> { changedHosts.withLock { exchange(&$0, with: []) } }
 
-    func preparation(of run: String) -> RunPreparation {
-        preparations.withLock { all in
-            let preparation = all[run] ?? RunPreparation()
-            all[run] = preparation
-            return preparation
+    /// Nil if the run has no plan yet and `record` returns nil.
+    func plan(of run: String, _ record: () -> RunRecord?) -> SharedRunPlan? {
+        plans.withLock { all in
+            if all[run] == nil { all[run] = record().map(SharedRunPlan.init) }
+            return all[run]
         }
     }
 
     /// The modules of these runs are prepared again if the runs resume.
-    func forgetPreparations(where isOver: (String) -> Bool) {
-        preparations.withLock { $0 = $0.filter { !isOver($0.key) } }
+    func forgetPlans(where isOver: (String) -> Bool) {
+        plans.withLock { $0 = $0.filter { !isOver($0.key) } }
     }
 
     /// All journals are set up alike, so only the first one's warnings are logged.

@@ -97,7 +97,7 @@ actor ShardHost {
         }
         coordinate(active.filter { $0.owner == member })
         let ids = active.map(\.id)
-        context.forgetPreparations { id in context.client.replica.read { $0.runs[id]?.phase != .active } }
+        context.forgetPlans { id in context.client.replica.read { $0.runs[id]?.phase != .active } }
         let inherited = shardsToInherit(as: member)
         for (index, runner) in runners.enumerated() {
             await runner.tick(as: member, activeRuns: ids, isHeir: inherited.contains(index))

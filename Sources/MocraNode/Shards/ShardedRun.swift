@@ -107,7 +107,7 @@ struct ShardedRun {
     /// Calls the modules' hook at most once, since it may crash the node. False if the task is cancelled.
     private mutating func postProcess(_ end: PartEnd) async -> Bool {
         guard context.office.factory.hasCode(record) else { return true }
-        defer { context.forgetPreparations { $0 == record.id } }
+        defer { context.forgetPlans { $0 == record.id } }
         guard record.isInPostProcess != true else {
             record.figures.notices.append("module: a node was lost during postProcess, which is not repeated")
             return true
@@ -117,7 +117,7 @@ struct ShardedRun {
         var ended = record
         (ended.state, ended.reason) = (end.state, end.reason)
         record.figures.notices += await context.office.factory.postProcess(
-            ended, after: context.preparation(of: record.id))
+            ended, after: context.plan(of: ended.id) { ended }?.preparation ?? RunPreparation())
         return true
     }
 
