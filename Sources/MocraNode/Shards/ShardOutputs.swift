@@ -1,4 +1,5 @@
 import Foundation
+import Glibc
 import Logging
 import MocraCluster
 import MocraEngine
@@ -122,6 +123,8 @@ actor ShardOutputs {
     }
 
     private func markUsed(_ id: String, isClosed: Bool) throws(StoreError) {
+        // This needs no sync, because a lost truncation only makes the next start close the sinks again.
+        if isClosed, unsafe truncate(markerPath(of: id), 0) == 0 { return }
         try OwnedFile.makeDirectory(office.files.directory(of: id))
         try OwnedFile.replace(markerPath(of: id), isClosed ? [] : Self.unclosed)
     }
