@@ -27,7 +27,7 @@ final class CrawlCluster {
     private let folder: String
 
     /// - Parameters:
-    ///   - shards: 0 starts a standalone node.
+    ///   - shards: With 0, a single node is standalone.
     ///   - configuration: The keys that all nodes share.
     init(
         _ mocra: String, nodes count: Int, shards: Int, configuration: String, _ api: NodeAPI, folder: String,
@@ -46,7 +46,7 @@ final class CrawlCluster {
         broker = shards > 0 ? try start("nats", server, cores: "\(options.serverCore)") : nil
         for number in 0..<count {
             let cluster = """
-                channel_config.nats.url = "nats://127.0.0.1:4222"
+                \(shards > 0 ? "channel_config.nats.url = 'nats://127.0.0.1:4222'" : "")
                 raft.addr = "127.0.0.1:\(Self.raftPort + number)"
                 raft.peers = [\(number == 0 ? "" : "'127.0.0.1:\(Self.raftPort)'")]
                 raft.shards = \(shards)
@@ -58,7 +58,8 @@ final class CrawlCluster {
                 """
             let path = "\(folder)/n\(number).toml"
             try TemporaryFolder.write(
-                [own, shards > 0 ? cluster : "", configuration].joined(separator: "\n"), to: path)
+                [own, shards > 0 || count > 1 ? cluster : "", configuration].joined(separator: "\n"), to: path
+            )
             nodes[number] = try start(
                 "n\(number)", [mocra, "run", path, "--data-dir", "data"], cores: options.crawlerCore)
         }

@@ -37,8 +37,9 @@ struct NodeAPI: Sendable {
     }
 
     /// Returns the id of the run.
-    func dispatch(_ module: String) async throws -> String {
-        let body = try await call("/tasks/dispatch", json: "{\"module\":\"\(module)\"}")
+    func dispatch(_ module: String, seeds: [String] = []) async throws -> String {
+        let rest = seeds.isEmpty ? "" : ",\"seeds\":\(seeds)"
+        let body = try await call("/tasks/dispatch", json: "{\"module\":\"\(module)\"\(rest)}")
         return try Self.decode(Dispatched.self, body).runId
     }
 

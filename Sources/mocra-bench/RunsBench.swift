@@ -1,3 +1,4 @@
+internal import FoundationEssentials
 internal import Glibc
 
 /// One-page runs for distinct hosts, dispatched to a node through its API.
@@ -17,22 +18,32 @@ struct RunsBench {
     var callers = 64
     /// Keeps all runs waiting for their politeness delay, and measures only memory.
     var holdsRuns = false
+    /// Publishes the tasks to NATS instead.
+    var usesBroker = false
 
     func workload() -> CrawlWorkload {
-        CrawlWorkload(
-            name: holdsRuns ? "runs-concurrent" : "runs", clients: options.builds { try await measure($0) })
+        // Earlier builds execute at most 1,000 runs at once.
+        let clients = options.builds { try await measure($0) }.prefix(holdsRuns && runs > 1_000 ? 1 : 2)
+        return CrawlWorkload(
+            name: holdsRuns ? "runs-concurrent" : usesBroker ? "runs-nats" : "runs", clients: Array(clients))
     }
 
-    /// Each run has a module of its own, because version 0.1.0 takes no seed URLs with a dispatch.
+    private static func url(_ run: Int, port: UInt16) -> String {
+        "http://127.2.\(run / 250).\(run % 250 + 1):\(port)/"
+    }
+
+    static func module(_ run: Int, port: UInt16) -> String {
+        """
+        [[modules]]
+        name = "m\(run)"
+        start = ["\(url(run, port: port))"]
+        nodes = [{ key = "page", fields = { title = { css = "title::text" } } }]
+        """
+    }
+
+    /// Runs that complete have a module each, because version 0.1.0 takes no seed URLs with a dispatch.
     private func configuration(port: UInt16, apiPort: Int) -> String {
-        let modules = (0..<runs).map { run in
-            """
-            [[modules]]
-            name = "m\(run)"
-            start = ["http://127.2.\(run / 250).\(run % 250 + 1):\(port)/"]
-            nodes = [{ key = "page", fields = { title = { css = "title::text" } } }]
-            """
-        }
+        let modules = (0..<(holdsRuns ? 1 : runs)).map { Self.module($0, port: port) }
         return """
             name = "bench"
             api.port = \(apiPort)
@@ -43,15 +54,14 @@ struct RunsBench {
             crawler = { task_concurrency = \(holdsRuns ? runs : callers) }
             politeness = { delay_ms = \(holdsRuns ? 3_600_000 : 0) }
             download_config = { address_policy = "any" }
+            \(usesBroker ? "channel_config.nats.url = 'nats://127.0.0.1:\(NATSPublisher.port)'" : "")
             \(modules.joined(separator: "\n"))
 
             """
     }
 
-    private func measure(_ mocra: String) async throws -> CrawlSample {
-        let folder = try TemporaryFolder.make()
-        defer { TemporaryFolder.remove(folder) }
-        let origin = try NginxProcess(
+    static func startOrigin(_ options: CrawlBenchOptions) throws -> NginxProcess {
+        try NginxProcess(
             core: options.serverCore, files: [("index.html", "<!doctype html><title>One page</title>")],
             main: PrivateNetwork.nginxDirectives
         ) {
@@ -62,6 +72,26 @@ struct RunsBench {
             server { listen \($0) backlog=4096; }
             """
         }
+    }
+
+    private func startBroker(in folder: String) async throws -> MeasuredProcess {
+        try ChildProcess.check(["mkdir", folder])
+        let program = try ChildProcess.require("nats-server", package: "nats-server")
+        let broker = try MeasuredProcess(
+            [program, "-js", "-sd", ".", "-a", "127.0.0.1"], in: folder, cores: "\(options.serverCore)",
+            memoryLimitMiB: options.memoryLimit)
+        try await wait(for: "reach its broker", broker) {
+            (try? NATSPublisher.publish([], to: "none")) != nil
+        }
+        return broker
+    }
+
+    private func measure(_ mocra: String) async throws -> CrawlSample {
+        let folder = try TemporaryFolder.make()
+        defer { TemporaryFolder.remove(folder) }
+        let origin = try Self.startOrigin(options)
+        let broker = usesBroker ? try await startBroker(in: folder + "/nats") : nil
+        defer { withExtendedLifetime(broker) {} }
         return try await NodeAPI.with(connections: callers) { api in
             try TemporaryFolder.write(
                 configuration(port: origin.port, apiPort: api.port), to: folder + "/node.toml")
@@ -77,7 +107,11 @@ struct RunsBench {
     ) async throws -> CrawlSample {
         try await wait(for: "become ready", node) { await api.isReady }
         let (started, cpuBefore) = (ContinuousClock.now, MeasuredProcess.cpuSeconds(of: node.pid))
-        let ids = try await dispatch(api)
+        if usesBroker {
+            try NATSPublisher.publish((0..<runs).map { "{\"module\":\"m\($0)\"}" }, to: "bench.task")
+        } else {
+            try await dispatch(api, port: origin.port)
+        }
         let log = origin.folder + "/requests"
         try await wait(for: holdsRuns ? "start all runs" : "finish all runs", node) {
             let status = try await api.get("/status", as: Status.self)
@@ -86,10 +120,14 @@ struct RunsBench {
                 throw node.failure("only \(status.running) runs stayed open")
             }
             // A held run is fully started once it has fetched robots.txt.
-            return holdsRuns ? TemporaryFolder.count(log).lines >= runs : status.running == 0
+            if holdsRuns { return TemporaryFolder.count(log).lines >= runs }
+            // A node can be idle while the broker still has tasks. Each run also requests robots.txt.
+            return status.running == 0 && (!usesBroker || TemporaryFolder.count(log).lines >= 2 * runs)
         }
         let seconds = started.duration(to: .now) / .seconds(1)
         let cpuSeconds = MeasuredProcess.cpuSeconds(of: node.pid) - cpuBefore
+        // The node samples its runs in turn, and keeps each sample.
+        if holdsRuns { try await Task.sleep(for: .seconds(1 + runs / 1_000)) }
         _ = try node.poll()
         var sample = CrawlSample(figures: [.peakMiB: node.peakMiB])
         if holdsRuns { return sample }
@@ -98,7 +136,7 @@ struct RunsBench {
         sample.figures[.cpuMsPerRun] = cpuSeconds * 1_000 / Double(runs)
         sample.figures[.originBusy] = MeasuredProcess.cpuSeconds(of: origin.server) / seconds
         var incomplete = 0
-        for id in ids {
+        for id in try FileManager.default.contentsOfDirectory(atPath: data + "/runs") {
             let run = try await api.get("/runs/\(id)", as: Run.self)
             if run.state != "completed" || run.figures?.items != 1 { incomplete += 1 }
         }
@@ -114,22 +152,18 @@ struct RunsBench {
         return sample
     }
 
-    /// Returns the ids of the runs. A caller sends its next request as soon as the last one is accepted.
-    private func dispatch(_ api: NodeAPI) async throws -> [String] {
-        let (runs, callers) = (runs, callers)
-        return try await withThrowingTaskGroup(of: [String].self) { group in
+    /// A caller sends its next request as soon as the last one is accepted.
+    private func dispatch(_ api: NodeAPI, port: UInt16) async throws {
+        let (runs, callers, holdsRuns) = (runs, callers, holdsRuns)
+        try await withThrowingDiscardingTaskGroup { group in
             for caller in 0..<callers {
                 group.addTask {
-                    var ids: [String] = []
                     for run in stride(from: caller, to: runs, by: callers) {
-                        ids.append(try await api.dispatch("m\(run)"))
+                        _ = try await api.dispatch(
+                            "m\(holdsRuns ? 0 : run)", seeds: holdsRuns ? [Self.url(run, port: port)] : [])
                     }
-                    return ids
                 }
             }
-            var ids: [String] = []
-            for try await part in group { ids += part }
-            return ids
         }
     }
 

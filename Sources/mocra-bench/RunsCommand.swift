@@ -19,13 +19,15 @@ struct RunsCommand: AsyncParsableCommand {
     @Option(help: "Number of API callers, and of runs that the node executes at once.")
     var callers = 64
     @Option(help: "Number of runs to hold open for the memory figure; 0 skips it.")
-    var concurrent = 1_000
+    var concurrent = 10_000
+    @Flag(help: "Also measure the same tasks through NATS, and 50 runs of 20 pages on 32 shards.")
+    var nats = false
     @OptionGroup var options: CrawlBenchOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("runs", runs, in: 1...10_000)
         try CrawlBenchOptions.require("callers", callers, in: 1...1_000)
-        try CrawlBenchOptions.require("concurrent", concurrent, in: 0...1_000)
+        try CrawlBenchOptions.require("concurrent", concurrent, in: 0...15_000)
     }
 
     func run() async throws {
@@ -33,6 +35,11 @@ struct RunsCommand: AsyncParsableCommand {
         if concurrent > 0 {
             workloads.append(
                 RunsBench(options: options, runs: concurrent, callers: callers, holdsRuns: true).workload())
+        }
+        if nats {
+            workloads.append(
+                RunsBench(options: options, runs: runs, callers: callers, usesBroker: true).workload())
+            workloads.append(ShardedRunsBench(options: options).workload)
         }
         try await options.run(workloads)
     }
