@@ -200,8 +200,8 @@ struct RunStateOpener {
         }
     }
 
-    /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run has
-    /// sent no request, and the marks that were counted.
+    /// Counts the crash marks of an earlier process, and begins a new board. Also returns how long the run
+    /// has sent no request, and the marks that were counted.
     private func board(_ opening: RunOpening, _ writer: StoreWriter, _ frontier: FrontierStore)
         async throws(StoreError) -> (LeaseBoard?, restedMs: Int, counted: [[UInt8]])
     {
