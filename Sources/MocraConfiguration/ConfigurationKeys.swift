@@ -273,7 +273,7 @@ extension EngineConfiguration {
             "crawler.node_id", .optionalText(\.crawler.nodeID, lengthMax: 255),
             "Identifier of the node. Defaults to the host name."),
         ConfigurationKey(
-            "crawler.task_concurrency", .number(\.crawler.taskConcurrency, 1...1_000, .count),
+            "crawler.task_concurrency", .number(\.crawler.taskConcurrency, 1...100_000, .count),
             "Maximum concurrent runs on a node."),
     ]
 

@@ -137,9 +137,7 @@ final class NodeHealth: Sendable {
     /// The state of each enabled sink, by name. A sink that is down does not make the node unready, because
     /// its items wait on disk.
     var sinkChecks: [String: Check] {
-        let (failing, unreached) = (
-            Set(office.pulse.last.runs.values.flatMap(\.failingSinks)), warmup.unreached
-        )
+        let (failing, unreached) = (office.pulse.failingSinks, warmup.unreached)
         let isWarmingUp = state.withLock { $0.phase == .warmingUp }
         var checks: [String: Check] = [:]
         for (name, _) in office.setup.usedSinks {

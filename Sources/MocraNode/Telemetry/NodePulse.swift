@@ -71,6 +71,8 @@ final class NodePulse: Sendable {
 
     private struct State {
         var runs: [String: Watched] = [:]
+        /// The keys of the runs that have had a failing sink.
+        var troubled: Set<String> = []
         /// By the id of their set in the pool.
         var loops: [Int: [LoopStatistics]] = [:]
         var totals = NodeTotals()
@@ -115,6 +117,11 @@ final class NodePulse: Sendable {
         }
     }
 
+    /// The sinks that fail in any run. Unlike `last`, it does not visit every run.
+    var failingSinks: Set<String> {
+        state.withLock { state in Set(state.troubled.flatMap { state.runs[$0]?.run.failingSinks ?? [] }) }
+    }
+
     /// The key of an engine that crawls one shard of a run. Any other engine's key is its run's id.
     static func key(ofPart part: String, in run: String) -> String { "\(run)/\(part)" }
 
@@ -143,6 +150,7 @@ final class NodePulse: Sendable {
     func ended(_ key: String, _ progress: RunProgress?) {
         state.withLock { state in
             guard let watched = state.runs.removeValue(forKey: key) else { return }
+            state.troubled.remove(key)
             if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
             // The engine of a shard never has a successor with its key.
             guard key == Self.run(ofKey: key) else { return }
@@ -162,6 +170,7 @@ final class NodePulse: Sendable {
             for key in state.runs.keys.filter({ Self.run(ofKey: $0) == run }) {
                 state.runs[key]?.run.failingSinks.remove(name)
                 if isFailing { state.runs[key]?.run.failingSinks.insert(name) }
+                state.troubled.insert(key)
             }
         }
     }
@@ -189,6 +198,7 @@ final class NodePulse: Sendable {
     }
 
     private static let looksPerCount = 10
+    private static let runsPerLook = 1_000
 
     /// Nil where the store cannot be read, which the run itself will say.
     private static func letterCount(_ engine: Engine) async -> Int? {
@@ -222,7 +232,11 @@ final class NodePulse: Sendable {
         await sampleLoops()
         let (engines, countsLetters) = state.withLock { state in
             state.looks += 1
-            return (state.runs.mapValues(\.engine), state.looks % Self.looksPerCount == 1)
+            // With more runs than that, they take turns.
+            let oldest = state.runs.map { ($0.value.lookedAt, $0.key, $0.value.engine) }.sorted {
+                $0.0 < $1.0
+            }
+            return (oldest.prefix(Self.runsPerLook).map { ($1, $2) }, state.looks % Self.looksPerCount == 1)
         }
         // Concurrently, because each engine waits for its store thread.
         await withDiscardingTaskGroup { group in
