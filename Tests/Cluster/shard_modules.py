@@ -218,6 +218,7 @@ def count_crashes(nodes: list[Node], run: str, state: str, crashes_max: int) -> 
                 crashes.append(node)
                 # Like any other node that takes the shard, it then knows only what the journal says.
                 shutil.rmtree(node.data / "shard-cache")
+                (node.data / "shared/leases").unlink()
                 node.start(wait=False)
         return len(crashes) > crashes_max or nodes[0].run(run)["state"] == state
 
