@@ -181,20 +181,31 @@ public final class Engine: Sendable {
         if state.withLock({ $0.isBegun }) { throw .alreadyRun }
         // A runtime's owner has slept before.
         if options.runtime == nil { await Self.openClock() }
+        guard let runtime = options.runtime else {
+            return try await run(options, downloader: cached(try startOwnLoops()), store: nil)
+        }
+        let plan = try begin(options)
+        let loops = try borrowLoops(of: runtime, plan, options)
+        return try await run(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
+    }
+
+    @inline(never) private func startOwnLoops() throws(EngineError) -> RingDownloader {
         let count = configuration.loopCount
         let fetch = configuration.fetchSettings(loops: count)
-        guard let runtime = options.runtime else {
-            let downloader = try start { () throws(FetchError) in try RingDownloader(fetch, loops: count) }
-            return try await run(options, downloader: cached(downloader), store: nil)
-        }
-        let settings = LoopPool.Settings(fetch, loops: count, parsers: configuration.parserCount)
-        let plan = try begin(options)
-        let loops = try start { () throws(FetchError) in
+        return try start { () throws(FetchError) in try RingDownloader(fetch, loops: count) }
+    }
+
+    @inline(never) private func borrowLoops(of runtime: CrawlRuntime, _ plan: RunPlan, _ options: RunOptions)
+        throws(EngineError) -> PooledDownloader
+    {
+        let count = configuration.loopCount
+        let settings = LoopPool.Settings(
+            configuration.fetchSettings(loops: count), loops: count, parsers: configuration.parserCount)
+        return try start { () throws(FetchError) in
             try runtime.loops.downloader(
                 for: settings, isExclusive: options.needsOwnLoops, part: options.part,
                 home: options.part == nil ? options.home?.host ?? plan.soleHost : nil)
         }
-        return try await run(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
     }
 
     private func start<D: Downloader>(_ make: () throws(FetchError) -> D) throws(EngineError) -> D {
@@ -254,9 +265,22 @@ public final class Engine: Sendable {
         _ store: (any Store)?, _ freeBytes: @escaping DiskIntake.FreeBytes
     ) async throws(EngineError) -> RunSummary {
         defer { bus.close() }
-        let run = try await Run(
-            plan, options, downloader: downloader, loops: loops, store: store, events: bus,
-            freeBytes: freeBytes)
+        @Sendable func open() async -> Result<Run, EngineError> {
+            do throws(EngineError) {
+                return .success(
+                    try await Run(
+                        plan, options, downloader: downloader, loops: loops, store: store, events: bus,
+                        freeBytes: freeBytes))
+            } catch {
+                return .failure(error)
+            }
+        }
+        // A task holds the memory of its deepest call until it ends, and opening takes 50 KB.
+        let run: Run
+        do {
+            async let opened = open()
+            run = try await opened.get()
+        }
         return try await run.execute {
             attach(run)
         } ended: { progress, isFinal in

@@ -312,25 +312,39 @@ actor RunManager: RunDispatcher {
         waking = (at, task)
     }
 
+    /// Its frame lives as long as the run, so the work before and after is in functions of its own.
     private func execute(_ record: RunRecord) async {
-        var end: RunTableMachine.End
-        var progress: RunProgress?
         var tracing: Task<Void, Never>?
         publishLater(record.id)
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
-            let engine = try engine(for: record)
+            let engine = try startEngine(for: record)
             tracing = factory.tracer?.follow(record, engine.events(buffering: RunTracer.eventsMax))
-            engines[record.id] = engine
-            if isStopping || table.isToRest(record.id) { engine.stop() }
-            pulse.began(
-                record, engine, key: record.id, isNew: record.starts <= 1,
-                deadLetters: record.deadLetters)
-            log.about(record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
-            let summary = try await Self.run(engine, options(for: record))
-            end = .outcome(summary.outcome)
-            progress = summary.progress
+            await conclude(record, .success(try await Self.run(engine, options(for: record))), tracing)
         } catch {
+            await conclude(record, .failure(error), tracing)
+        }
+    }
+
+    @inline(never) private func startEngine(for record: RunRecord) throws -> Engine {
+        let engine = try engine(for: record)
+        engines[record.id] = engine
+        if isStopping || table.isToRest(record.id) { engine.stop() }
+        pulse.began(
+            record, engine, key: record.id, isNew: record.starts <= 1, deadLetters: record.deadLetters)
+        log.about(record).info("run \(record.id) \(record.starts > 1 ? "resumed" : "started")")
+        return engine
+    }
+
+    @inline(never) private func conclude(
+        _ record: RunRecord, _ result: Result<RunSummary, any Error>, _ tracing: Task<Void, Never>?
+    ) async {
+        let end: RunTableMachine.End
+        var progress: RunProgress?
+        switch result {
+        case .success(let summary):
+            (end, progress) = (.outcome(summary.outcome), summary.progress)
+        case .failure(let error):
             end = RunTableMachine.End(error)
             // The progress before the error still counts.
             if let last = await engines[record.id]?.progress(), last.elapsedMs > 0 { progress = last }
