@@ -42,7 +42,7 @@ extension Ending {
 }
 
 extension EngineConfiguration {
-    /// `raft.data_dir`, unless `directory` is not this node's. A restored copy has a Raft directory of its own.
+    /// `raft.data_dir`, if `directory` is this node's. A restored copy has a Raft directory of its own.
     func raftDirectory(of directory: String) -> String? {
         var (given, own) = (stat(), stat())
         guard raft.isEnabled, unsafe stat(directory, &given) == 0, unsafe stat(node.dataDirectory, &own) == 0,

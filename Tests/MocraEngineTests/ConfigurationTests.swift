@@ -58,6 +58,7 @@ struct ConfigurationTests {
             ("encryption.kms_key_id", "-", nil), ("encryption.wrap_command", "-", nil),
             ("encryption.unwrap_command", "-", nil), ("backup.destination", "-", nil),
             ("backup.interval_secs", "3600", "s"), ("backup.keep", "24", nil), ("backup.region", "-", nil),
+            ("node.region", "-", nil), ("node.region_directory", "-", nil), ("limits.max_accounts", "-", nil),
         ] as [(String, String, String?)]) func `each key has its default and unit`(
             name: String, text: String, unit: String?
         ) throws
@@ -76,7 +77,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 170)
+        #expect(names.count == 173)
     }
 
     @Test func `the defaults are valid`() {

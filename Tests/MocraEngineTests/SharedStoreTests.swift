@@ -322,6 +322,6 @@ struct SharedStoreTests {
         old.close()
         #expect(try StoreVerification().verify(place.path).format == 2)
         #expect(try place.open().value(.seen, [1]) == [1])
-        #expect(try StoreVerification().verify(place.path).format == 3)
+        #expect(try StoreVerification().verify(place.path).format == StoreFormat.current)
     }
 }

@@ -131,7 +131,7 @@ import Testing
         #expect(try readText(file) == "hello")
     }
 
-    @Test(arguments: [(1, "older"), (4, "newer"), (Int(UInt32.max), "newer")])
+    @Test(arguments: [(1, "older"), (5, "newer"), (Int(UInt32.max), "newer")])
     func refusesOtherFormats(version: Int, word: String) throws {
         let place = try StorePlace()
         let store = try place.open()

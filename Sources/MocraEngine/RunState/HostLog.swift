@@ -4,7 +4,7 @@ import MocraFastPath
 /// replaces an earlier one for the same URL.
 ///
 /// ```
-/// groups, each: length of the `SeenRow` (1 byte) | members (1 byte) | `SeenRow` | fingerprints (16 bytes each)
+/// groups, each: length of the row (1 byte) | members (1 byte) | a `SeenRow` | fingerprints (16 bytes each)
 /// ```
 /// The members of a group share its `SeenRow`. If they are queued, their sequences ascend by one, as in a
 /// `FrontierSegment`. A page's new links therefore take little more than their fingerprints.
@@ -43,10 +43,10 @@ struct HostLog {
         return slot == 0 ? nil : Entry(slot: slot)
     }
 
-    /// Fills the empty `selected` with the indices of the links that are unknown, or in one of the `wanted` states.
+    /// Fills the empty `selected` with the indices of the links that are unknown, or in a `wanted` state.
     ///
-    /// A host's log has usually left the processor's cache since its last page. The first two passes therefore
-    /// load what the lookups will need, without branches, so that the cache misses overlap.
+    /// A host's log has usually left the processor's cache since its last page. The first two passes load
+    /// what the lookups will need, without branches, so that the cache misses overlap.
     ///
     /// - Returns: A sum of those loads, which keeps the optimizer from removing them.
     @inline(never)

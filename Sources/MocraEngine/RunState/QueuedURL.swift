@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// A queued URL on its way from the store to its lane.
 struct QueuedURL: Sendable {
-    /// Most new URLs never enter memory, so a candidate is built, or gets its place, only when a lane takes it.
+    /// Most new URLs never enter memory, so a candidate is completed only when a lane takes it.
     private enum Source: Sendable {
         case found(FrontierStore.Candidate)
         case plain(PlainLinks, index: Int)

@@ -130,8 +130,8 @@ final class DurableRun: Sendable {
 
     // MARK: Changes
 
-    /// Commits a page with everything that it led to, and returns once that is durable. Other partitions apply
-    /// their share afterwards. `executor`: the caller's.
+    /// Commits a page with everything that it led to, and returns once that is durable. Other partitions
+    /// apply their share afterwards. `executor`: the caller's.
     ///
     /// Errors: `StoreError`, after which the run can only end.
     func complete(
@@ -166,7 +166,9 @@ final class DurableRun: Sendable {
         coordinator.addOutstanding(1)
         coordinator.began()
         if !waits { end.tell(.success(admission)) }
-        partitions.carry(admission.transfers, written: { [self] in deliver($0) }) { [self] result in
+        partitions.carry(admission.transfers) { [self] in
+            deliver($0)
+        } completion: { [self] result in
             transit.subtract(count, ordering: .relaxed)
             if waits { end.tell(result.map { _ in admission }) }
             switch (result, lanes.withLock { $0.dropFirst(owner).first }) {
