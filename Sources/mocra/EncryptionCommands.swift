@@ -64,7 +64,8 @@ struct EncryptionCommand: ParsableCommand {
         func run() throws {
             let conversion = try target.conversion()
             let check = SealedFileCheck(target.dataDir)
-            if let fault = check.faults.first { throw Ending(Ending.disk, fault) }
+            // The conversion reports problems with the key itself.
+            if let fault = check.damage.first { throw Ending(Ending.disk, fault) }
             let summary = try Ending.reporting { () throws(StoreError) in try conversion.disable() }
             for path in check.torn {
                 Terminal.printError("mocra: \(path) ended in an incomplete write, which was dropped")

@@ -3,7 +3,9 @@ internal import MocraEngine
 
 /// Authenticates the encrypted files of a directory, other than those of its stores.
 struct SealedFileCheck {
-    private(set) var faults: [String] = []
+    private(set) var damage: [String] = []
+    /// Why some files could not be checked.
+    private(set) var keyErrors: Set<String> = []
     /// Files that end in an incomplete write, as a crash can leave them.
     private(set) var torn: [String] = []
 
@@ -16,9 +18,9 @@ struct SealedFileCheck {
             do {
                 if try Self.ending(of: path) == .torn { torn.append(path) }
             } catch let error as FileDescriptor.Failure {
-                faults.append("\(path) is damaged or was altered: \(error.reason)")
+                damage.append("\(path) is damaged or was altered: \(error.reason)")
             } catch {
-                faults.append("\(error)")
+                keyErrors.insert("\(error)")
             }
         }
     }

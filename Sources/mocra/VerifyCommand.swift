@@ -107,7 +107,8 @@ struct VerifyCommand: AsyncParsableCommand {
         } catch {
             faults.append(error.description)
         }
-        faults += SharedCache.verify(dataDirectory: directory) + SealedFileCheck(directory).faults
+        let sealed = SealedFileCheck(directory)
+        faults += SharedCache.verify(dataDirectory: directory) + sealed.damage + sealed.keyErrors.sorted()
         let below = files.enumerator(atPath: directory + "/")?.map { "\(directory)/\($0)" } ?? []
         for path in ([directory] + below).filter(Self.isArchive).sorted() {
             let found = WARCVerification(path: path)
