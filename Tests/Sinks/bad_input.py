@@ -403,7 +403,8 @@ def test_mqtt(lab: Lab) -> None:
         server.settings = [f"{limit} 100000"]
         server.start()
         server.prepare(limit)
-        refuses_page(lab, flags(server, limit), reason).check(server.items(limit), without=[3])
+        # Items that are in flight beside the refused one are sent again.
+        refuses_page(lab, flags(server, limit), reason).check(server.items(limit), once=False, without=[3])
 
 
 def test_rabbitmq(lab: Lab) -> None:
