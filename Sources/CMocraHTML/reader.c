@@ -37,6 +37,13 @@ static uint32_t read_link_attributes(const uint8_t *data, uint32_t at, uint32_t 
     mocra_html_attribute found;
     bool closes_itself;
     out->present = 0;
+    // Most anchors begin like this.
+    if (end - at > 7 && memcmp(data + at, " href=\"", 7) == 0) {
+        uint32_t quote = find_byte(data, at + 7, end, '"');
+        out->present = 1u << MOCRA_HTML_WITH_HREF;
+        out->values[MOCRA_HTML_WITH_HREF] = (mocra_html_range){at + 7, quote};
+        at = quote < end ? quote + 1 : end;
+    }
     while (next_attribute(data, &at, end, &found, &closes_itself)) {
         int which = link_attribute(data + found.name.start, found.name.end - found.name.start);
         if (which < 0 || (out->present & 1u << which) != 0) continue;

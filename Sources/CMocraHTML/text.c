@@ -30,18 +30,23 @@ static bool is_plain(uint8_t byte, mocra_html_form form) {
     }
 }
 
+#if defined(__SSE2__)
+// Whether 16 bytes have one that is special in some form.
+static inline bool has_special(const uint8_t *data) {
+    __m128i block = _mm_loadu_si128((const __m128i *)data);
+    __m128i special =
+        _mm_or_si128(_mm_cmpeq_epi8(block, _mm_set1_epi8('&')), _mm_cmpeq_epi8(block, _mm_set1_epi8('\r')));
+    return _mm_movemask_epi8(_mm_or_si128(special, _mm_cmpeq_epi8(block, _mm_setzero_si128()))) != 0;
+}
+#endif
+
 // The first byte from `at` on that does not mean itself, or `length`.
 static size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_html_form form) {
 #if defined(__SSE2__)
-    // Whatever is special in some form; which of them counts in this one is looked at byte by byte.
-    const __m128i ampersand = _mm_set1_epi8('&');
-    const __m128i carriage_return = _mm_set1_epi8('\r');
-    for (; form != MOCRA_HTML_FORM_NAME && length - at >= 16; at += 16) {
-        __m128i block = _mm_loadu_si128((const __m128i *)(data + at));
-        __m128i special =
-            _mm_or_si128(_mm_cmpeq_epi8(block, ampersand), _mm_cmpeq_epi8(block, carriage_return));
-        special = _mm_or_si128(special, _mm_cmpeq_epi8(block, _mm_setzero_si128()));
-        if (_mm_movemask_epi8(special) != 0) break;
+    // Which special bytes count in this form is decided byte by byte.
+    if (form != MOCRA_HTML_FORM_NAME && length >= 16) {
+        while (length - at > 16 && !has_special(data + at)) at += 16;
+        if (length - at <= 16 && !has_special(data + length - 16)) return length;
     }
 #endif
     if (form != MOCRA_HTML_FORM_NAME) {
@@ -54,6 +59,22 @@ static size_t plain_end(const uint8_t *data, size_t at, size_t length, mocra_htm
 
 bool mocra_html_text_is_plain(const uint8_t *data, size_t length, mocra_html_form form) {
     return plain_end(data, 0, length, form) == length;
+}
+
+size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length) {
+    size_t at = 0;
+#if defined(__SSE2__)
+    const __m128i zero = _mm_setzero_si128();
+    for (; length - at >= 64; at += 64) {
+        const __m128i *blocks = (const __m128i *)(data + at);
+        __m128i valid = _mm_cmpgt_epi8(_mm_loadu_si128(blocks), zero);
+        for (int i = 1; i < 4; i++)
+            valid = _mm_and_si128(valid, _mm_cmpgt_epi8(_mm_loadu_si128(blocks + i), zero));
+        if (_mm_movemask_epi8(valid) != 0xFFFF) break;
+    }
+#endif
+    while (at < length && (int8_t)data[at] > 0) at++;
+    return at;
 }
 
 static size_t put(uint8_t *out, uint32_t code) {

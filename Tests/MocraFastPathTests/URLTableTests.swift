@@ -169,6 +169,10 @@ struct URLTableTests {
         let room = WebURL.lengthBytesMax - "http://h/".utf8.count
         let fitting = "http://h/" + String(repeating: "a", count: room)
         #expect(try WebURL(fitting).href == fitting)
+        let name = String(repeating: "u", count: room - 20)
+        let late = try WebURL("https://\(name):p@h:65281/a?b#c")
+        #expect(late.username == name && late.password == "p" && late.origin == "https://h:65281")
+        #expect(late.port == 65_281 && late.path == "/a" && late.query == "b" && late.fragment == "c")
         #expect(throws: URLError.tooLong) { try WebURL(fitting + "a") }
         // Short enough as given, too long when encoded.
         #expect(throws: URLError.tooLong) {

@@ -37,6 +37,9 @@ size_t mocra_html_text_decode(const uint8_t *data, size_t length, mocra_html_for
 // for nothing. Gives the new length; `out` has room for `length` and one more.
 size_t mocra_html_text_collapse(const uint8_t *data, size_t length, uint8_t *out, size_t written, bool *gap);
 
+// How many bytes at the start are ASCII and not NUL.
+size_t mocra_html_text_ascii_length(const uint8_t *data, size_t length);
+
 // Whether "charset" stands in the bytes, in letters of either case.
 bool mocra_html_text_mentions_charset(const uint8_t *data, size_t length);
 

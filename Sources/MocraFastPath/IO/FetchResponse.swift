@@ -151,20 +151,31 @@ public struct FetchResponse: ~Copyable, Sendable {
                 start: segment.pointee.data, count: Int(segment.pointee.length))
             return try read(unsafe RawSpan(_unsafeBytes: bytes))
         }
-        let joined = bodyCopy()
+        let loop = lease.loop
+        let reuses = bodyBytes <= Self.reusedBytesMax && loop.isCurrent
+        // A nested call finds the loop's memory taken, and allocates.
+        var joined = reuses ? exchange(&loop.joinedBody, with: []) : []
+        defer { if reuses { loop.joinedBody = joined } }
+        joined.removeAll(keepingCapacity: true)
+        appendBody(to: &joined)
         return try read(unsafe joined.span.bytes)
     }
 
     /// The decoded body as an array.
     public borrowing func bodyCopy() -> [UInt8] {
-        unsafe [UInt8](unsafeUninitializedCapacity: bodyBytes) { memory, count in
-            for index in 0..<Int(unsafe lease.response.pointee.segment_count) {
-                guard let segment = unsafe lease.response.pointee.segments?[index] else { break }
-                let length = unsafe Int(segment.length)
-                guard let target = memory.baseAddress, let source = unsafe segment.data else { break }
-                unsafe (target + count).initialize(from: source, count: length)
-                count += length
-            }
+        var body: [UInt8] = []
+        appendBody(to: &body)
+        return body
+    }
+
+    private static var reusedBytesMax: Int { 256 << 10 }
+
+    private borrowing func appendBody(to body: inout [UInt8]) {
+        body.reserveCapacity(bodyBytes)
+        for index in 0..<Int(unsafe lease.response.pointee.segment_count) {
+            guard let segment = unsafe lease.response.pointee.segments?[index] else { break }
+            unsafe body.append(
+                contentsOf: UnsafeBufferPointer(start: segment.data, count: Int(segment.length)))
         }
     }
 
@@ -174,7 +185,7 @@ public struct FetchResponse: ~Copyable, Sendable {
 
 /// One fetch slot, given back once.
 struct ResponseLease: ~Copyable, Sendable {
-    private let loop: RingLoop
+    let loop: RingLoop
     private let token: UInt64
     private let address: UInt
 

@@ -15,16 +15,17 @@ enum LoopWork {
 }
 
 /// Guard of `@unchecked Sendable`: `local` is touched only on the loop's thread (`isCurrent`), the rest is
-/// behind `mailbox`, atomic or constant.
+/// behind a lock, atomic or constant.
 final class LoopQueue: @unchecked Sendable {
     private struct Mailbox {
         var work: [LoopWork] = []
         var isClosed = false
-        /// The loop's address; a wake-up goes there. Nil before it runs and after it ended.
-        var loop: UInt?
     }
 
     private let mailbox = Guarded(Mailbox())
+    /// The loop's address, for wake-ups. Nil before it runs and after it ended. It has its own lock, because
+    /// a woken loop often preempts its waker, and would spin on that of the mailbox.
+    private let address = Guarded<UInt?>(nil)
     /// The loop is about to wait and has not been woken since.
     private let isSleeping = Atomic<Bool>(false)
     private let hasMail = Atomic<Bool>(false)
@@ -45,15 +46,15 @@ final class LoopQueue: @unchecked Sendable {
     }
 
     func open(loop: OpaquePointer) {
-        mailbox.withLock { $0.loop = UInt(bitPattern: loop) }
+        address.withLock { $0 = UInt(bitPattern: loop) }
     }
 
     /// After this nothing reaches the loop any more.
     /// - Returns: what was still in the mailbox.
     func close() -> [LoopWork] {
-        mailbox.withLock { box in
+        address.withLock { $0 = nil }
+        return mailbox.withLock { box in
             box.isClosed = true
-            box.loop = nil
             defer { box.work = [] }
             return box.work
         }
@@ -73,15 +74,14 @@ final class LoopQueue: @unchecked Sendable {
             if box.isClosed { return true }
             box.work.append(work)
             hasMail.store(true, ordering: .sequentiallyConsistent)
-            if isSleeping.load(ordering: .sequentiallyConsistent),
-                isSleeping.exchange(false, ordering: .sequentiallyConsistent), let loop = box.loop
-            {
-                // Under the lock, so that the loop cannot be gone.
-                unsafe mocra_loop_wake(OpaquePointer(bitPattern: loop))
-            }
             return false
         }
-        if isClosed { runAfterwards(work) }
+        if isClosed { return runAfterwards(work) }
+        guard isSleeping.load(ordering: .sequentiallyConsistent),
+            isSleeping.exchange(false, ordering: .sequentiallyConsistent)
+        else { return }
+        // Under the lock, so that the loop cannot be gone.
+        address.withLock { if let loop = $0 { unsafe mocra_loop_wake(OpaquePointer(bitPattern: loop)) } }
     }
 
     /// Says that the loop is about to wait.

@@ -8,7 +8,7 @@ internal import Synchronization
 /// One ring loop.
 /// - Isolation: every member may be used from any thread unless it says otherwise.
 ///
-/// Guard of `@unchecked Sendable`: `state` is touched only on the loop's thread.
+/// Guard of `@unchecked Sendable`: `state` and `joinedBody` are touched only on the loop's thread.
 public final class RingLoop: @unchecked Sendable {
     /// Which of its fetcher's loops it is, from 0.
     public let index: Int
@@ -20,6 +20,8 @@ public final class RingLoop: @unchecked Sendable {
     let configuration: FetchConfiguration
     let writer: RequestWriter
     var state = LoopState()
+    /// Memory in which the loop's thread joins bodies. Reusing it keeps it in the processor's cache.
+    var joinedBody: [UInt8] = []
     private let stopsAt = Guarded<[CheckedContinuation<Void, Never>]?>([])
 
     /// What only the loop's thread touches.

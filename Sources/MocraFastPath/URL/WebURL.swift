@@ -21,8 +21,21 @@ public struct WebURL: Sendable {
 
     /// The serialised URL: ASCII, with its fragment. A host outside ASCII is in its `xn--` form.
     public let href: String
+    /// `layout` in two words, so that a URL is passed in registers and copied with one retain. Each has three
+    /// offsets of 18 bits, and one byte of the port.
+    private let packed: (UInt64, UInt64)
+
     /// Where the parts of `href` begin and end.
-    let layout: Layout
+    @inline(__always) var layout: Layout {
+        let (first, second) = packed
+        func offset(_ word: UInt64, _ index: UInt64) -> UInt32 {
+            UInt32(truncatingIfNeeded: word &>> (18 &* index)) & 0x3_FFFF
+        }
+        return Layout(
+            isSecure: first >> 54 & 1 == 1, port: UInt16(truncatingIfNeeded: (first >> 56) << 8 | second >> 56),
+            usernameEnd: offset(first, 0), hostStart: offset(first, 1), hostEnd: offset(first, 2),
+            pathStart: offset(second, 0), pathEnd: offset(second, 1), queryEnd: offset(second, 2))
+    }
 
     /// Offsets into `href`, in bytes.
     ///
@@ -43,8 +56,16 @@ public struct WebURL: Sendable {
     }
 
     init(href: String, layout: Layout) {
+        precondition(layout.queryEnd < 1 << 18, "a URL is too long for its offsets")
+        func word(_ first: UInt32, _ second: UInt32, _ third: UInt32, top: UInt16) -> UInt64 {
+            UInt64(first) | UInt64(second) << 18 | UInt64(third) << 36 | UInt64(top) << 56
+        }
+        let secure: UInt64 = layout.isSecure ? 1 << 54 : 0
         self.href = href
-        self.layout = layout
+        packed = (
+            word(layout.usernameEnd, layout.hostStart, layout.hostEnd, top: layout.port >> 8) | secure,
+            word(layout.pathStart, layout.pathEnd, layout.queryEnd, top: layout.port & 0xFF)
+        )
     }
 
     /// Parses `string`, resolved against `base` when it is relative; `queryEncoding` is that of the page
@@ -137,6 +158,12 @@ extension WebURL {
 
     /// `scheme://host` or `scheme://host:port`: without credentials.
     public var origin: String { (isSecure ? "https://" : "http://") + authority }
+
+    /// Whether this is its `origin`. It allocates nothing for a URL without credentials.
+    package func hasOrigin(_ other: String) -> Bool {
+        guard !hasCredentials else { return origin == other }
+        return other.utf8.count == layout.pathStart && href.hasPrefix(other)
+    }
 
     /// The path, percent-encoded, from its leading slash on; never empty.
     public var path: Substring { part(Int(layout.pathStart), Int(layout.pathEnd)) }
