@@ -88,7 +88,9 @@ public final class NodeLog: Sendable {
         let style = configuration.withLock { $0 }
         if style.format == .text, style.layout != .pretty {
             // What a person reads there already is not said twice.
-            for (name, value) in fields where !message.contains("\(value)") { message += " \(name)=\(value)" }
+            for (name, value) in fields where unsafe strstr(message, "\(value)") == nil {
+                message += " \(name)=\(value)"
+            }
         }
         // What comes from outside must not begin a line of its own.
         let printable = HumanText.printable(message, charactersMax: 4_000)

@@ -71,6 +71,8 @@ final class NodePulse: Sendable {
 
     private struct State {
         var runs: [String: Watched] = [:]
+        /// The keys in `runs` of each sharded run.
+        var parts: [String: Set<String>] = [:]
         /// The keys of the runs that have had a failing sink.
         var troubled: Set<String> = []
         /// By the id of their set in the pool.
@@ -127,6 +129,15 @@ final class NodePulse: Sendable {
 
     private static func run(ofKey key: String) -> String { String(key.prefix { $0 != "/" }) }
 
+    /// As `last.runs[id]`, without visiting other runs.
+    func run(_ id: String) -> Run? {
+        state.withLock { state in
+            (state.parts[id] ?? [id]).compactMap { state.runs[$0]?.run }.reduce(into: nil) { sum, run in
+                if sum?.add(run) == nil { sum = run }
+            }
+        }
+    }
+
     func sample(_ key: String) -> Run? { state.withLock { $0.runs[key]?.run } }
 
     /// - Parameter isNew: Whether the engine's counters start from zero.
@@ -135,6 +146,7 @@ final class NodePulse: Sendable {
     ) {
         let pagesMax = engine.configuration.frontier.maxPages
         state.withLock { state in
+            if key != record.id { state.parts[record.id, default: []].insert(key) }
             state.runs[key] = Watched(
                 engine: engine,
                 run: Run(
@@ -153,7 +165,12 @@ final class NodePulse: Sendable {
             state.troubled.remove(key)
             if let progress { state.totals.add(progress, of: watched.run, counted: watched.counted) }
             // The engine of a shard never has a successor with its key.
-            guard key == Self.run(ofKey: key) else { return }
+            let id = Self.run(ofKey: key)
+            guard key == id else {
+                state.parts[id]?.remove(key)
+                if state.parts[id]?.isEmpty == true { state.parts[id] = nil }
+                return
+            }
             if state.before.count >= Self.beforeMax { state.before = [:] }
             state.before[key] = progress ?? watched.counted
         }
@@ -167,7 +184,7 @@ final class NodePulse: Sendable {
 
     func sink(_ name: String, of run: String, isFailing: Bool) {
         state.withLock { state in
-            for key in state.runs.keys.filter({ Self.run(ofKey: $0) == run }) {
+            for key in state.parts[run] ?? [run] where state.runs[key] != nil {
                 state.runs[key]?.run.failingSinks.remove(name)
                 if isFailing { state.runs[key]?.run.failingSinks.insert(name) }
                 state.troubled.insert(key)

@@ -36,9 +36,8 @@ struct RunRoutes: RouteGroup {
         var next: String?
     }
 
-    private func shown(_ record: RunRecord, _ table: RunTableMachine, _ look: NodePulse.Look) -> RunView {
+    private func shown(_ record: RunRecord, _ table: RunTableMachine, _ run: NodePulse.Run?) -> RunView {
         var record = record
-        let run = look.runs[record.id]
         // One that is still opening what it keeps has no figures of its own yet.
         if let run, run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress).following(record.figures)
@@ -108,10 +107,12 @@ struct RunRoutes: RouteGroup {
                 method: .get, pattern: "/runs/{id}", access: .read, scope: .run, text: "Get a run.",
                 others: [(404, "Run not found.")], answers: (200, Self.run),
                 handle: { call in
-                    let table = await office.table
                     let id = call.place["id"] ?? ""
-                    guard let record = table.runs[id] else { throw NodeError.noRun(id) }
-                    return try .json(shown(record, table, pulse.last))
+                    let view = await office.read { table in
+                        table.runs[id].map { shown($0, table, pulse.run(id)) }
+                    }
+                    guard let view else { throw NodeError.noRun(id) }
+                    return try .json(view)
                 }),
             APIRoute(
                 method: .get, pattern: "/runs/{id}/logs", access: .read, scope: .run,
@@ -182,7 +183,7 @@ struct RunRoutes: RouteGroup {
                 && (call.query["module"].map(record.modules.contains) ?? true)
                 && call.caller.accounts.includes(record.account)
         }.sorted { $0.id > $1.id }
-        let page = found.prefix(limit).map { shown($0, table, look) }
+        let page = found.prefix(limit).map { shown($0, table, look.runs[$0.id]) }
         return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
     }
 
