@@ -177,16 +177,34 @@ public final class Engine: Sendable {
     /// as they were. Cancelling the calling task cancels the run,
     /// which then returns with the outcome `cancelled`.
     public func run(_ options: RunOptions = RunOptions()) async throws(EngineError) -> RunSummary {
+        try await start(options)
+        return try await finish()
+    }
+
+    /// The first half of `run`. Call `finish` unless it throws.
+    @concurrent package func start(_ options: RunOptions) async throws(EngineError) {
         // Before there is a downloader, whose end would close the cache of the run that goes on.
         if state.withLock({ $0.isBegun }) { throw .alreadyRun }
-        // A runtime's owner has slept before.
-        if options.runtime == nil { await Self.openClock() }
         guard let runtime = options.runtime else {
-            return try await run(options, downloader: cached(try startOwnLoops()), store: nil)
+            // A runtime's owner has slept before.
+            await Self.openClock()
+            return try await start(options, cached(try startOwnLoops()), nil, DiskGuard.freeBytes(of:))
         }
         let plan = try begin(options)
         let loops = try borrowLoops(of: runtime, plan, options)
-        return try await run(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
+        try await start(plan, options, cached(loops), loops: loops, nil, runtime.freeBytes)
+    }
+
+    /// Returns when `finish` has only the closing left. Waiting here takes a tenth of the memory.
+    package func waitForEnd() async { _ = await currentRun?.waitForEnd() }
+
+    /// The second half of `run`.
+    @concurrent package func finish() async throws(EngineError) -> RunSummary {
+        guard let run = currentRun else { preconditionFailure("an engine is finished once, after its start") }
+        defer { bus.close() }
+        return try await run.finish { progress, isFinal in
+            state.withLock { ($0.last, $0.run) = (progress, isFinal ? nil : run) }
+        }
     }
 
     @inline(never) private func startOwnLoops() throws(EngineError) -> RingDownloader {
@@ -241,6 +259,14 @@ public final class Engine: Sendable {
         _ options: RunOptions, downloader: any Downloader, store: (any Store)?,
         freeBytes: @escaping @Sendable (String) -> UInt64? = DiskGuard.freeBytes(of:)
     ) async throws(EngineError) -> RunSummary {
+        try await start(options, downloader, store, freeBytes)
+        return try await finish()
+    }
+
+    @concurrent private func start(
+        _ options: RunOptions, _ downloader: any Downloader, _ store: (any Store)?,
+        _ freeBytes: @escaping DiskIntake.FreeBytes
+    ) async throws(EngineError) {
         let plan: RunPlan
         do throws(EngineError) {
             plan = try begin(options)
@@ -248,7 +274,7 @@ public final class Engine: Sendable {
             await downloader.shutdown()
             throw error
         }
-        return try await run(plan, options, downloader, loops: nil, store, freeBytes)
+        try await start(plan, options, downloader, loops: nil, store, freeBytes)
     }
 
     private func begin(_ options: RunOptions) throws(EngineError) -> RunPlan {
@@ -260,31 +286,18 @@ public final class Engine: Sendable {
         }
     }
 
-    private func run(
+    private func start(
         _ plan: RunPlan, _ options: RunOptions, _ downloader: any Downloader, loops: PooledDownloader?,
         _ store: (any Store)?, _ freeBytes: @escaping DiskIntake.FreeBytes
-    ) async throws(EngineError) -> RunSummary {
-        defer { bus.close() }
-        @Sendable func open() async -> Result<Run, EngineError> {
-            do throws(EngineError) {
-                return .success(
-                    try await Run(
-                        plan, options, downloader: downloader, loops: loops, store: store, events: bus,
-                        freeBytes: freeBytes))
-            } catch {
-                return .failure(error)
-            }
-        }
-        // A task holds the memory of its deepest call until it ends, and opening takes 50 KB.
-        let run: Run
-        do {
-            async let opened = open()
-            run = try await opened.get()
-        }
-        return try await run.execute {
-            attach(run)
-        } ended: { progress, isFinal in
-            state.withLock { ($0.last, $0.run) = (progress, isFinal ? nil : run) }
+    ) async throws(EngineError) {
+        do throws(EngineError) {
+            let run = try await Run(
+                plan, options, downloader: downloader, loops: loops, store: store, events: bus,
+                freeBytes: freeBytes)
+            run.start { attach(run) }
+        } catch {
+            bus.close()
+            throw error
         }
     }
 

@@ -22,6 +22,9 @@ final class Run: Sendable {
     private let startedAt: LoopInstant
     /// Whether the run was stopped from outside, and not by a limit or its module.
     private let wasInterrupted: Atomic<Bool> = Atomic(false)
+    private let ticker: RunTicker
+    /// The task that feeds the sinks, and the run's entry in `ticker`.
+    private let started: Mutex<(deliveries: Task<EngineError?, Never>?, ticks: Int)?> = Mutex(nil)
     /// The deliveries, once the lanes have ended.
     private let lastDeliveries = Mutex<Task<EngineError?, Never>?>(nil)
 
@@ -66,7 +69,7 @@ final class Run: Sendable {
             throw error
         }
         (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
-        ownsParsers = loops == nil
+        (ownsParsers, ticker) = (loops == nil, options.runtime?.ticker ?? RunTicker())
         lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
         startedAt = .now()
     }
@@ -95,14 +98,11 @@ final class Run: Sendable {
 
     // MARK: Starting
 
-    /// Crawls until the run ends.
+    /// Starts to crawl.
     ///
-    /// - Parameters:
-    ///   - began: Called once the run can be stopped, before it starts any work. Returns whether it may.
-    ///   - ended: Called with the run's progress before `gate` closes, and again when that is final.
-    func execute(began: () -> Bool, ended: (RunProgress, _ isFinal: Bool) -> Void) async throws(EngineError)
-        -> RunSummary
-    {
+    /// - Parameter began: Called once the run can be stopped, before it starts any work. Returns whether it
+    ///   may.
+    func start(began: () -> Bool) {
         context.fence?.guardDeliveries(of: context.plan.sinks)
         context.telemetry.events.tell(.runBegan(context.run))
         workflows.startRestBeforeCompletion()
@@ -110,15 +110,17 @@ final class Run: Sendable {
         let deliveries = startDeliveries()
         connectLanes()
         if began() { seed() }
-        let ticker = options.runtime?.ticker ?? RunTicker()
         let ticks = ticker.add(deadline: [timeLimit, context.fence?.deadline].compactMap(\.self).min(), tick)
-        defer { ticker.remove(ticks) }
-        let end = await withTaskCancellationHandler {
+        started.withLock { $0 = (deliveries, ticks) }
+    }
+
+    /// Cancelling the calling task cancels the run.
+    func waitForEnd() async -> RunCoordinator.End {
+        await withTaskCancellationHandler {
             await context.coordinator.waitForEnd()
         } onCancel: {
             cancel()
         }
-        return try await finish(end, deliveries, ended)
     }
 
     private static func preProcess(_ context: RunContext) async throws(EngineError) {
@@ -205,10 +207,15 @@ final class Run: Sendable {
 
     // MARK: Ending
 
-    private func finish(
-        _ firstEnd: RunCoordinator.End, _ deliveries: Task<EngineError?, Never>?,
-        _ ended: (RunProgress, _ isFinal: Bool) -> Void
-    ) async throws(EngineError) -> RunSummary {
+    /// Waits for the end of a run that has started, and closes it.
+    ///
+    /// - Parameter ended: Called with the run's progress before `gate` closes, and again when that is final.
+    func finish(ended: (RunProgress, _ isFinal: Bool) -> Void) async throws(EngineError) -> RunSummary {
+        guard let (deliveries, ticks) = started.withLock({ $0.take() }) else {
+            preconditionFailure("a run is finished once, after its start")
+        }
+        defer { ticker.remove(ticks) }
+        let firstEnd = await waitForEnd()
         var (end, failure) = (firstEnd, firstEnd.failure)
         context.coordinator.beforeCompletion(nil)
         if end.isCancelled {

@@ -148,7 +148,7 @@ struct PageFactsBuilder {
             base = url  // One that does not parse leaves the document's URL (HTML Standard, section 2.4.2).
         }
         var facts = PageFacts(baseURL: base)
-        var links = PageLinks(
+        let links = PageLinks(
             base: base, queryEncoding: queryEncoding, arena: arena, capacity: references.count)
         facts.skippedLinks = skippedLinks
         facts.robots = robots

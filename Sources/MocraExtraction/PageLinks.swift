@@ -4,7 +4,9 @@ package import MocraFastPath
 ///
 /// Shape: a plain reference (`PlainReference`) stays bytes in an arena until its URL is asked for. Others are
 /// resolved when they are added.
-package struct PageLinks: Sendable, RandomAccessCollection {
+///
+/// Guard of `@unchecked Sendable`: only its builder changes it, before it is shared.
+package final class PageLinks: @unchecked Sendable, RandomAccessCollection {
     private enum Target: Sendable {
         /// With the whole reference in the arena.
         case plain(PlainReference, start: UInt32, end: UInt32)
@@ -16,11 +18,15 @@ package struct PageLinks: Sendable, RandomAccessCollection {
         let target: Target
         let kind: PageLink.Kind
         let nofollow: Bool
+        var isRepeat: Bool = false
     }
 
     package let base: WebURL
     /// The URLs of the links that are not plain.
     package private(set) var resolved: [WebURL] = []
+    /// If true, a link leads to another path on the host of `base`.
+    package private(set) var leavesBase: Bool = false
+    private var linksToBase: Bool = false
     private let plainBase: PlainReference.Base
     private let queryEncoding: URLQueryEncoding
     private let arena: [UInt8]
@@ -41,11 +47,15 @@ package struct PageLinks: Sendable, RandomAccessCollection {
 
     /// Adds the reference at `range` of the arena. Returns about the length of its URL, or nil, adding
     /// nothing, if it is no http or https URL.
-    mutating func append(_ range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
+    func append(_ range: Range<Int>, kind: PageLink.Kind, nofollow: Bool) -> Int? {
+        let arena = arena
         let plain = PlainReference(range, in: arena.span, base: plainBase)
         if let plain, range.upperBound <= UInt32.max {
             let target = Target.plain(plain, start: UInt32(range.lowerBound), end: UInt32(range.upperBound))
-            entries.append(Entry(target: target, kind: kind, nofollow: nofollow))
+            let isBase = plain.start == plain.end && plain.prefixCount == plainBase.bytes.count
+            let isRepeat = isBase && exchange(&linksToBase, with: true)
+            if plain.count != plainBase.bytes.count { leavesBase = true }
+            entries.append(Entry(target: target, kind: kind, nofollow: nofollow, isRepeat: isRepeat))
             return Int(plain.prefixCount) + range.count - Int(plain.start)
         }
         // Why a reference is no http URL is of no use to a crawl; how many there are is.
@@ -55,13 +65,13 @@ package struct PageLinks: Sendable, RandomAccessCollection {
         return url.href.utf8.count
     }
 
-    package mutating func prepend(_ link: PageLink) {
+    package func prepend(_ link: PageLink) {
         let target = Target.resolved(UInt32(resolved.count))
         entries.insert(Entry(target: target, kind: link.kind, nofollow: link.nofollow), at: 0)
         resolved.append(link.url)
     }
 
-    mutating func removeLast() {
+    func removeLast() {
         if case .resolved = entries.removeLast().target { resolved.removeLast() }
     }
 
@@ -80,13 +90,17 @@ package struct PageLinks: Sendable, RandomAccessCollection {
     /// The URL of a link. That of a plain reference comes without its fragment.
     package func target(at index: Int) -> WebURL { url(entries[index].target, withFragment: false) }
 
+    /// True for some of the links that differ from an earlier one only in their fragment.
+    package func isRepeat(at index: Int) -> Bool { entries[index].isRepeat }
+
     /// The URLs of the plain references under the default canonicalization, one after the other, and where
-    /// each link's ends. Other links take no bytes. These URLs have the host of `base`.
+    /// each link's ends. Repeats and other links take no bytes. These URLs have the host of `base`.
     package func plainURLs() -> (bytes: [UInt8], ends: [UInt32]) {
+        let (entries, arena, base) = (entries, arena, plainBase.bytes)
         var total = 0
         let ends = entries.map { entry in
-            if case .plain(let plain, _, _) = entry.target, total < 1 << 30 {
-                total += Int(plain.prefixCount) + Int(plain.end - plain.start)
+            if case .plain(let plain, _, _) = entry.target, !entry.isRepeat, total < 1 << 30 {
+                total += plain.count
             }
             return UInt32(total)
         }
@@ -97,9 +111,9 @@ package struct PageLinks: Sendable, RandomAccessCollection {
                 unsafe part.withUnsafeBytes { unsafe target.copyMemory(from: $0) }
                 count += part.count
             }
-            for entry in entries where count < total {
+            for entry in entries where count < total && !entry.isRepeat {
                 guard case .plain(let plain, let offset, _) = entry.target else { continue }
-                append(plainBase.bytes.span.extracting(first: Int(plain.prefixCount)))
+                append(base.span.extracting(first: Int(plain.prefixCount)))
                 append(arena.span.extracting(Int(offset) + Int(plain.start)..<Int(offset) + Int(plain.end)))
             }
         }
@@ -107,7 +121,8 @@ package struct PageLinks: Sendable, RandomAccessCollection {
     }
 
     private func parse(_ range: Range<Int>) throws(URLError) -> WebURL {
-        try WebURL(utf8: arena.span.extracting(range), base: base, queryEncoding: queryEncoding)
+        let arena = arena
+        return try WebURL(utf8: arena.span.extracting(range), base: base, queryEncoding: queryEncoding)
     }
 
     private func url(_ target: Target, withFragment: Bool) -> WebURL {
@@ -125,10 +140,10 @@ package struct PageLinks: Sendable, RandomAccessCollection {
 }
 
 /// What one pass over a page finds: `PageFacts` whose links are not all resolved yet.
-package struct PageScan: Sendable {
+package final class PageScan: Sendable {
     /// Without its links.
-    package var summary: PageFacts
-    package var links: PageLinks
+    package let summary: PageFacts
+    package let links: PageLinks
 
     package init(summary: PageFacts, links: PageLinks) {
         self.summary = summary

@@ -13,17 +13,22 @@ struct PlainReference: Sendable {
         /// Of the URL as it was given, with credentials, which resolved URLs keep.
         fileprivate let fullLength: Int
         fileprivate let originEnd: Int
-        /// After the last slash of the path.
-        fileprivate let directoryEnd: Int
+        /// Where the path's directory ends, and then each one above it. The root is its own parent.
+        fileprivate let directoryEnds: [12 of UInt16]
 
         init(_ url: WebURL) {
             let canonical = url.withoutCredentials.canonicalized()
             fullLength = url.href.utf8.count
-            bytes = Array(canonical.href.utf8)
-            originEnd = bytes.count - canonical.requestTarget.utf8.count
+            let bytes = Array(canonical.href.utf8)
+            let originEnd = bytes.count - canonical.requestTarget.utf8.count
+            var ends = [12 of UInt16](repeating: 0)
             var end = originEnd + canonical.path.utf8.count
-            while bytes[end - 1] != UInt8(ascii: "/") { end -= 1 }
-            directoryEnd = end
+            for level in ends.indices {
+                while bytes[end - 1] != UInt8(ascii: "/") { end -= 1 }
+                ends[level] = UInt16(clamping: end)
+                if end > originEnd + 1 { end -= 1 }
+            }
+            (self.bytes, self.originEnd, directoryEnds) = (bytes, originEnd, ends)
         }
     }
 
@@ -35,6 +40,9 @@ struct PlainReference: Sendable {
     /// The bytes of the reference that follow them. A fragment begins at `end`.
     let start: UInt16
     let end: UInt16
+
+    /// The length of its URL, without a fragment.
+    var count: Int { Int(prefixCount) + Int(end - start) }
 
     /// Nil if the reference at `range` needs the URL parser.
     init?(_ range: Range<Int>, in arena: Span<UInt8>, base: borrowing Base) {
@@ -62,7 +70,7 @@ struct PlainReference: Sendable {
         {
             return (base.originEnd, base.originEnd)
         }
-        var (count, start) = (base.directoryEnd, 0)
+        var (level, start) = (0, 0)
         while start + 1 < text.count, text[start] == dot {
             if text[start + 1] == slash {
                 start += 2
@@ -70,9 +78,8 @@ struct PlainReference: Sendable {
             }
             guard start + 2 < text.count, text[start + 1] == dot, text[start + 2] == slash else { break }
             start += 3
-            guard count > base.originEnd + 1 else { continue }
-            repeat { count -= 1 } while base.bytes[count - 1] != slash
+            level += 1
         }
-        return (count, start)
+        return level < base.directoryEnds.count ? (Int(base.directoryEnds[level]), start) : nil
     }
 }

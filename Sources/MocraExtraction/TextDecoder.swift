@@ -1,5 +1,6 @@
 // A page's bytes in any encoding of the web, turned into well-formed UTF-8 without NUL bytes.
 // Must not know how the encoding was found or what the text means.
+internal import CMocraHTML
 import Glibc
 
 /// Decoding that never fails: what is not a character becomes U+FFFD.
@@ -8,7 +9,11 @@ import Glibc
 /// need not know them.
 package enum TextDecoder {
     /// True when the bytes can be parsed as they are: well-formed UTF-8 without NUL.
-    static func isCleanUTF8(_ bytes: Span<UInt8>) -> Bool {
+    static func isCleanUTF8(_ text: Span<UInt8>) -> Bool {
+        let asciiCount = unsafe text.withUnsafeBufferPointer {
+            unsafe mocra_html_text_ascii_length($0.baseAddress, $0.count)
+        }
+        let bytes = text.extracting(droppingFirst: asciiCount)
         let hasNull = unsafe bytes.withUnsafeBufferPointer { buffer in
             guard let address = buffer.baseAddress else { return false }
             return unsafe memchr(address, 0, buffer.count) != nil

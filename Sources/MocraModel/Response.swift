@@ -119,7 +119,7 @@ extension Response {
     /// As `page`, without resolving each link.
     package var scan: PageScan {
         facts.scan {
-            var scan = bodyScan
+            let scan = bodyScan
             if let target = refreshTarget { scan.links.prepend(PageLink(url: target, kind: .metaRefresh)) }
             if let next = headerLink("next") { scan.links.prepend(PageLink(url: next, kind: .link)) }
             return scan

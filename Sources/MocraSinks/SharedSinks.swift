@@ -77,6 +77,8 @@ private actor SinkQueue {
     private var waiting: [(batches: [ItemBatch], waiter: Waiter)] = []
     private var worker: Task<Void, Never>?
     private var isDelivering: Bool = false
+    /// Whether the position file has the fixed length that lets a commit overwrite it.
+    private var hasPaddedPosition: Bool = false
     private var failure: SinkError?
 
     init(_ sink: any Sink, name: String, positionPath: String) {
@@ -151,8 +153,12 @@ private actor SinkQueue {
 
     private func commit() async throws(SinkError) {
         guard let position = try await sink.commit() else { return }
+        let digits = Array("\(position)".utf8)
+        let text = [UInt8](repeating: UInt8(ascii: "0"), count: 20 - digits.count) + digits
         do throws(StoreError) {
-            try OwnedFile.replace(positionPath, Array("\(position)".utf8))
+            if hasPaddedPosition { return try OwnedFile.overwrite(positionPath, text) }
+            try OwnedFile.replace(positionPath, text)
+            hasPaddedPosition = true
         } catch {
             throw .cannotWrite(path: positionPath, reason: "\(error)")
         }

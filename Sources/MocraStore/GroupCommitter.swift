@@ -49,13 +49,15 @@ package final class GroupCommitter: Sendable {
     deinit { thread.stop() }
 
     /// False when the thread has ended.
-    func push(_ job: Job) -> Bool {
+    ///
+    /// - Parameter isUrgent: If false, the job may wait for the next one.
+    func push(_ job: Job, isUrgent: Bool = true) -> Bool {
         let (isTaken, wakes) = state.withLock { state in
             if state.isEnded { return (false, false) }
             state.jobs.append(job)
             waiting.store(state.jobs.count, ordering: .relaxed)
-            let wakes = !state.isAwake
-            state.isAwake = true
+            let wakes = isUrgent && !state.isAwake
+            if wakes { state.isAwake = true }
             return (true, wakes)
         }
         // A thread that is at work looks for more before it sleeps, so only the first of many wakes it.
@@ -140,6 +142,8 @@ final class CommitClient: @unchecked Sendable {
     /// One of its jobs waits for the next round, so all later ones must.
     fileprivate var isDeferred = false
     fileprivate var hasLeft = false
+    /// Its first submission also stores the run's number, so that no row is ever without one.
+    fileprivate var hasStoredNumber = false
 
     init(isDurable: Bool, run: RunStore?, diskGuard: DiskGuard?) {
         self.isDurable = isDurable
@@ -229,6 +233,7 @@ private final class CommitRounds: @unchecked Sendable {
         if let error = client.hasLeft ? .closed(path: store.path) : failure {
             return outcomes.append(Outcome(client: client, then: then, error: error))
         }
+        if !exchange(&client.hasStoredNumber, with: true) { client.run?.putNumber(&batch) }
         let mark = batch.mark
         batch.beginChanges(under: client.run?.prefix)
         do throws(StoreError) {

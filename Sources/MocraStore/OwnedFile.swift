@@ -24,6 +24,15 @@ package enum OwnedFile {
         }
     }
 
+    /// As `replace`, for a few bytes in the place of as many.
+    package static func overwrite(_ path: String, _ bytes: [UInt8]) throws(StoreError) {
+        do throws(SmallFile.Failure) {
+            try SmallFile.overwrite(path, bytes)
+        } catch {
+            throw StoreError(errno: error.code, path: path, what: "cannot be written")
+        }
+    }
+
     /// Adds to a file, which is made where there is none; on return the disk has it.
     package static func append(_ bytes: [UInt8], to path: String) throws(StoreError) {
         do throws(SmallFile.Failure) {

@@ -119,8 +119,15 @@ package struct RunDirectory: Sendable {
 
     /// Writes `run.json`, and the link unless the run has its own store. Neither is synced, since `repairAll`
     /// rewrites them from the store. The file of a run with its own store counts, and is synced.
-    func publish(_ record: [UInt8], linkTarget: String) throws(StoreError) {
-        let isLinked = unsafe symlink(linkTarget, storePath) == 0
+    ///
+    /// - Parameter sibling: Another run's link. A hard link to it saves an inode.
+    /// - Returns: Whether it has made the link.
+    @discardableResult
+    func publish(_ record: [UInt8], linkTarget: String, like sibling: String? = nil) throws(StoreError)
+        -> Bool
+    {
+        let isShared = sibling.map { unsafe linkat(AT_FDCWD, $0, AT_FDCWD, storePath, 0) == 0 } ?? false
+        let isLinked = unsafe isShared || symlink(linkTarget, storePath) == 0
         guard isLinked || errno == EEXIST else {
             throw StoreError(errno: errno, path: storePath, what: "cannot be created")
         }
@@ -129,6 +136,7 @@ package struct RunDirectory: Sendable {
         } catch {
             throw StoreError(errno: error.code, path: recordPath, what: "cannot be written")
         }
+        return isLinked
     }
 
     /// What a run's link says. It is relative, so that the data directory can move, unless `runs` is itself a

@@ -36,6 +36,7 @@ package final class RunRecordWriter: Sendable {
     private let onFileError: @Sendable (StoreError) -> Void
     private let thread = NamedThread(name: "mocra-records")
     private let requests = Mutex<[Request]>([])
+    private let lastLink = Mutex<String?>(nil)
 
     /// Where the directories of removed runs wait to be deleted. A rename needs it on their file system.
     private var trash: String { dataDirectory + "/runs/" + Self.trashName }
@@ -169,7 +170,9 @@ package final class RunRecordWriter: Sendable {
         if error == nil, case .write(let id, _, publishes: true) = prepared.request.change {
             let run = RunDirectory(of: id, in: dataDirectory)
             do throws(StoreError) {
-                try run.publish(prepared.record, linkTarget: linkTarget)
+                if try run.publish(prepared.record, linkTarget: linkTarget, like: lastLink.withLock { $0 }) {
+                    lastLink.withLock { $0 = run.storePath }
+                }
             } catch {
                 // The run may have been removed while its record was being committed.
                 if unsafe access(run.path, F_OK) == 0 { onFileError(error) }

@@ -54,11 +54,16 @@ package final class RunStore: Store {
         }
     }
 
+    /// Adds the row that maps the run's id to its prefix.
+    func putNumber(_ batch: inout StoreBatch) {
+        batch.beginChanges(under: nil)
+        batch.put(.meta, shared.numberKey(id), prefix.bytes)
+    }
+
     package func write(_ changes: StoreBatch, durably: Bool) throws(StoreError) {
         try checkOpen()
         var batch = StoreBatch()
-        // This write bypasses the group commit, where the run's number may still be waiting.
-        batch.put(.meta, shared.numberKey(id), prefix.bytes)
+        putNumber(&batch)
         batch.beginChanges(under: prefix)
         batch.append(contentsOf: changes)
         noteChanges(to: batch.changedTables)

@@ -125,11 +125,11 @@ package final class SharedStore: RunStoreHost {
         }
         var view: RunStore?
         defer { if view == nil { release() } }
-        if let prefix = try prefix(of: run.id) {
-            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: false)
+        let id = run.id
+        if let prefix = try prefix(of: id) {
+            view = RunStore(id: id, path: run.storePath, prefix: prefix, in: self, isNew: false)
         } else if creates {
-            let prefix = try assignPrefix(to: run.id)
-            view = RunStore(id: run.id, path: run.storePath, prefix: prefix, in: self, isNew: true)
+            view = RunStore(id: id, path: run.storePath, prefix: try newPrefix(), in: self, isNew: true)
         }
         return view
     }
@@ -142,18 +142,14 @@ package final class SharedStore: RunStoreHost {
         return prefix
     }
 
-    private func assignPrefix(to id: String) throws(StoreError) -> KeyPrefix {
+    /// The run's first commit stores it.
+    private func newPrefix() throws(StoreError) -> KeyPrefix {
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
         }
         guard let prefix = KeyPrefix(number: number) else {
             throw .corrupt(path: database.path, reason: "the run numbers are used up")
-        }
-        // The run's first commit follows this one, and fails if it does.
-        submit {
-            $0.put(.meta, Self.numberKey(id), prefix.bytes)
-        } then: { _ in
         }
         return prefix
     }

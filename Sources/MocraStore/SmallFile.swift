@@ -84,6 +84,18 @@ package enum SmallFile {
         try syncDirectory(FilePaths.folder(of: path))
     }
 
+    /// Durably changes a file that already has as many bytes. A disk writes one sector as a whole, so this is
+    /// as safe as `replace`, at half the syncs.
+    static func overwrite(_ path: String, _ bytes: [UInt8]) throws(Failure) {
+        precondition(bytes.count <= 512, "a write of several sectors can be torn")
+        guard !DataKeys.isActive else { return try replace(path, bytes) }
+        let descriptor = unsafe open(path, O_WRONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return try replace(path, bytes) }
+        defer { close(descriptor) }
+        try write(bytes, to: descriptor, path, durably: false)
+        guard fdatasync(descriptor) == 0 else { throw Failure(code: errno) }
+    }
+
     /// Makes the names in a directory durable.
     package static func syncDirectory(_ folder: String) throws(Failure) {
         let parent = unsafe open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)

@@ -52,6 +52,13 @@ package final class StoreWriter: Sendable {
         if !push(.submission(apply, then)) { then(.closed(path: committer.path)) }
     }
 
+    /// As `submit`, for changes that may wait for the next submission and share its write. If they fail, so
+    /// does that submission.
+    package func submitWithNext(_ changes: StoreBatch) {
+        let work = GroupCommitter.Work.submission({ $0.append(contentsOf: changes) }, { _ in })
+        _ = committer.push(GroupCommitter.Job(client: client, work: work), isUrgent: false)
+    }
+
     /// Lets the thread pause briefly after its next write, so that the batch after that serves more
     /// submissions with its one sync.
     package func allowGathering() { committer.mayGather.store(true, ordering: .relaxed) }

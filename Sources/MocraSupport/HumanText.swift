@@ -48,6 +48,7 @@ package enum HumanText {
 
     /// Text from elsewhere with everything that could move a cursor escaped, cut to so many characters.
     package static func printable(_ text: String, charactersMax: Int = 300) -> String {
+        if text.utf8.count <= charactersMax, text.utf8.allSatisfy({ 0x20..<0x7F ~= $0 }) { return text }
         var result = ""
         for scalar in text.unicodeScalars.prefix(charactersMax) {
             switch scalar.properties.generalCategory {

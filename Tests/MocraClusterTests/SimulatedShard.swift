@@ -21,7 +21,7 @@ struct SimulatedWeb {
         let pending = PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: nil)
         let identity = request.identity(namespace: 0)
         return (
-            .init(url: request.url, identity: identity, depth: 0, priority: 0, scope: .any, payload: pending),
+            .init(url: request.url, identity: identity, depth: 0, priority: 0, payload: pending),
             nil
         )
     }

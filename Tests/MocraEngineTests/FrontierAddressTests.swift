@@ -32,7 +32,7 @@ struct FrontierAddressTests {
             let url = try WebURL(text)
             _ = frontiers[lane].discover(
                 FrontierCandidate(
-                    url: url, identity: url.fingerprint, depth: 0, priority: 0, scope: .any, payload: text))
+                    url: url, identity: url.fingerprint, depth: 0, priority: 0, payload: text))
         }
 
         /// The next page of a lane, of which there must be one.

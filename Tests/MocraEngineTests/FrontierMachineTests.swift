@@ -25,7 +25,7 @@ struct VirtualFrontier {
         let url = try WebURL(text)
         var candidate = FrontierCandidate(
             url: url, identity: dontFilter ? nil : url.fingerprint, depth: depth, priority: priority,
-            scope: scope, payload: text)
+            isInScope: scope.allows(url.host), payload: text)
         candidate.isLink = depth > 0
         return machine.discover(candidate)
     }
@@ -351,7 +351,7 @@ struct FrontierMachineTests {
                     let url = try WebURL("http://\(host)/")
                     _ = frontier.discover(
                         FrontierCandidate(
-                            url: url, identity: url.fingerprint, depth: 0, priority: 0, scope: .any,
+                            url: url, identity: url.fingerprint, depth: 0, priority: 0,
                             payload: 0))
                 }
             }

@@ -20,7 +20,6 @@ struct FrontierStoreTests {
         let request = try Request("http://a.test/\(number)")
         return FrontierStore.Candidate(
             url: request.url, identity: request.identity(namespace: 0), depth: depth, priority: 0,
-            scope: .any,
             payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: request.url))
     }
 
@@ -65,7 +64,7 @@ struct FrontierStoreTests {
             request.idempotencyKey = "one"
             let candidate = FrontierStore.Candidate(
                 url: request.url, identity: request.identity(namespace: 0), depth: depth, priority: 0,
-                scope: .any, payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0))
+                payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0))
             _ = try frontier.admit([(candidate, nil)], parentLog: 1, &batch)
         }
         try store.write(batch, durably: true)

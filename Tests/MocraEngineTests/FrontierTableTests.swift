@@ -41,7 +41,7 @@ import Testing
                 let host = random.next() % 8 == 0 ? random.next() % 4 : 0
                 let row = try row(UInt64(keys.count), host: host, page: page)
                 let candidate = FrontierStore.Candidate(
-                    url: row.request.url, identity: row.identity, depth: row.depth, priority: 0, scope: .any,
+                    url: row.request.url, identity: row.identity, depth: row.depth, priority: 0,
                     payload: PendingRequest(
                         request: row.request, moduleIndex: 0, nodeIndex: 0, parent: row.parent))
                 let key =

@@ -43,6 +43,25 @@ struct FrontierWindowTests {
         #expect(machine.found(key(19)))
     }
 
+    @Test func `once a lane has many URLs in memory, a window grows only as its host is crawled`() {
+        let machine = Windows(budget: 1 << 18)
+        let taken = (1...4 as ClosedRange<UInt64>).map { host in
+            (1...5_000 as ClosedRange<UInt64>).count { machine.found(key(host << 20 | $0, host: host)) }
+        }
+        #expect(taken == [4_096, 4_096, 16, 16])
+        var next: UInt64 = 3 << 20 | 17
+        var counts: [Int] = []
+        for sequence in 1...200 as ClosedRange<UInt64> {
+            for reading in machine.settled(key(3 << 20 | sequence, host: 3)) {
+                let keys = (next..<next + UInt64(reading.count)).map { key($0, host: 3) }
+                next += UInt64(reading.count)
+                _ = machine.read(keys, host: 3, next: key(next, host: 3))
+                counts.append(reading.count)
+            }
+        }
+        #expect(counts == counts.sorted() && counts.first == 16 && (100...400).contains(counts.last ?? 0))
+    }
+
     @Test func `what waits for its moment leaves the others their places`() {
         let machine = Windows(budget: 16)
         for sequence in 1...16 as ClosedRange<UInt64> { #expect(machine.found(key(sequence))) }

@@ -54,7 +54,7 @@ private struct BroadCrawl {
         urls += 1
         let url = try WebURL("http://h\(host).test/\(urls)")
         _ = frontier.discover(
-            FrontierCandidate(url: url, identity: nil, depth: 0, priority: 0, scope: .any, payload: urls))
+            FrontierCandidate(url: url, identity: nil, depth: 0, priority: 0, payload: urls))
     }
 
     mutating func run(seconds: Int) throws {

@@ -43,7 +43,7 @@ struct HostOrderTests {
         try frontier.discover("http://a.test/1")
         _ = frontier.machine.discover(
             FrontierCandidate(
-                url: try WebURL("http://a.test/late"), identity: nil, depth: 0, priority: 0, scope: .any,
+                url: try WebURL("http://a.test/late"), identity: nil, depth: 0, priority: 0,
                 payload: "late"), notBefore: frontier.now.advanced(byMs: 3_600_000))
         frontier.machine.order(FrontierOrder(isDropped: true), host: "a.test")
         try frontier.discover("http://a.test/2")

@@ -135,7 +135,7 @@ struct HostPagingTests {
         for url in urls {
             frontier.machine.restore(
                 FrontierCandidate(
-                    url: try WebURL(url), identity: nil, depth: 0, priority: 0, scope: .any, payload: url))
+                    url: try WebURL(url), identity: nil, depth: 0, priority: 0, payload: url))
         }
         return frontier
     }

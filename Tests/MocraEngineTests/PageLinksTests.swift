@@ -18,7 +18,7 @@ import Testing
     private func links(_ text: [UInt8], base: WebURL) -> PageLinks {
         // Every other reference is followed by enough bytes for the vector code.
         let padding = [UInt8](repeating: UInt8(ascii: "p"), count: text.count % 2 * 20)
-        var links = PageLinks(base: base, arena: text + padding)
+        let links = PageLinks(base: base, arena: text + padding)
         _ = links.append(text.indices, kind: .a, nofollow: false)
         return links
     }
@@ -61,6 +61,26 @@ import Testing
     @Test(arguments: ["a.html", "../../b/c.html#x(y)", "/d", "#top", "", "./e", "https://a.test/f"])
     func `usual links are plain`(text: String) throws {
         #expect(compareWithParser(Array(text.utf8), base: try WebURL("https://a.test/x/y/z.html")))
+    }
+
+    @Test func `only the first link to the page itself needs a fingerprint`() throws {
+        let html =
+            ##"<a href="#a"></a><a href="b.html"></a><a href="#c"></a><a href=""></a><a href="?q"></a>"##
+        let bytes = Array(html.utf8)
+        let links = unsafe HTMLExtractor.scan(
+            bytes.span.bytes, documentURL: try WebURL("http://a.test/x"), charset: nil, isXML: false
+        ).links
+        #expect(links.indices.map(links.isRepeat) == [false, false, true, true, false])
+        #expect(links.plainURLs().bytes == Array("http://a.test/xhttp://a.test/b.html".utf8))
+        #expect(links.leavesBase && links[2].url.href == "http://a.test/x#c")
+    }
+
+    @Test func `any number of parent segments resolves like the parser does`() throws {
+        let base = try WebURL("http://a.test/" + String(repeating: "d/", count: 14) + "page")
+        for count in 0..<18 {
+            let text = Array((String(repeating: "../", count: count) + "x").utf8)
+            #expect(compareWithParser(text, base: base) == (count < 12))
+        }
     }
 
     @Test func `a link that the credentials of its base make too long is no link`() throws {

@@ -31,7 +31,7 @@ import Testing
         let parent = try WebURL("http://parent.test/")
         let candidate = FrontierStore.Candidate(
             url: request.url, identity: request.dontFilter ? nil : request.identity(namespace: 0), depth: 1,
-            priority: 0, scope: .any, parent: parent,
+            priority: 0, parent: parent,
             payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: parent))
         return (candidate, refusal)
     }

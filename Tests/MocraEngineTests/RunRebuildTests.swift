@@ -21,7 +21,6 @@ import Testing
             let pending = PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: nil)
             let candidate = FrontierStore.Candidate(
                 url: request.url, identity: request.identity(namespace: 0), depth: 0, priority: 0,
-                scope: .any,
                 payload: pending)
             return (candidate: candidate, refusal: number < 4 ? SkipReason.scope : nil)
         }

@@ -26,6 +26,24 @@ import Testing
 
     private func logRowCount() throws -> Int { try store.rows(.seen).count { $0.key.count == 20 } }
 
+    @Test func `the tables of a runtime evict their logs to keep to one budget`() throws {
+        let (budget, bytes) = (MemoryBudget(), 6 << 20)
+        var batch = StoreBatch()
+        let tables = try (0..<2 as Range<UInt64>).map { run in
+            let table = SeenTable(store, .sharded, storesLogs: true)
+            table.sharedBudget = (MemoryBudget.Share(budget), bytes)
+            for host in run << 32..<run << 32 + 16_000 {
+                try table.put(key(0, host: host), SeenRow(fate: .done, depth: 0, parentLog: 0), &batch)
+                if host % 100 == 99 { try commit(table, &batch) }
+            }
+            return table
+        }
+        for _ in 0..<100 { try commit(tables[0], &batch) }
+        let held = tables.map(\.memoryBytes)
+        #expect(held.allSatisfy { $0 > bytes / 3 } && held[0] + held[1] < bytes + (256 << 10))
+        #expect(try tables[0].row(key(0, host: 1))?.fate == .done)
+    }
+
     @Test(arguments: [true, false], [0, 8_000, 1 << 30])
     func `behaves like a map, through evictions and restarts`(storesLogs: Bool, bytesMax: Int) throws {
         var table = SeenTable(store, .sharded, storesLogs: storesLogs)

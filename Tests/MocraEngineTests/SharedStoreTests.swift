@@ -65,6 +65,19 @@ struct SharedStoreTests {
         await shared.close()
     }
 
+    @Test func aRunsNumberAndItsDeferredRowsShareItsFirstWrite() async throws {
+        let shared = try SharedStore(dataDirectory: folder.path)
+        let (store, writer) = try open("a", in: shared)
+        var first = StoreBatch()
+        first.put(.meta, [1], [1])
+        writer.submitWithNext(first)
+        #expect(try shared.prefix(of: "a") == nil)
+        try await writer.commit { $0.put(.meta, [2], [2]) }
+        #expect(try shared.prefix(of: "a") != nil && store.rows(.meta).count == 2)
+        #expect(writer.statistics.writes == 1)
+        await shared.close()
+    }
+
     @Test func runsShareABatchButNotItsErrors() async throws {
         let shared = try SharedStore(dataDirectory: folder.path)
         let (first, second) = (try open("a", in: shared), try open("b", in: shared))

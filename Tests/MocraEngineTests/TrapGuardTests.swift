@@ -242,7 +242,7 @@ struct TrapGuardTests {
             let url = try WebURL("http://a.test/list?page=\(number + 1)")
             _ = frontier.machine.discover(
                 FrontierCandidate(
-                    url: url, identity: url.fingerprint, depth: number + 1, priority: 0, scope: .any,
+                    url: url, identity: url.fingerprint, depth: number + 1, priority: 0,
                     parent: try WebURL("http://a.test/list?page=\(number)"), payload: url.href))
         }
         var skipped = 0

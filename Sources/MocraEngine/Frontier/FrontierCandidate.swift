@@ -25,7 +25,7 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var identity: URLFingerprint?
     var depth: Int
     var priority: Int
-    var scope: CrawlScope
+    var isInScope: Bool
     /// Whether its origin's robots.txt has a say, where the frontier heeds any.
     var obeysRobots: Bool
     /// Whether a page led to it, so that the operator's patterns count.
@@ -35,26 +35,26 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     var sessionUse = SessionUse.shared
 
     init(
-        url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, scope: CrawlScope,
+        url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, isInScope: Bool = true,
         obeysRobots: Bool = true, parent: WebURL? = nil, payload: Payload
     ) {
         subject = RequestSubject(url, parent: parent, payload)
         self.identity = identity
         self.depth = depth
         self.priority = priority
-        self.scope = scope
+        self.isInScope = isInScope
         self.obeysRobots = obeysRobots
     }
 
     /// What a frontier has, as a candidate again.
     ///
     /// It says nothing of robots.txt: a store's row is read with its module.
-    init(_ entry: RequestEntry<Payload>, scope: CrawlScope) {
+    init(_ entry: RequestEntry<Payload>) {
         subject = entry.subject
         identity = entry.identity
         depth = entry.depth
         priority = entry.priority
-        self.scope = scope
+        isInScope = true
         obeysRobots = true
     }
 

@@ -10,11 +10,15 @@ struct FrontierOrder: Sendable, Equatable {
 }
 
 extension FrontierMachine {
-    /// Each candidate with its `refusal`. One call for a page's links saves a copy of the machine for each.
+    /// Each candidate with its `refusal`. A call that is not inlined would copy the machine.
+    @inline(__always)
     func withRefusals(
         _ candidates: [FrontierCandidate<Payload>]
     ) -> [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] {
-        candidates.map { ($0, refusal(of: $0)) }
+        var judged: [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] = []
+        judged.reserveCapacity(candidates.count)
+        for candidate in candidates { judged.append((candidate, refusal(of: candidate))) }
+        return judged
     }
 
     /// An operator's word on a host takes the place of the one before.

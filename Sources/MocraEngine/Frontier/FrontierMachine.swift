@@ -214,11 +214,12 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     }
 
     /// Why a URL is not to be taken in, whether or not it is known.
+    @inline(__always)
     func refusal(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
         // A request that carries an item is refused only in its host's turn, where its step hears of it.
         if candidate.isUnscoped, !candidate.isLink { return closedFor }
         if !candidate.isUnscoped {
-            if !candidate.scope.allows(candidate.url.host) { return .scope }
+            if !candidate.isInScope { return .scope }
             if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
         }
         if candidate.isLink, !limits.filter.isEmpty,

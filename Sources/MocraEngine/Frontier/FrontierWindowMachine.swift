@@ -32,6 +32,8 @@ struct FrontierWindowMachine: Sendable {
         /// The most that could go and was in memory since its last reading. At a start, while few hosts are
         /// known, that is less than its share seems to be.
         var filled = 0
+        /// How many of its URLs were dealt with.
+        var settledCount: Int = 0
         /// From where rows are being read, and how many at most; nil: none are.
         var readingFrom: FrontierKey?
         var awaited = 0
@@ -50,6 +52,8 @@ struct FrontierWindowMachine: Sendable {
     static let countMin = 16
     /// Nor larger: more at a time makes reading no cheaper.
     private static let countMax = 4_096
+    /// With more URLs in memory, a window grows only as fast as its host uses it.
+    private static let eagerURLsMax: Int = 8_192
     /// Warm hosts that wait for a visit.
     static let standbyMax = 1_024
     /// Hosts in the first read after a handover.
@@ -93,6 +97,10 @@ struct FrontierWindowMachine: Sendable {
         return min(max(budget / max(warmCount, 1), Self.countMin), shareMax)
     }
 
+    private func capacity(settledCount: Int) -> Int {
+        held.count < Self.eagerURLsMax ? countMax : min(countMax, max(Self.countMin, 2 * settledCount))
+    }
+
     /// Whether URLs of the host are on the disk alone.
     func hasMore(_ host: UInt64) -> Bool { windows[host].map { $0.tail != nil || $0.isCold } ?? false }
 
@@ -124,7 +132,8 @@ struct FrontierWindowMachine: Sendable {
     mutating func found(_ key: FrontierKey) -> Bool {
         guard var window = windows[key.host] ?? newWindow(for: key) else { return false }
         if let tail = window.tail, tail <= key { return false }
-        let isTaken = !window.isCold && window.going < countMax && !isCrowded
+        let isTaken =
+            !window.isCold && window.going < capacity(settledCount: window.settledCount) && !isCrowded
         if isTaken {
             held.insert(key.sequence)
             window.count += 1
@@ -175,12 +184,13 @@ struct FrontierWindowMachine: Sendable {
 
     /// A URL in memory was dealt with. What is to be read now, of whichever hosts.
     mutating func settled(_ key: FrontierKey) -> [Reading] {
-        guard held.remove(key.sequence) != nil, windows[key.host] != nil else {
+        guard held.remove(key.sequence) != nil, let index = windows.index(forKey: key.host) else {
             preconditionFailure("a URL that is not in memory was dealt with")
         }
-        windows[key.host]?.count -= 1
-        if waiting.remove(key.sequence) != nil { windows[key.host]?.waiting -= 1 }
-        if windows[key.host]?.readingFrom != nil { windows[key.host]?.settled.insert(key.sequence) }
+        windows.values[index].count -= 1
+        windows.values[index].settledCount += 1
+        if waiting.remove(key.sequence) != nil { windows.values[index].waiting -= 1 }
+        if windows.values[index].readingFrom != nil { windows.values[index].settled.insert(key.sequence) }
         return more(key.host)
     }
 
@@ -303,13 +313,14 @@ struct FrontierWindowMachine: Sendable {
             if window.count == 0 { windows[host] = nil }
             return nil
         }
-        guard window.going <= min(window.filled, countMax) / 2 else { return nil }
+        let capacity = capacity(settledCount: window.settledCount)
+        guard window.going <= min(window.filled, capacity) / 2 else { return nil }
         guard isItsTurn || !isCrowded else {
             if window.going == 0 { chill(host) }
             return nil
         }
         // Room that becomes free is for as many hosts as there can be.
-        let count = isItsTurn ? Self.countMin : countMax
+        let count = isItsTurn ? Self.countMin : capacity
         windows[host]?.readingFrom = tail
         windows[host]?.awaited = count
         awaited += count

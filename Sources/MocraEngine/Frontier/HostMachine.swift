@@ -50,10 +50,10 @@ struct HostMachine: Sendable {
 
     /// The index of the URL's origin, made when it is new. Complexity: O(number of the host's origins).
     mutating func originIndex(of url: WebURL, obeysRobots: Bool) -> Int {
-        let origin = url.origin
-        let known = origins.firstIndex { $0.origin == origin && $0.obeysRobots == obeysRobots }
-        if let known { return known }
-        origins.append(OriginQueue(origin: origin, obeysRobots: obeysRobots, robots: .unknown))
+        for index in origins.indices where origins[index].obeysRobots == obeysRobots {
+            if url.hasOrigin(origins[index].origin) { return index }
+        }
+        origins.append(OriginQueue(origin: url.origin, obeysRobots: obeysRobots, robots: .unknown))
         return origins.count - 1
     }
 

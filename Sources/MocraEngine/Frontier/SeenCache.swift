@@ -23,18 +23,17 @@ struct SeenCache: Sendable {
     /// Stands for this depth and all greater ones.
     private static let depthMax = 254
 
-    private var entries = [Entry](repeating: Entry(), count: 32 * ways)
-    private let entriesMax: Int
+    /// It does not grow beyond this, and never shrinks.
+    var bytesMax: Int
+    private var entries = [Entry](repeating: Entry(), count: ways)
     private var used = 0
 
-    init(bytesMax: Int) {
-        entriesMax = bytesMax / MemoryLayout<Entry>.stride
-    }
+    init(bytesMax: Int) { self.bytesMax = bytesMax }
 
     /// Records that a URL was found at `depth`. Returns the smallest depth that it was recorded with before,
     /// or nil if the cache does not have it.
     mutating func record(_ identity: URLFingerprint, depth: Int) -> Int? {
-        if used > entries.count / 2, entries.count * 2 <= entriesMax { grow() }
+        if used > entries.count / 2, entries.count * 2 * MemoryLayout<Entry>.stride <= bytesMax { grow() }
         let start = Self.start(of: identity.low, in: entries.count)
         var table = entries.mutableSpan
         var place = start

@@ -148,7 +148,7 @@ package final class ShardStore: RunStoreHost {
         return RunStore(id: id, path: rows.path, prefix: prefix, in: self, isNew: isNew)
     }
 
-    /// Gives a run a place for rows, unless it has one.
+    /// Gives a run a place for rows, unless it has one. The run's first commit stores it.
     package func add(run id: String) throws(StoreError) {
         try prefixes.withLock { prefixes throws(StoreError) in
             guard prefixes.byRun[id] == nil else { return }
@@ -157,11 +157,6 @@ package final class ShardStore: RunStoreHost {
             }
             prefixes.lastNumber += 1
             prefixes.byRun[id] = prefix
-            // The run's first commit follows this one, and fails if it does.
-            writer.submit { [key = numberKey(id)] in
-                $0.put(.meta, key, prefix.bytes)
-            } then: { _ in
-            }
         }
     }
 

@@ -306,6 +306,7 @@ package struct CompiledModule: Sendable {
     func followsStart(_ node: Int) -> Bool { graph.leads(from: taskStep ?? 0, to: node) }
 
     /// Identifies a page within a run, whichever link led to it and whenever it was fetched.
+    @inline(__always)
     func identity(of page: PendingRequest) -> URLFingerprint {
         let identity = stepIdentities[page.nodeIndex].mixed(with: page.request.identity(namespace: 0))
         return (page.request.dontFilter ? page.lineage : .root).applied(to: identity)
@@ -316,6 +317,7 @@ package struct CompiledModule: Sendable {
     }
 
     /// The position of a node; nil when the module has none of that key.
+    @inline(__always)
     func nodeIndex(_ key: NodeKey) -> Int? { nodeIndices[key] }
 
     /// 1 to 63 of `a-z`, `0-9`, `_` and `-`.

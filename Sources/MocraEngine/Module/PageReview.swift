@@ -22,6 +22,7 @@ struct PageReview: Sendable {
     }
 
     /// The size above which a media body is not downloaded; nil if the module may read it.
+    @inline(__always)
     func mediaBytesMax(for module: CompiledModule) -> Int? {
         guard module.middleware == nil else { return nil }
         return switch module.media {
@@ -66,7 +67,9 @@ struct PageReview: Sendable {
     static func need(of response: borrowing Response, output: NodeOutput) -> Need? {
         let (url, status) = (response.url, response.status)
         guard status == 200 || status == 202 || status == 403 else { return nil }
-        let leadsOn = output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
+        let leadsOn =
+            output.links.map { $0.leavesBase && $0.base == url } == true
+            || output.leads { $0.host == url.host && $0.requestTarget != url.requestTarget }
         let isSeed = response.parent == nil
         let size = response.bodyBytes
         guard isSeed || !leadsOn && size <= stubBytesMax else { return nil }

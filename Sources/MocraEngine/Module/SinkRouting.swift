@@ -33,6 +33,7 @@ struct SinkRouting: Sendable {
     }
 
     /// The route for a step's items. Nil for all sinks.
+    @inline(__always)
     func route(ofStep step: Int, in module: CompiledModule) -> [String]? {
         guard let route = module.nodes[step].sinks ?? module.sinks else { return nil }
         return route.allSatisfy { names.contains($0) } ? route : route.filter { names.contains($0) }

@@ -117,22 +117,39 @@ struct SitePage: Node {
             try await links.recordResult(of: response, context)
             guard context.isInScope else { return Self.checkedOnly(response) }
         }
-        if usesSitemaps, SiteSitemap.mayBeSitemap(response) {
+        if usesSitemaps, let listed = readSitemap(response, &output) { return listed }
+        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+        addItem(of: response, context, isIndexable: isIndexable, added, to: &output)
+        // Assets come first, so that one which is also a link is not refused for its host or depth.
+        try await features?.followReferences(of: response, &output)
+        followLinks(of: response, &output)
+        return output
+    }
+
+    /// The output of a response that is a sitemap. For a page it returns nil, and may add to `output`.
+    @inline(never)
+    private func readSitemap(_ response: borrowing Response, _ output: inout NodeOutput) -> NodeOutput? {
+        if SiteSitemap.mayBeSitemap(response) {
             // Sitemaps have a larger size limit than pages.
             if response.isTruncated { return .requests([SiteSitemap.refetch(response.url)]) }
             let sitemap = SiteSitemap.read(response)
             if sitemap.listsAnything { return sitemap.output }
             for warning in sitemap.output.warnings { output.warn(warning) }
         }
-        if usesSitemaps, response.parent == nil, let seed = response.redirectChain.first,
-            seed.host != response.url.host
-        {
+        if response.parent == nil, let seed = response.redirectChain.first, seed.host != response.url.host {
             output.follow(contentsOf: SiteRobots.requests(for: [response.url]))
         }
+        return nil
+    }
+
+    @inline(never)
+    private func addItem(
+        of response: borrowing Response, _ context: ParseContext, isIndexable: Bool,
+        _ added: SiteFeatures.Fields?, to output: inout NodeOutput
+    ) {
         let scan = response.scan
-        let page = scan.summary
-        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
-        let added = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+        let isTruncated = scan.summary.isTruncated
         if !isIndexable, added?.file == nil {
             output.skip(for: .noindex)
         } else if added?.content?.isDuplicate == true, added?.file == nil {
@@ -144,21 +161,23 @@ struct SitePage: Node {
             if let fault { output.warn(.selectorFailed(response.url, reason: fault.message)) }
             output.emit(
                 SiteItem(
-                    response, title: page.title, links: scan.links.count,
-                    failure: fault ?? added?.content?.failure ?? (page.isTruncated ? Self.tooManyLinks : nil),
+                    response, title: scan.summary.title, links: scan.links.count,
+                    failure: fault ?? added?.content?.failure ?? (isTruncated ? Self.tooManyLinks : nil),
                     fields: fields, features: added))
         }
-        if page.isTruncated { output.warn(.tooManyLinks(response.url)) }
-        // Assets come first, so that one which is also a link is not refused for its host or depth.
-        try await features?.followReferences(of: response, &output)
+        if isTruncated { output.warn(.tooManyLinks(response.url)) }
+    }
+
+    @inline(never)
+    private func followLinks(of response: borrowing Response, _ output: inout NodeOutput) {
         for relation in relations where response.allowsAllLinks {
             output.follow(contentsOf: response.links(rel: relation).map { Request($0.url) })
         }
         output.followLinks(of: response)
-        return output
     }
 
     /// The output for a page that a link check fetches, but does not crawl.
+    @inline(never)
     private static func checkedOnly(_ response: borrowing Response) -> NodeOutput {
         var output = NodeOutput.items([SiteItem(response, title: response.title)])
         output.needsReview = false

@@ -53,8 +53,7 @@ struct FrontierSegment {
         precondition(count < Self.membersMax, "a frontier segment is full")
         let known = templateURL.utf8
         let knownBytes = known.span
-        var shared = 0
-        while shared < min(url.count, knownBytes.count), url[shared] == knownBytes[shared] { shared += 1 }
+        let shared = Self.sharedCount(url, knownBytes)
         row.byte(UInt8(count))
         row.number(shared)
         row.number(url.count - shared)
@@ -62,6 +61,21 @@ struct FrontierSegment {
         let words: [2 of UInt64] = [identity.high.bigEndian, identity.low.bigEndian]
         unsafe row.append(words.span.bytes)
         count += 1
+    }
+
+    /// The length of the common prefix.
+    private static func sharedCount(_ left: Span<UInt8>, _ right: Span<UInt8>) -> Int {
+        let limit = min(left.count, right.count)
+        var count = 0
+        while count + 8 <= limit {
+            let difference =
+                unsafe left.bytes.unsafeLoadUnaligned(fromByteOffset: count, as: UInt64.self)
+                ^ right.bytes.unsafeLoadUnaligned(fromByteOffset: count, as: UInt64.self)
+            if difference != 0 { return count + difference.littleEndian.trailingZeroBitCount / 8 }
+            count += 8
+        }
+        while count < limit, left[count] == right[count] { count += 1 }
+        return count
     }
 
     func withValue(_ body: (RawSpan) -> Void) {

@@ -64,7 +64,7 @@ extension FrontierStore {
 
     /// A page as a row, without what it has gone through.
     static func originRow(of entry: RequestEntry<PendingRequest>, _ modules: ModuleNumbers) -> [UInt8] {
-        var candidate = Candidate(entry, scope: .any)
+        var candidate = Candidate(entry)
         candidate.payload.place = nil
         var writer = RowWriter(capacity: 128)
         frontierRow(candidate, RequestTries(), notBefore: nil, modules).write(to: &writer)

@@ -36,7 +36,8 @@ final class FrontierStore: @unchecked Sendable {
 
         /// The URLs that are new, or that another partition may find to be.
         var discovered: [WebURL] {
-            var urls = queued.filter { !$0.isMoved }.map(\.candidate.url)
+            let all = queued.flatMap { sequence(first: $0, next: \.next) }
+            var urls = all.filter { !$0.isMoved }.map(\.candidate.url)
             for case .links(let links) in transfers.map(\.content) {
                 urls += links.filter { $0.refusal == nil }.map(\.candidate.url)
             }
@@ -159,7 +160,6 @@ final class FrontierStore: @unchecked Sendable {
         if let (links, refusal) = plain {
             selected = try seen.select(links, host: host, wanted: improvable(by: refusal))[...]
             counts.ledger.duplicates += links.links.count - selected.count
-            admission.queued.reserveCapacity(refusal == nil ? selected.count : 0)
         }
         try seen.prefetch(batch)
         /// Keeps the order of the page.
@@ -264,8 +264,10 @@ final class FrontierStore: @unchecked Sendable {
                 counts.ledger.queued += 1
                 try seen.put(
                     key, SeenRow(fate: .init(queuedAt: at), depth: depth, parentLog: parentLog), &batch)
-                let place = StoredPlace(key: at, parentLog: parentLog, lastLog: 0, deaths: 0)
-                admission.queued.append(QueuedURL(links, index, at: place))
+                let last = admission.queued.count - 1
+                if last >= 0, admission.queued[last].append(links, index, at: at) { continue }
+                admission.queued.append(
+                    QueuedURL(links, index, at: StoredPlace(key: at, parentLog: parentLog)))
             }
         }
     }
@@ -500,7 +502,7 @@ final class FrontierStore: @unchecked Sendable {
         }
         return Candidate(
             url: row.request.url, identity: row.identity, depth: row.depth, priority: row.priority,
-            scope: .any, parent: row.parent, payload: pending)
+            parent: row.parent, payload: pending)
     }
 
     /// The origins that a module's credentials are for.

@@ -31,6 +31,8 @@ package struct FrontierTable {
     private let layout: KeyLayout
     /// By host key.
     private var open: [UInt64: Open] = [:]
+    /// One of `open`, which saves a page's links their lookups.
+    private var lastJoined: Open?
     /// The last values of rows in `recentValues`, among them all of the current batch. Empty: deleted.
     private var recent: [FrontierKey: Range<Int>] = [:]
     private var recentValues: RowWriter = RowWriter()
@@ -68,7 +70,8 @@ package struct FrontierTable {
         _ links: PlainLinks, _ index: Int, parentLog: UInt64, host: UInt64, _ number: () -> UInt64,
         _ batch: inout StoreBatch
     ) -> FrontierKey? {
-        guard let open = open[host], open.parentLog == parentLog else { return nil }
+        if lastJoined?.key.host != host { lastJoined = open[host] }
+        guard let open = lastJoined, open.parentLog == parentLog else { return nil }
         if open.siblings !== links {
             guard links.template.isSibling(of: open.first) else { return nil }
             open.siblings = links
@@ -103,6 +106,7 @@ package struct FrontierTable {
         _ row: FrontierRow, like candidate: FrontierStore.Candidate?, host: UInt64, depth: Int?,
         number: UInt64, _ batch: inout StoreBatch
     ) -> FrontierKey {
+        lastJoined = nil
         // Later URLs of the host must sort after this one.
         if let closed = open.removeValue(forKey: host) { write(closed, &batch) }
         let sequence = layout == .sharded ? number * UInt64(FrontierSegment.membersMax) : number
@@ -118,6 +122,7 @@ package struct FrontierTable {
     /// Adds the segments that `add` began to the batch.
     mutating func flush(_ batch: inout StoreBatch) {
         guard !open.isEmpty else { return }
+        lastJoined = nil
         for closed in open.values { write(closed, &batch) }
         open.removeAll(keepingCapacity: open.capacity < 64)
     }

@@ -16,7 +16,10 @@ enum LeaseMark: Sendable, Hashable {
         switch self {
         case .request(let key):
             writer.byte(1)
-            for byte in key.bytes { writer.byte(byte) }
+            writer.sortable(key.host)
+            writer.sortable(key.order)
+            writer.sortable(key.depth)
+            writer.sortable(key.sequence)
         case .task(let sequence):
             writer.byte(2)
             writer.sortable(sequence)

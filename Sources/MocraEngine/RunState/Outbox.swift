@@ -223,25 +223,35 @@ final class Outbox: Sendable {
     /// - Parameter onFailure: is told at once of a sink's error, or the store's. The other sinks go on for a
     ///   while; what any did not get stays in the store.
     func drain(onFailure: @escaping @Sendable (EngineError) -> Void) async {
-        do throws(EngineError) {
-            try await begin()
-        } catch {
-            for index in sinks.indices { fail(index) }
-            return onFailure(error)
+        // A task keeps the memory of its deepest call, and this one lives as long as the run. It therefore
+        // only waits, and child tasks do the work.
+        do {
+            async let isBegun = begin(onFailure)
+            guard await isBegun else { return }
         }
-        await withTaskGroup(of: DrainEnd.self) { group in
-            for index in sinks.indices {
-                group.addTask { [self] in
-                    do throws(EngineError) {
-                        try await deliver(index, onFailure)
-                        return .ended
-                    } catch {
-                        fail(index)
-                        onFailure(error)
-                        return .failed
-                    }
-                }
+        if sinks.count == 1 { _ = await serve(0, onFailure) } else { await serveAll(onFailure) }
+    }
+
+    private func serve(_ index: Int, _ onFailure: @escaping @Sendable (EngineError) -> Void) async -> DrainEnd
+    {
+        do throws(EngineError) {
+            if let receipts = (sinks[index] as? SinkShare)?.receipts {
+                try await drain(index, recording: receipts, onFailure)
+            } else {
+                try await drain(index)
             }
+            return .ended
+        } catch {
+            fail(index)
+            onFailure(error)
+            return .failed
+        }
+    }
+
+    @inline(never)
+    private func serveAll(_ onFailure: @escaping @Sendable (EngineError) -> Void) async {
+        await withTaskGroup(of: DrainEnd.self) { group in
+            for index in sinks.indices { group.addTask { [self] in await serve(index, onFailure) } }
             var left = sinks.count
             var isTimed = false
             while left > 0, let end = await group.next() {
@@ -270,24 +280,34 @@ final class Outbox: Sendable {
 
     /// Sinks that are new here get a place to go back to, all at once and before the first item of any: a
     /// start after a crash then knows which outputs were begun.
-    private func begin() async throws(EngineError) {
+    @inline(never)
+    private func begin(_ onFailure: @Sendable (EngineError) -> Void) async -> Bool {
         let (known, sequence) = state.withLock { ($0.position.sinks, $0.position.sequence) }
         var places: [String: Position.Place] = [:]
-        for (name, sink) in zip(names, sinks) where known[name] == nil {
-            do throws(SinkError) {
+        do {
+            for (name, sink) in zip(names, sinks) where known[name] == nil {
                 places[name] = Position.Place(sequence: sequence, position: try await sink.commit())
-            } catch {
-                throw .sink(error)
             }
+            if sinks.allSatisfy({ $0 is SinkShare }) {
+                // Shared sinks never go back, so their places can wait for their first commit.
+                state.withLock { $0.position.sinks.merge(places) { $1 } }
+            } else if !places.isEmpty {
+                try await write(places)
+            }
+            return true
+        } catch {
+            for index in sinks.indices { fail(index) }
+            onFailure(error as? EngineError ?? .sink(error as? SinkError ?? .closed(path: names[0])))
+            return false
         }
-        if !places.isEmpty { try await write(places) }
     }
 
-    /// Drains a sink. If a shard's items count as delivered only once uploaded, records that meanwhile.
-    private func deliver(_ index: Int, _ onFailure: @escaping @Sendable (EngineError) -> Void)
-        async throws(EngineError)
-    {
-        guard let receipts = (sinks[index] as? SinkShare)?.receipts else { return try await drain(index) }
+    /// Drains the sink of a shard whose items count as delivered only once they are uploaded.
+    @inline(never)
+    private func drain(
+        _ index: Int, recording receipts: UploadReceipts,
+        _ onFailure: @escaping @Sendable (EngineError) -> Void
+    ) async throws(EngineError) {
         async let failure = record(receipts, index, onFailure)
         try await drain(index)
         await receipts.finish()
@@ -313,12 +333,33 @@ final class Outbox: Sendable {
     }
 
     private func drain(_ index: Int) async throws(EngineError) {
+        var committedAt = LoopInstant.now()
+        while await waitForEntries(index) {
+            let since = committedAt
+            async let result = deliverWaiting(index, committedAt: since)
+            committedAt = try await result.get()
+        }
+    }
+
+    @inline(never)
+    private func deliverWaiting(_ index: Int, committedAt: LoopInstant) async -> Result<
+        LoopInstant, EngineError
+    > {
+        do throws(EngineError) {
+            return .success(try await deliver(index, committedAt: committedAt))
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    /// Writes and commits items until none is waiting. Returns the time of the last commit.
+    private func deliver(_ index: Int, committedAt: LoopInstant) async throws(EngineError) -> LoopInstant {
         let sink = sinks[index]
         let mayRepeat =
             !(sink is NoSink) && state.withLock { $0.position.sinks[names[index]]?.position == nil }
         var last: UInt64 = 0
         var uncommitted = 0
-        var committedAt = LoopInstant.now()
+        var committedAt = committedAt
         while true {
             let entries = takeEntries(index)
             if entries.isEmpty {
@@ -331,10 +372,7 @@ final class Outbox: Sendable {
                     committedAt = .now()
                     await gather(index)
                 }
-                last = 0
-                uncommitted = 0
-                if await !waitForEntries(index) { return }
-                continue
+                return committedAt
             }
             for entry in entries {
                 do throws(SinkError) {

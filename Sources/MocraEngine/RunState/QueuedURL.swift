@@ -1,6 +1,7 @@
 import MocraFastPath
 
-/// A queued URL on its way from the store to its lane.
+/// A queued URL on its way from the store to its lane. A plain link also stands for those that follow it in
+/// its segment.
 struct QueuedURL: Sendable {
     /// Most new URLs never enter memory, so a candidate is completed only when a lane takes it.
     private enum Source: Sendable {
@@ -8,8 +9,10 @@ struct QueuedURL: Sendable {
         case plain(PlainLinks, index: Int)
     }
 
-    private let source: Source
-    private let place: StoredPlace
+    private var source: Source
+    private var place: StoredPlace
+    /// Bit n is set for the link n + 1 places after this one. Their sequences ascend by one.
+    private var followers: UInt64 = 0
     private(set) var tries: RequestTries = RequestTries()
     private(set) var notBefore: WallClockInstant?
     /// It was queued before, and a shorter way to it was found.
@@ -32,6 +35,25 @@ struct QueuedURL: Sendable {
         }
         self.init(candidate, at: place, notBefore: notBefore)
         (self.tries, self.isMoved) = (tries, isMoved)
+    }
+
+    /// Adds a later link of the same page, if it can stand for it.
+    mutating func append(_ links: PlainLinks, _ index: Int, at key: FrontierKey) -> Bool {
+        guard case .plain(let own, let first) = source, own === links, index - first <= UInt64.bitWidth,
+            key.sequence == place.key.sequence + UInt64(followers.nonzeroBitCount + 1)
+        else { return false }
+        followers |= 1 << UInt64(index - first - 1)
+        return true
+    }
+
+    /// The first of its followers, which stands for the others.
+    var next: QueuedURL? {
+        guard followers != 0, case .plain(let links, let index) = source else { return nil }
+        let distance = followers.trailingZeroBitCount + 1
+        var next = self
+        (next.source, next.followers) = (.plain(links, index: index + distance), followers >> distance)
+        next.place.key.sequence += 1
+        return next
     }
 
     var candidate: FrontierStore.Candidate {

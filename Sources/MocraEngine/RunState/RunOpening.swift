@@ -116,13 +116,17 @@ package struct RunOpening {
         try store.value(.meta, layoutKey) == [2]
     }
 
-    /// Writes down what was missing, together with the first input of each module that begins. Before
-    /// anything else is written.
+    /// Stores what was missing, together with the first input of each module that begins. Call it before
+    /// anything else is written. Returns those inputs.
     ///
-    /// - Parameter startsAgain: every module begins, also one that did before.
+    /// - Parameters:
+    ///   - startsAgain: Every module begins, also one that did before.
+    ///   - waits: If false, the rows are written with the writer's next commit.
+    @discardableResult
     func prepare(
-        _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool
-    ) async throws(StoreError) {
+        _ writer: StoreWriter, _ frontier: FrontierStore, _ registered: [CompiledModule], startsAgain: Bool,
+        waits: Bool = true
+    ) async throws(StoreError) -> [(place: StoredTask.Place, task: StoredTask)] {
         let isStarter = frontier.outbox.remote?.map.isHome ?? true
         let begun = !isStarter ? [] : startsAgain ? Array(registered.indices) : newModules
         let tasks = begun.map { module in
@@ -133,15 +137,16 @@ package struct RunOpening {
             task.lineage = .root
             return task
         }
-        guard !batch.isEmpty || !tasks.isEmpty || merge != nil else { return }
-        try await writer.commit { [batch] all in
-            batch.forEach { kind, table, key, value in
-                precondition(kind == .put && table == .meta, "a run is prepared by rows of its own")
-                all.put(table, key, value)
-            }
-            for task in tasks { _ = frontier.putTask(task, parentLog: 0, &all) }
-            frontier.count(RunCounters(), &all)
+        guard !batch.isEmpty || !tasks.isEmpty || merge != nil else { return [] }
+        var changes = batch
+        let started = tasks.map { (frontier.putTask($0, parentLog: 0, &changes), $0) }
+        frontier.count(RunCounters(), &changes)
+        if waits {
+            try await writer.commit { [changes] in $0.append(contentsOf: changes) }
+        } else {
+            writer.submitWithNext(changes)
         }
+        return started
     }
 
     /// Counts a death for all work that a module had when the process before ended, and gives up what has had

@@ -65,6 +65,8 @@ final class SeenTable {
 
     /// The memory for logs.
     var bytesMax: Int = 64 << 20
+    /// Set if it shares so many bytes with the tables of other runs.
+    var sharedBudget: (share: MemoryBudget.Share, bytes: Int)?
     private let store: any Store
     /// False for a run that began before store format 4. Its logs are only a cache of `SeenRows`.
     private let storesLogs: Bool
@@ -75,7 +77,7 @@ final class SeenTable {
     private var last: Host?
     private var touched: [Host] = []
     private var expected: [Key] = []
-    private var memoryBytes: Int = 0
+    private(set) var memoryBytes: Int = 0
     /// Only stored, so that `HostLog.select` keeps its loads.
     private var loadedSum: UInt8 = 0
     private var scratch: RowWriter = RowWriter()
@@ -170,7 +172,7 @@ final class SeenTable {
         }
         touched.removeAll(keepingCapacity: true)
         last = nil
-        if memoryBytes > bytesMax { evict(&batch) }
+        evict(downTo: currentBytesMax(), &batch)
         rows.flush(&batch)
     }
 
@@ -239,8 +241,15 @@ final class SeenTable {
         Host(key, storesLogs ? try HostLogRows.load(host: key, from: store) : .init(hasSpilled: true))
     }
 
+    private func currentBytesMax() -> Int {
+        guard let total = sharedBudget?.bytes,
+            let kibibytes = sharedBudget?.share.limit(holding: memoryBytes >> 10, of: total >> 10)
+        else { return bytesMax }
+        return min(bytesMax, max(HostLog.bytesMax, kibibytes << 10))
+    }
+
     /// Takes a bounded number of steps, since the hosts of the current batch cannot leave.
-    private func evict(_ batch: inout StoreBatch) {
+    private func evict(downTo bytesMax: Int, _ batch: inout StoreBatch) {
         for _ in 0..<min(order.count, 512) {
             guard memoryBytes > bytesMax, let host = order.popFirst() else { return }
             if !host.wasUsed, host.debt > Self.debtMax { spill(host, &batch) }

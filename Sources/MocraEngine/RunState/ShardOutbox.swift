@@ -66,6 +66,9 @@ package final class ShardOutbox: Sendable {
     /// The links and step inputs that have not been acknowledged.
     package var inTransit: Int { lines.withLock { $0.reduce(0) { $0 + max(0, $1.count) } } }
 
+    /// The shards for which `take` may return a batch.
+    package var receivers: [Int] { lines.withLock { lines in lines.indices.filter { lines[$0].count > 0 } } }
+
     /// Why some rows can never be sent.
     package var refusal: String? {
         lines.withLock { $0.compactMap(\.refusedBytes).first }.map {

@@ -1,5 +1,4 @@
 // The answer to "why": what a kept run knows of one URL, as a person and a program read it.
-// Must not know the store; StoredRun looks the facts up.
 
 package import MocraFastPath
 

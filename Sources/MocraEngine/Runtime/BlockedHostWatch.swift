@@ -60,7 +60,7 @@ struct BlockedHostWatch {
         record.message = "the host returned 403 for this and the following requests"
         hosts[entry.host]?.finished(
             ForbiddenPage(
-                candidate: FrontierCandidate(entry, scope: .any), tries: entry.tries, record: record))
+                candidate: FrontierCandidate(entry), tries: entry.tries, record: record))
         return hosts[entry.host]?.takeBlockedPages() ?? []
     }
 

@@ -10,7 +10,7 @@ extension FrontierMachine: SeenFilter {}
 
 /// Turns a module's requests and links into frontier candidates: canonical, with step, scope and priority,
 /// and without known duplicates.
-struct CandidateBuilder {
+final class CandidateBuilder: Sendable {
     private let modules: [CompiledModule]
     private let rules: URLRules
     private let politeness: RunPoliteness
@@ -93,6 +93,10 @@ struct CandidateBuilder {
         var first: Int?
         var end: UInt32 = 0
         for index in links.indices {
+            if !ends.isEmpty, links.isRepeat(at: index) {
+                result.known += 1
+                continue
+            }
             guard !ends.isEmpty, ends[index] > end else {
                 let pending = pending(Request(links[index].url), node: source.node, from: source)
                 add(pending, depth: source.depth, to: &result, &seen)
@@ -163,7 +167,7 @@ struct CandidateBuilder {
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
             priority: Self.saturatingSum(pending.request.priority, modules[module].priority),
-            scope: isInScope ? .any : modules[module].scope, obeysRobots: politeness.obeysRobots(module),
+            isInScope: isInScope, obeysRobots: politeness.obeysRobots(module),
             parent: pending.parent, payload: pending)
         // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
         let isList = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil

@@ -1,41 +1,38 @@
 import MocraFastPath
 import Synchronization
 
-/// How a commit ended, on its way from the writer's thread to whoever waits for that.
+/// How a commit ended, on its way from the store thread to the task that waits for it.
 final class CommitEnd: Sendable {
-    typealias Outcome = Result<FrontierStore.Admission, StoreError>
-
     private enum State: Sendable {
         case running
-        case awaited(Awaiter<Outcome>)
-        case over(Outcome)
+        case awaited(Awaiter<Void>)
+        case over(StoreError?)
     }
 
     private let state = Mutex(State.running)
 
-    func tell(_ outcome: Outcome) {
-        let awaiter = state.withLock { state -> Awaiter<Outcome>? in
-            if case .awaited(let awaiter) = state { return awaiter }
-            state = .over(outcome)
-            return nil
+    /// - Parameter error: Nil if the commit is durable.
+    func tell(_ error: StoreError?) {
+        guard case .awaited(let awaiter) = state.withLock({ exchange(&$0, with: .over(error)) }) else {
+            return
         }
-        awaiter?.resume(outcome)
+        awaiter.resume(())
     }
 
     /// - Parameter executor: The caller's. Without a preference, it would resume by way of the shared pool.
-    func wait(on executor: (any TaskExecutor)?) async throws(StoreError) -> FrontierStore.Admission {
-        guard let executor else { return try await wait().get() }
-        return try await withTaskExecutorPreference(executor) { await wait() }.get()
+    func wait(on executor: (any TaskExecutor)?) async throws(StoreError) {
+        if let executor { await withTaskExecutorPreference(executor) { await wait() } } else { await wait() }
+        if case .over(let error?) = state.withLock({ $0 }) { throw error }
     }
 
-    private func wait() async -> Outcome {
-        await Awaiter.wait { awaiter in
-            let known = state.withLock { state -> Outcome? in
-                if case .over(let outcome) = state { return outcome }
+    private func wait() async {
+        await Awaiter<Void>.wait { awaiter in
+            let isOver = state.withLock { state in
+                if case .over = state { return true }
                 state = .awaited(awaiter)
-                return nil
+                return false
             }
-            if let outcome = known { awaiter.resume(outcome) }
+            if isOver { awaiter.resume(()) }
         }
     }
 }

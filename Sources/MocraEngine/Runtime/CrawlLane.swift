@@ -7,12 +7,12 @@ import MocraFastPath
 @safe actor CrawlLane {
     /// What a worker does next.
     private enum Job {
-        case generate(StepInput)
+        indirect case generate(StepInput)
         /// With the time at which its module's rate limit lets it begin, if there is one.
         case page(RequestID, LoopInstant?)
-        case fail(RequestID, FetchFailure, wasTried: Bool)
-        case robots(RobotsTicket)
-        case lookup(WebURL, host: Int)
+        indirect case fail(RequestID, FetchFailure, wasTried: Bool)
+        indirect case robots(RobotsTicket)
+        indirect case lookup(WebURL, host: Int)
     }
 
     /// How a lane has ended.
@@ -96,7 +96,7 @@ import MocraFastPath
         workers = WorkerPool(limit: limits.workersMax, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
-        memory = context.memory.map(MemoryBudget.Share.init)
+        memory = context.queueMemory.map(MemoryBudget.Share.init)
     }
 
     // MARK: Life cycle
@@ -158,6 +158,7 @@ import MocraFastPath
     // MARK: Workers
 
     /// Wakes a worker if there is something to do. Call it after every event that may have brought work.
+    @inline(never)
     func pump() {
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
@@ -212,6 +213,7 @@ import MocraFastPath
         }
     }
 
+    @inline(never)
     private func perform(_ job: Job) async {
         switch job {
         case .generate(let input): await generator.generate(input, on: self)
@@ -219,18 +221,23 @@ import MocraFastPath
         case .fail(let id, let failure, let wasTried):
             await failures.giveUp(id, failure, wasTried: wasTried, on: self)
         case .robots(let ticket): await robots.fetch(ticket, on: self)
-        case .lookup(let url, let host):
-            // A proxy looks it up, or its fetch does.
-            let module = frontier.firstPayload(ofHost: host)?.moduleIndex
-            let isDirect = context.fetchRouter.proxies(of: module) == nil
-            frontier.found(host, at: isDirect ? await lane.address(of: url) : nil)
-            pump()
+        case .lookup(let url, let host): await lookUp(url, host: host)
         }
+    }
+
+    @inline(never)
+    private func lookUp(_ url: WebURL, host: Int) async {
+        // A proxy looks it up, or its fetch does.
+        let module = frontier.firstPayload(ofHost: host)?.moduleIndex
+        let isDirect = context.fetchRouter.proxies(of: module) == nil
+        frontier.found(host, at: isDirect ? await lane.address(of: url) : nil)
+        pump()
     }
 
     // MARK: Scheduling
 
     /// The next job, which counts as active. Nil if there is none now.
+    @inline(never)
     private func nextJob() -> Job? {
         guard !isStopping, !context.isPaused, !renderer.isFull, workers.isWithinLoadLimit() else {
             return nil
@@ -353,12 +360,13 @@ import MocraFastPath
     // MARK: Module calls
 
     /// Marks a page as inside module code, until `endCall` or `CommitPath.clearMark`.
-    func mark(_ page: PendingRequest) async -> Int? {
-        guard let place = page.place else { return nil }
+    func mark(_ id: RequestID) async -> Int? {
+        guard let place = frontier.entry(id).subject.payload.place else { return nil }
         return await commitPath.mark(.request(place.key), deaths: place.deaths, on: self)
     }
 
     /// The calling worker's module has returned. False if it was too late, and its work was reassigned.
+    @inline(never)
     func endCall() -> Bool {
         guard let call = deadlines.end() else { return false }
         if let slot = call.mark { commitPath.clearMark(slot) }

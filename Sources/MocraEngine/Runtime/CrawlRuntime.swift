@@ -9,7 +9,10 @@ package final class CrawlRuntime: Sendable {
     let robots = RobotsCache()
     let ticker = RunTicker()
     let leases: LeaseFile
-    let memory = MemoryBudget()
+    /// Counts queued URLs.
+    let queueMemory: MemoryBudget = MemoryBudget()
+    /// Counts the kibibytes of hosts' logs.
+    let seenMemory: MemoryBudget = MemoryBudget()
     package let addresses = AddressLimiter()
     private let disk = Mutex<(freeBytes: UInt64?, validUntil: LoopInstant)?>(nil)
 

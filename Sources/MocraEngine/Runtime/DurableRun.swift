@@ -16,46 +16,9 @@ final class DurableRun: Sendable {
         /// Committed as new, or under a smaller depth from now on.
         case queued([QueuedURL])
         /// What another partition made of a page's transfer. It counts as one piece of outstanding work.
-        case transferred(FrontierStore.Admission)
+        indirect case transferred(FrontierStore.Admission)
         /// The response to the lane's query.
-        case result(FrontierReader.QueryResult)
-    }
-
-    /// What a page came to, all of which is committed together.
-    struct Completion: Sendable {
-        var candidate: Candidate
-        var tries: RequestTries
-        var settlement: FrontierStore.Settlement
-        /// Nil: it ended without a fetch.
-        var record: FetchRecord?
-        var items = ItemBatch()
-        /// If set, it yields the items instead.
-        var history: Recrawl.Change?
-        /// What it led to, with the reason where a URL is not to be taken.
-        var found: [(candidate: Candidate, refusal: SkipReason?)] = []
-        var plain: FrontierStore.FoundLinks?
-        /// URLs beside these that its lane knew.
-        var known = 0
-        /// Another identity of the page, which counts as done from now on unless it is known.
-        var alias: URLFingerprint?
-        var tasks: [StoredTask] = []
-        var parts: [JoinPart] = []
-        /// For nodes that start once.
-        var followers: [StoredTask] = []
-        /// What waits for a person.
-        var held: [HeldInput] = []
-        /// What is known of its host, where its budget changed.
-        var host: (name: String, row: StoredHost)?
-        /// What its lane counted beside.
-        var delta = RunCounters()
-    }
-
-    /// What a commit made of what a page led to.
-    struct Commit: Sendable {
-        /// Of the page's own partition. Its queued URLs have been delivered to their lane.
-        var admission: FrontierStore.Admission
-        /// The rows of `tasks`, in order.
-        var tasks: [StoredTask.Place]
+        indirect case result(FrontierReader.QueryResult)
     }
 
     /// With more links on their way between partitions, a page waits for its transfers.
@@ -130,47 +93,39 @@ final class DurableRun: Sendable {
 
     // MARK: Changes
 
-    /// Commits a page with everything that it led to, and returns once that is durable. Other partitions
-    /// apply their share afterwards. `executor`: the caller's.
-    ///
-    /// Errors: `StoreError`, after which the run can only end.
-    func complete(
-        _ completion: Completion, on executor: (any TaskExecutor)?
-    ) async throws(StoreError) -> Commit {
-        let page = PageCommit(completion)
-        let owner = owner(of: completion.candidate)
+    /// Commits a page with everything that it led to. Other partitions apply their share after the returned
+    /// end. An error there can only end the run.
+    @inline(never)
+    func complete(_ page: PageCommit) -> CommitEnd {
+        let (owner, end) = (owner(of: page.candidate), CommitEnd())
         partitions.submit(to: owner) { frontier, batch throws(StoreError) in
             try page.apply(to: frontier, &batch)
         } then: { [self] error in
-            if let error { return page.end.tell(.failure(error)) }
+            if let error { return end.tell(error) }
             page.admission.endedAt = .now()
             deliver(page.admission)
-            if let (sequence, items) = page.items {
+            if let (sequence, items) = page.emitted {
                 committedItems.withLock { $0.add(items, number: sequence, release: outbox.push) }
             }
-            rewriteCookies(of: page.completion)
-            if page.admission.transfers.isEmpty {
-                page.end.tell(.success(page.admission))
-            } else {
-                carry(page, from: owner)
-            }
+            rewriteCookies(of: page)
+            if page.admission.transfers.isEmpty { return end.tell(nil) }
+            carry(page.admission.transfers, from: owner, end)
         }
-        return Commit(admission: try await page.end.wait(on: executor), tasks: page.tasks)
+        return end
     }
 
     /// Passes a page's transfers on. They keep the run from ending, and their results go to the page's lane.
-    private func carry(_ page: PageCommit, from owner: Int) {
-        let (admission, end) = (page.admission, page.end)
-        let count = admission.transfers.reduce(0) { $0 + $1.content.count }
+    private func carry(_ transfers: [Transfer], from owner: Int, _ end: CommitEnd) {
+        let count = transfers.reduce(0) { $0 + $1.content.count }
         let waits = transit.add(count, ordering: .relaxed).newValue > Self.transitMax
         coordinator.addOutstanding(1)
         coordinator.began()
-        if !waits { end.tell(.success(admission)) }
-        partitions.carry(admission.transfers) { [self] in
+        if !waits { end.tell(nil) }
+        partitions.carry(transfers) { [self] in
             deliver($0)
         } completion: { [self] result in
             transit.subtract(count, ordering: .relaxed)
-            if waits { end.tell(result.map { _ in admission }) }
+            if waits { end.tell(result.failure) }
             switch (result, lanes.withLock { $0.dropFirst(owner).first }) {
             case (.failure(let error), _): coordinator.end(.failed(.store(error)))
             case (.success(let sum), let lane?) where !sum.started.isEmpty || !sum.refusedStarts.isEmpty:
@@ -385,12 +340,12 @@ final class DurableRun: Sendable {
     }
 
     /// Settles a page that led to nothing. Does not wait; the page counts as outstanding until it is durable.
-    func settle(_ completion: Completion) {
-        submit(to: owner(of: completion.candidate)) { frontier, batch throws(StoreError) in
-            _ = try completion.settle(in: frontier, &batch)
-            frontier.count(completion.delta, &batch)
+    func settle(_ page: PageCommit) {
+        submit(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
+            _ = try page.settle(in: frontier, &batch)
+            frontier.count(page.delta, &batch)
         } then: { [self] in
-            rewriteCookies(of: completion)
+            rewriteCookies(of: page)
             coordinator.removeOutstanding(1)
         }
     }
@@ -427,17 +382,17 @@ final class DurableRun: Sendable {
     }
 
     /// Notes that a page is tried again, not before so long.
-    func retry(_ completion: Completion, notBefore: WallClockInstant) {
-        submit(to: owner(of: completion.candidate)) { frontier, batch throws(StoreError) in
-            var candidate = completion.candidate
-            if let log = completion.log(.retried, in: frontier, &batch) {
+    func retry(_ page: PageCommit, notBefore: WallClockInstant) {
+        submit(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
+            var candidate = page.candidate
+            if let log = page.log(.retried, in: frontier, &batch) {
                 candidate.payload.place?.lastLog = log
             }
-            try frontier.update(candidate, completion.tries, notBefore: notBefore, &batch)
-            if let (name, row) = completion.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
-            frontier.count(completion.delta, &batch)
+            try frontier.update(candidate, page.tries, notBefore: notBefore, &batch)
+            if let (name, row) = page.host { batch.put(.hosts, Array(name.utf8), row.encoded) }
+            frontier.count(page.delta, &batch)
         } then: { [self] in
-            rewriteCookies(of: completion)
+            rewriteCookies(of: page)
         }
     }
 
@@ -463,13 +418,13 @@ final class DurableRun: Sendable {
     // MARK: Commits
 
     private func owner(of candidate: borrowing Candidate) -> Int {
-        partitions.owner(ofHost: candidate.subject.url.host)
+        partitions.all.count == 1 ? 0 : partitions.owner(ofHost: candidate.subject.url.host)
     }
 
     /// Two partitions can write one cookie, and the older value may land last. Partition 0 therefore writes
     /// its current value again afterwards.
-    private func rewriteCookies(of completion: Completion) {
-        if partitions.all.count > 1, let cookies = completion.record?.cookies { note(cookies) }
+    private func rewriteCookies(of page: PageCommit) {
+        if partitions.all.count > 1, let cookies = page.record?.cookies { note(cookies) }
     }
 
     /// Commits a change and its transfers, and waits for them. `afterFirst` runs once the change itself is
@@ -479,7 +434,7 @@ final class DurableRun: Sendable {
         _ change: @escaping StorePartitions.Change<FrontierStore.Admission>,
         afterFirst: (@Sendable () -> Void)? = nil
     ) async throws(StoreError) -> FrontierStore.Admission {
-        let end = CommitEnd()
+        let (end, total) = (CommitEnd(), Box<FrontierStore.Admission>())
         // Transfers are submitted only after the first call of `written`.
         let first = Box<@Sendable () -> Void>()
         first.value = afterFirst
@@ -487,10 +442,12 @@ final class DurableRun: Sendable {
         partitions.admit(to: owner, change) { [self] admission in
             deliver(admission)
             if first.value != nil { first.value.take()?() }
-        } completion: {
-            end.tell($0)
+        } completion: { result in
+            if case .success(let admission) = result { total.value = admission }
+            end.tell(result.failure)
         }
-        return try await end.wait(on: executor)
+        try await end.wait(on: executor)
+        return total.value ?? FrontierStore.Admission()
     }
 
     private func submit(
@@ -501,4 +458,8 @@ final class DurableRun: Sendable {
             if let error { coordinator.end(.failed(.store(error))) } else { then() }
         }
     }
+}
+
+extension Result {
+    fileprivate var failure: Failure? { if case .failure(let error) = self { error } else { nil } }
 }

@@ -7,6 +7,7 @@ struct FailureHandler: Sendable {
     // MARK: Fetches
 
     /// Applies the retry policy to a failed fetch.
+    @inline(never)
     func fetchFailed(
         _ id: RequestID, _ failure: FetchFailure, _ record: FetchRecord, on lane: isolated CrawlLane
     ) async {
@@ -31,6 +32,7 @@ struct FailureHandler: Sendable {
 
     /// Ends a page without a fetch, because its host or its robots.txt failed. If nothing was tried for it,
     /// it becomes a dead letter, so that it can be requeued.
+    @inline(never)
     func giveUp(_ id: RequestID, _ failure: FetchFailure, wasTried: Bool, on lane: isolated CrawlLane) async {
         let record = FetchRecord(failure, fetchMs: 0, at: .now())
         let (isLost, progress) = (failure.kind != .blocked && !wasTried, lane.attempts(id))
@@ -53,14 +55,14 @@ struct FailureHandler: Sendable {
         let pending = lane.frontier.entry(id).payload
         count(id, failure.kind, failure.message, isNoted: pending.isStart, on: lane)
         let node = context.modules[pending.moduleIndex].nodes[pending.nodeIndex]
-        let slot = await lane.mark(pending)
+        let slot = await lane.mark(id)
         lane.deadlines.begin(.failure(id, record, mark: slot))
         do {
             let output = try await node.handleFailure(
                 failure, pending.request, lane.parseContext(id, at: record.at, fetchMs: record.fetchMs))
             guard lane.endCall() else { return }
             if lane.isAborted { return lane.frontier.putBack(id) }
-            await lane.pages.deliver(output, id, record, redirect: nil, on: lane)
+            await lane.pages.deliver(ParsedPage(id, output, record), on: lane)
         } catch {
             guard lane.endCall() else { return }
             if lane.isClosing { return lane.frontier.putBack(id) }
@@ -73,6 +75,7 @@ struct FailureHandler: Sendable {
     // MARK: Modules
 
     /// A step threw. The page is fetched once more, and then given up.
+    @inline(never)
     func moduleFailed(_ id: RequestID, _ error: any Error, _ record: FetchRecord, on lane: isolated CrawlLane)
         async
     {
@@ -231,6 +234,7 @@ struct FailureHandler: Sendable {
     /// Adds a warning if the page's failure leaves the result incomplete.
     ///
     /// - Parameter isRecorded: Whether an item or a dead letter shows the failure.
+    @inline(never)
     func review(_ id: RequestID, _ record: FetchRecord, isRecorded: Bool, on lane: isolated CrawlLane) {
         guard record.error != nil,
             let warning = lane.reviewer.warning(

@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// Turns a queued request into what the downloader sends, with its module's headers, cookies and limits.
-struct FetchRequestBuilder {
+final class FetchRequestBuilder: Sendable {
     private let modules: [CompiledModule]
     private let coordinator: RunCoordinator
     private let sessions: RunSessions

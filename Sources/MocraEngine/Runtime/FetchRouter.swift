@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// Chooses how a request is sent: by a named downloader, through a proxy from a pool, or directly.
-struct FetchRouter: Sendable {
+final class FetchRouter: Sendable {
     /// A downloader that requests can name.
     enum Route: Sendable {
         /// From `Engine.use(_:named:)`. The address policy does not apply to it.
@@ -52,11 +52,21 @@ struct FetchRouter: Sendable {
         requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
     ) async throws(FetchError) -> Download {
         try check()
-        let lane = crawlLane.lane
         guard let name = page?.downloader, let module else {
             return try await send(
-                request, for: page, of: module, on: lane, saver: saver, requested: requested, check: check)
+                request, for: page, of: module, on: crawlLane.lane, saver: saver, requested: requested,
+                check: check)
         }
+        return try await fetch(
+            request, for: page, of: module, by: name, on: crawlLane, requested: requested, check: check)
+    }
+
+    @inline(never)
+    private func fetch(
+        _ request: FetchRequest, for page: Request?, of module: Int, by name: String, on crawlLane: CrawlLane,
+        requested: (@Sendable () -> Void)?, check: () throws(FetchError) -> Void
+    ) async throws(FetchError) -> Download {
+        let lane = crawlLane.lane
         let answer: FunctionDownloader.Answer
         switch downloaders[name] {
         case nil:
@@ -93,8 +103,19 @@ struct FetchRouter: Sendable {
         guard let pool = proxies(of: module), request.proxy == .asConfigured else {
             return try await lane.fetch(request, cache: cache, savingWith: saver, requested: requested)
         }
+        return try await send(
+            request, through: pool, session: page?.session, cache: cache, on: lane, saver: saver,
+            requested: requested, check: check)
+    }
+
+    @inline(never)
+    private func send(
+        _ request: FetchRequest, through pool: ProxyPool, session: String?, cache: CacheUse?,
+        on lane: any DownloadLane, saver: BodySaver?, requested: (@Sendable () -> Void)?,
+        check: () throws(FetchError) -> Void
+    ) async throws(FetchError) -> Download {
         let host = request.url.host
-        guard let turn = await pool.take(for: page?.session.map { "\(host) \($0)" } ?? host) else {
+        guard let turn = await pool.take(for: session.map { "\(host) \($0)" } ?? host) else {
             // A direct fetch would reveal the crawler's address. The error is local, so it costs no retry.
             throw FetchError(
                 kind: .internal, code: "NO_PROXY", message: "no proxy in the pool works", isRetryable: true)

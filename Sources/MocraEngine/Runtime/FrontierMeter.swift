@@ -58,7 +58,7 @@ package final class FrontierMeter: @unchecked Sendable {
             request.url = request.url.withoutCredentials.canonicalized()
             let candidate = FrontierStore.Candidate(
                 url: request.url, identity: request.identity(namespace: modules[0].namespace),
-                depth: 1, priority: 0, scope: .any,
+                depth: 1, priority: 0,
                 payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: page))
             found.candidates.append((candidate, machine.refusal(of: candidate)))
         }

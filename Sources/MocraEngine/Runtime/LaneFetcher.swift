@@ -40,13 +40,12 @@ final class LaneFetcher {
         _ request: FetchRequest, for page: Request? = nil, of module: Int?, seat: SharedHostsSeat? = nil,
         saver: BodySaver? = nil, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
     ) async throws(FetchError) -> Download {
-        guard let fence = context.fence else {
-            return try await waitAndFetch(
-                request, for: page, of: module, seat: seat, saver: saver, requested: requested, on: lane)
+        let seat = seat ?? context.politeness.sharedHosts
+        guard seat != nil || context.fence != nil || !context.fetchSlots.isEmpty else {
+            return try await context.fetchRouter.fetch(
+                request, for: page, of: module, on: lane, saver: saver, requested: requested
+            ) { () throws(FetchError) in }
         }
-        // The lease can also expire while the fetch resolves its host or connects.
-        var request = request
-        request.maySend = { fence.holdsLease() }
         do throws(FetchError) {
             return try await waitAndFetch(
                 request, for: page, of: module, seat: seat, saver: saver, requested: requested, on: lane)
@@ -56,16 +55,14 @@ final class LaneFetcher {
         }
     }
 
+    @inline(never)
     private func waitAndFetch(
         _ request: FetchRequest, for page: Request?, of module: Int?, seat: SharedHostsSeat?,
         saver: BodySaver?, requested: (@Sendable () -> Void)?, on lane: isolated CrawlLane
     ) async throws(FetchError) -> Download {
-        let seat = seat ?? context.politeness.sharedHosts
-        guard seat != nil || !context.fetchSlots.isEmpty else {
-            return try await context.fetchRouter.fetch(
-                request, for: page, of: module, on: lane, saver: saver, requested: requested
-            ) { () throws(FetchError) in try checkLease(on: lane) }
-        }
+        var request = request
+        // The lease can also expire while the fetch resolves its host or connects.
+        if let fence = context.fence { request.maySend = { fence.holdsLease() } }
         let host = String(request.url.host)
         // The wait must not count towards the time of a module's login.
         let call = lane.deadlines.end()
@@ -92,15 +89,17 @@ final class LaneFetcher {
         case .cancelled: throw .cancellation
         case .blocked(let until): throw backOff(from: request.url, until: until, on: lane)
         }
-        defer { seat?.hosts.ended(host, delayMs: delayMs(of: request.url, on: lane)) }
+        let url = request.url
+        defer { seat?.hosts.ended(host, delayMs: delayMs(of: url, on: lane)) }
         return try await context.fetchRouter.fetch(
             request, for: page, of: module, on: lane, saver: saver, requested: requested
         ) { () throws(FetchError) in
-            try checkAfterWaiting(request.url, host: host, isPage: page != nil, on: lane)
+            try checkAfterWaiting(url, host: host, isPage: page != nil, on: lane)
         }
     }
 
     /// The run may have stopped, or the host have been blocked, while a fetch waited.
+    @inline(never)
     private func checkAfterWaiting(_ url: WebURL, host: String, isPage: Bool, on lane: isolated CrawlLane)
         throws(FetchError)
     {
@@ -137,6 +136,7 @@ final class LaneFetcher {
     }
 
     /// Blocks the host. The error is a local one, which costs the page no attempt.
+    @inline(never)
     private func backOff(from url: WebURL, until: LoopInstant, on lane: isolated CrawlLane) -> FetchError {
         lane.frontier.block(hostOf: url, until: until)
         return FetchError(
@@ -145,6 +145,7 @@ final class LaneFetcher {
     }
 
     /// Waits for other runs at the host's IP address. A cancelled task gets no permit, and its fetch fails.
+    @inline(never)
     private func addressPermit(for url: WebURL, isPage: Bool, on lane: isolated CrawlLane) async
         -> AddressLimiter.Permit?
     {
@@ -159,6 +160,7 @@ final class LaneFetcher {
     }
 
     /// Looks the host up each time, because that of a login can be evicted while the login waits.
+    @inline(never)
     private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
         let index = lane.frontier.hostIndex(of: url)
         return lane.frontier.hosts[index].politeness.distanceMs

@@ -3,9 +3,9 @@ import MocraFastPath
 /// What the engine, the store or another lane sends to a lane.
 enum LaneMessage: Sendable {
     case frontier(FrontierUpdate)
-    case input(StepInput)
-    case ticket(RobotsTicket, notBefore: LoopInstant)
-    case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?, ageMs: Int)
+    indirect case input(StepInput)
+    indirect case ticket(RobotsTicket, notBefore: LoopInstant)
+    indirect case robotsKnown(RobotsOutcome, home: WebURL, freshMs: Int?, ageMs: Int)
     /// This host may now fetch from its IP address.
     case served(Int)
     case orders([String: HostOrder])

@@ -66,10 +66,10 @@ struct LaneMeter {
     /// What `parsed` counts from.
     func parseStart() -> LoopInstant? { isOn ? .now() : nil }
 
-    mutating func parsed(_ page: PendingRequest, since start: LoopInstant?) {
+    mutating func parsed(module: Int, node: Int, since start: LoopInstant?) {
         guard let start else { return }
         let us = Int((LoopInstant.now().nanoseconds - start.nanoseconds) / 1_000)
-        modules[page.moduleIndex].parses[page.nodeIndex].add(us: us)
+        modules[module].parses[node].add(us: us)
     }
 
     mutating func count(_ tally: Tally) { tallies[tally, default: 0] += 1 }

@@ -32,6 +32,7 @@ struct LoginHandler: Sendable {
 
     /// Waits until the module of a leased page is signed in. If that fails, queues the page again, ends the
     /// run and returns nil.
+    @inline(never)
     func signedIn(_ id: RequestID, on lane: isolated CrawlLane) async -> Turn? {
         let module = lane.frontier.entry(id).payload.moduleIndex
         var isOwn = false

@@ -6,7 +6,7 @@ enum ModuleCall: Sendable {
     case page(RequestID, FetchRecord, mark: Int?, turn: ParserTurn?)
     /// The failure that a URL ended with.
     case failure(RequestID, FetchRecord, mark: Int?)
-    case input(StepInput, mark: Int?)
+    indirect case input(StepInput, mark: Int?)
     /// A login, with the page that waits for it.
     case login(RequestID)
 

@@ -24,6 +24,7 @@ final class OutputReviewer: Sendable {
     }
 
     /// Reviews a step's output while its response is still available.
+    @inline(never)
     func review(_ output: inout NodeOutput, of response: borrowing Response, module: Int, node: Int) {
         guard output.needsReview else { return }
         let hasOwnLimit = modules[module].nodes[node].bodyBytesMax != nil

@@ -4,7 +4,7 @@ import MocraFastPath
 ///
 /// A page commits only after its record is written. A crash can therefore duplicate a record, but cannot lose
 /// one for a completed page.
-struct PageArchiver {
+final class PageArchiver {
     private let archive: RunArchive
     private let modules: [CompiledModule]
     private let requestBuilder: FetchRequestBuilder
@@ -20,7 +20,7 @@ struct PageArchiver {
         self.keepsDeadLetters = keepsDeadLetters
     }
 
-    mutating func add(
+    func add(
         _ response: borrowing Response, of id: RequestID, _ entry: RequestEntry<PendingRequest>,
         _ step: ResponseClassifier.Step
     ) {
@@ -49,7 +49,7 @@ struct PageArchiver {
     }
 
     /// The writes to wait for before the page ends.
-    mutating func takeReceipts(of id: RequestID) -> [ArchiveReceipt] {
+    func takeReceipts(of id: RequestID) -> [ArchiveReceipt] {
         receipts.removeValue(forKey: id) ?? []
     }
 

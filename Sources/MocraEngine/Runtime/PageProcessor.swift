@@ -3,8 +3,42 @@ import MocraFastPath
 /// Takes a leased page through its fetch, classification and parse, and hands the result to the commit path.
 /// `FailureHandler` takes over where one of these fails.
 ///
+/// An async function's frame has space for the temporaries of everything that is inlined into it, and a lane
+/// has over a thousand workers. The steps between the suspension points are therefore never inlined.
+///
 /// Isolation: the lane that owns it.
 final class PageProcessor {
+    /// One attempt at a page.
+    private final class Attempt {
+        let id: RequestID
+        /// With the session that it uses.
+        let pending: PendingRequest
+        let start: Start
+        var request: FetchRequest
+        var record: FetchRecord = FetchRecord(at: WallClockInstant(milliseconds: 0))
+        var sign: SessionInspector.Sign = .none
+        /// The request that takes the page's place.
+        var redirect: PendingRequest?
+
+        init(_ id: RequestID, _ pending: PendingRequest, _ start: Start, _ request: FetchRequest) {
+            (self.id, self.pending, self.start, self.request) = (id, pending, start, request)
+        }
+    }
+
+    private struct Start {
+        var at: LoopInstant
+        var login: LoginHandler.Turn?
+    }
+
+    /// What becomes of a response.
+    private enum Outcome {
+        /// The page was queued again or has failed.
+        case handled
+        /// It is done, although its step must not see it.
+        case skipsStep
+        case classified(ResponseClassifier.Step)
+    }
+
     /// The function of its step that gets a response.
     private enum Work {
         case parse
@@ -12,83 +46,126 @@ final class PageProcessor {
     }
 
     private let context: RunContext
+    private let archiver: PageArchiver?
     private var filters = FilterWatch()
-    private var archiver: PageArchiver?
 
     init(_ context: RunContext, policy: CommitPolicy) {
         self.context = context
         archiver = PageArchiver(context, keepsDeadLetters: policy.keepsDeadLetters)
     }
 
-    // MARK: Fetching
-
     /// Fetches a leased page and acts on its response.
     ///
     /// - Parameter turn: When its module's rate limit lets it begin, which is soon. Nil for now.
     func crawl(_ id: RequestID, at turn: LoopInstant?, on lane: isolated CrawlLane) async {
-        let entry = lane.frontier.entry(id)
-        guard var startedAt = entry.startedAt else {
+        guard let start = await waitForStart(id, at: turn, on: lane) else { return }
+        let attempt = begin(id, start, on: lane)
+        // The response is released before the commit, because receive buffers are few and a sink may be slow.
+        if let parsed = await fetchAndParse(attempt, on: lane) { await deliver(consume parsed, on: lane) }
+        lane.pump()
+    }
+
+    private func fetchAndParse(_ attempt: Attempt, on lane: isolated CrawlLane) async -> ParsedPage? {
+        guard var response = await fetch(attempt, on: lane) else { return nil }
+        switch inspect(response, attempt, on: lane) {
+        case .handled: return nil
+        case .skipsStep: return finished(attempt, NodeOutput())
+        case .classified(let step):
+            if archiver?.endsWithoutModule(step) == true, await !isArchived(attempt.id, on: lane) {
+                return nil
+            }
+            meter(response, of: attempt.id, step, on: lane)
+            if case .parse = step {
+                lane.statistics.trouble = nil
+                if context.rendering.isExpected || response.request.render != nil,
+                    await !render(&response, attempt, on: lane)
+                {
+                    return nil
+                }
+            }
+            guard let work = apply(step, to: &response, attempt, on: lane) else { return nil }
+            return await parse(response, work, attempt, on: lane)
+        }
+    }
+
+    // MARK: Fetching
+
+    /// Waits for the module's rate limit, concurrency limit and login. Nil if the worker has lost the page.
+    private func waitForStart(_ id: RequestID, at turn: LoopInstant?, on lane: isolated CrawlLane) async
+        -> Start?
+    {
+        guard var start = lane.frontier.entry(id).startedAt.map({ Start(at: $0) }) else {
             preconditionFailure("a page without a start is fetched")
         }
-        if let turn, turn > startedAt {
+        if let turn, turn > start.at {
             // A cancelled task does not sleep, and its fetch fails.
-            try? await Task.sleep(for: .nanoseconds(turn.nanoseconds - startedAt.nanoseconds))
-            startedAt = .now()
+            try? await Task.sleep(for: .nanoseconds(turn.nanoseconds - start.at.nanoseconds))
+            start.at = .now()
         }
-        let module = entry.subject.payload.moduleIndex
-        let places = context.modules[module].places
+        let page = lane.frontier.entry(id).subject
+        let places = context.modules[page.payload.moduleIndex].places
         if let places {
-            guard await takeSlot(in: places, for: id, on: lane) else { return }
-            startedAt = .now()
+            guard await takeSlot(in: places, for: id, on: lane) else { return nil }
+            start.at = .now()
         }
-        var login: LoginHandler.Turn?
-        if context.sessions.login(for: entry.payload) != nil, !entry.payload.request.has(.login) {
-            guard let turn = await lane.logins.signedIn(id, on: lane) else {
-                places?.leave()
-                return
-            }
-            startedAt = .now()
-            login = turn
+        guard needsLogin(page) else { return start }
+        guard let login = await lane.logins.signedIn(id, on: lane) else {
+            places?.leave()
+            return nil
         }
+        return Start(at: .now(), login: login)
+    }
+
+    @inline(never)
+    private func needsLogin(_ page: RequestSubject<PendingRequest>) -> Bool {
+        context.sessions.loginWatch.isWatched[page.payload.moduleIndex]
+            && context.sessions.login(for: page.payload) != nil && !page.payload.request.has(.login)
+    }
+
+    @inline(never)
+    private func begin(_ id: RequestID, _ start: Start, on lane: isolated CrawlLane) -> Attempt {
+        let pending = lane.sessions.requestToSend(id, on: lane)
+        let module = pending.moduleIndex
         context.telemetry.events.tell(.request(lane.eventPage(id)))
         lane.statistics.counters.requests += 1
-        if entry.starts == 1 { lane.statistics.meter.began(module: entry.payload.moduleIndex) }
+        if lane.frontier.entry(id).starts == 1 { lane.statistics.meter.began(module: module) }
         lane.statistics.inFlight += 1
-        let download: Download
-        let pending = lane.sessions.requestToSend(id, on: lane)
-        var request = lane.requestBuilder.request(for: pending, isPaced: lane.frontier.isPaced(id))
+        let request = lane.requestBuilder.request(for: pending, isPaced: lane.frontier.isPaced(id))
+        let attempt = Attempt(id, pending, start, request)
         context.modules[module].middleware?.send(
-            &request, context.modules[module].nodes[pending.nodeIndex].key)
+            &attempt.request, context.modules[module].nodes[pending.nodeIndex].key)
+        return attempt
+    }
+
+    /// Nil after a failure, which has been dealt with.
+    @inline(never)
+    private func fetch(_ attempt: Attempt, on lane: isolated CrawlLane) async -> Response? {
+        let id = attempt.id
         // A named downloader is the author's code, which may end the process.
-        let slot = pending.request.downloader == nil ? nil : await lane.mark(pending)
+        let slot = attempt.pending.request.downloader == nil ? nil : await lane.mark(id)
+        let download: Download
         do throws(FetchError) {
             defer {
-                places?.leave()
+                context.modules[attempt.pending.moduleIndex].places?.leave()
                 if let slot { lane.commitPath.clearMark(slot) }
             }
             download = try await lane.fetcher.fetchPage(
-                request, for: pending, saver: bodySaver(id, on: lane), requested: departure(of: id, on: lane),
-                on: lane)
+                attempt.request, for: attempt.pending, saver: bodySaver(id, on: lane),
+                requested: departure(of: id, on: lane), on: lane)
         } catch {
-            _ = lane.logins.releaseSession(
-                pending.request, module: pending.moduleIndex, status: nil, on: lane)
-            return await fetchFailed(id, FetchFailure(error), startedAt: startedAt, on: lane)
+            await fetchFailed(attempt, FetchFailure(error), on: lane)
+            return nil
         }
-        let now = LoopInstant.now()
-        let fetchMs = fetched(id, download, startedAt: startedAt, at: now, on: lane)
-        let response = Response(
-            download, pending: pending, depth: entry.depth, fetchMs: fetchMs, fetchedAt: .now(),
-            robotsPolicy: context.politeness.pageRobots[pending.moduleIndex])
-        await handle(response, of: id, sent: request, login: login, at: now, on: lane)
+        return fetched(download, attempt, on: lane)
     }
 
-    /// Frees the host's slot and accounts for a download. Returns the milliseconds that the fetch took.
-    private func fetched(
-        _ id: RequestID, _ download: borrowing Download, startedAt: LoopInstant, at now: LoopInstant,
-        on lane: isolated CrawlLane
-    ) -> Int {
-        let (host, timing) = (lane.frontier.entry(id).host, download.timing)
-        let module = lane.frontier.entry(id).payload.moduleIndex
+    /// Frees the host's slot and accounts for a download.
+    @inline(never)
+    private func fetched(_ download: consuming Download, _ attempt: Attempt, on lane: isolated CrawlLane)
+        -> Response
+    {
+        let (id, now, timing) = (attempt.id, LoopInstant.now(), download.timing)
+        let (host, module) = (lane.frontier.entry(id).host, attempt.pending.moduleIndex)
         lane.statistics.inFlight -= 1
         let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         if download.origin == .cache {
@@ -104,19 +181,22 @@ final class PageProcessor {
         }
         if !context.coordinator.takeBytes(download.wireBytes) { lane.stopRun(.maxBytes) }
         lane.pump()
-        var fetchMs = startedAt.milliseconds(to: now)
+        var fetchMs = attempt.start.at.milliseconds(to: now)
         // The wait for another run at the same host is not the host's time.
         if context.politeness.sharedHosts != nil, timing.totalUs > 0 {
             fetchMs = min(fetchMs, (timing.totalUs + 500) / 1_000)
         }
         lane.statistics.hostTimings.record(host, fetchMs: fetchMs, at: now)
         lane.statistics.meter.fetched(timing)
-        return fetchMs
+        return Response(
+            download, pending: attempt.pending, depth: lane.frontier.entry(id).depth, fetchMs: fetchMs,
+            fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
     }
 
-    private func fetchFailed(
-        _ id: RequestID, _ failure: FetchFailure, startedAt: LoopInstant, on lane: isolated CrawlLane
-    ) async {
+    @inline(never)
+    private func fetchFailed(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane) async {
+        let (id, pending) = (attempt.id, attempt.pending)
+        _ = lane.logins.releaseSession(pending.request, module: pending.moduleIndex, status: nil, on: lane)
         lane.statistics.inFlight -= 1
         let now = LoopInstant.now()
         let host = lane.frontier.entry(id).host
@@ -126,12 +206,13 @@ final class PageProcessor {
         lane.frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
         notePenalty(host, before: penaltyMs, on: lane)
         lane.pump()
-        let record = FetchRecord(failure, fetchMs: startedAt.milliseconds(to: now), at: .now())
+        let record = FetchRecord(failure, fetchMs: attempt.start.at.milliseconds(to: now), at: .now())
         await lane.failures.fetchFailed(id, failure, record, on: lane)
     }
 
     /// Waits until the page is within its module's concurrency limit. Returns false, with the page queued
     /// again, if the run stopped meanwhile.
+    @inline(never)
     private func takeSlot(in places: ModulePlaces, for id: RequestID, on lane: isolated CrawlLane) async
         -> Bool
     {
@@ -144,6 +225,7 @@ final class PageProcessor {
     }
 
     /// Tells the frontier when the page's request has left. Nil for a host without a delay.
+    @inline(never)
     private func departure(of id: RequestID, on lane: isolated CrawlLane) -> (@Sendable () -> Void)? {
         guard lane.frontier.isPaced(id) else { return nil }
         return { [weak lane] in
@@ -155,6 +237,7 @@ final class PageProcessor {
     }
 
     /// Nil if the page's step saves no files.
+    @inline(never)
     private func bodySaver(_ id: RequestID, on lane: isolated CrawlLane) -> BodySaver? {
         guard let rules = lane.stepRules(id), let saving = rules.saving,
             rules.savesBeyondScope || lane.isInScope(id)
@@ -174,73 +257,88 @@ final class PageProcessor {
 
     // MARK: Classifying
 
-    /// Decides whether a response is parsed, followed, retried or failed, and does that.
-    private func handle(
-        _ response: consuming Response, of id: RequestID, sent: FetchRequest, login: LoginHandler.Turn?,
-        at now: LoopInstant, on lane: isolated CrawlLane
-    ) async {
-        var response = response
+    /// Looks at a response's cookies, session and status.
+    @inline(never)
+    private func inspect(_ response: borrowing Response, _ attempt: Attempt, on lane: isolated CrawlLane)
+        -> Outcome
+    {
+        let (id, now) = (attempt.id, LoopInstant.now())
         var record = FetchRecord(response)
-        let module = lane.frontier.entry(id).payload.moduleIndex
-        record.cookies = context.sessions.takeCookies(response, module: module)
+        record.cookies = context.sessions.takeCookies(response, module: attempt.pending.moduleIndex)
+        attempt.record = record
         context.telemetry.events.tell(
             .response(
                 lane.eventPage(id), status: record.status, bytes: record.bytes, fetchMs: record.fetchMs))
         let sign = lane.sessions.sign(of: id, response, on: lane)
-        if await endsWithoutStep(id, sign, record, response.request, on: lane) { return lane.pump() }
+        attempt.sign = sign
+        if let outcome = endWithoutStep(attempt, on: lane) { return outcome }
         let access = lane.logins.checkAccess(
-            id, record, response, login: login, isLoggedOut: sign.isLoggedOut, at: now, on: lane)
-        if access == .handled { return }
+            id, record, response, login: attempt.start.login, isLoggedOut: sign.isLoggedOut, at: now, on: lane
+        )
+        if access == .handled { return .handled }
         let step = classify(response, of: id, record, access, at: now, on: lane)
         archiver?.add(response, of: id, lane.frontier.entry(id), step)
-        if archiver?.endsWithoutModule(step) == true, await !isArchived(id, on: lane) { return }
-        meter(response, of: id, step, on: lane)
+        return .classified(step)
+    }
+
+    /// Returns false if the page has ended or was queued again.
+    @inline(never)
+    private func render(_ response: inout Response, _ attempt: Attempt, on lane: isolated CrawlLane) async
+        -> Bool
+    {
+        await lane.renderer.render(attempt.id, &response, sent: attempt.request, &attempt.record, on: lane)
+    }
+
+    /// Acts on a response's classification. Returns nil if its step does not get it.
+    @inline(never)
+    private func apply(
+        _ step: ResponseClassifier.Step, to response: inout Response, _ attempt: Attempt,
+        on lane: isolated CrawlLane
+    ) -> Work? {
+        let id = attempt.id
         switch step {
         case .parse:
-            lane.statistics.trouble = nil
-            if context.rendering.isExpected || response.request.render != nil,
-                await !lane.renderer.render(id, &response, sent: sent, &record, on: lane)
-            {
-                break
-            }
             // A page that is fetched again for its module's sake was counted.
-            if lane.frontier.entry(id).moduleRetries == 0 { lane.countResponse(record) }
+            if lane.frontier.entry(id).moduleRetries == 0 { lane.countResponse(attempt.record) }
             lane.showTrapGuard(id, response)
             if let warning = filters.read(response) { lane.statistics.warn(warning) }
-            await process(id, response, .parse, record, redirect: nil, on: lane)
+            return .parse
         case .status(isDeadLetter: true) where lane.policy.keepsDeadLetters:
-            record.message = "the server returned status \(record.status)"
-            lane.failures.deadLetter(id, record, on: lane)
+            attempt.record.message = "the server returned status \(response.status)"
+            lane.failures.deadLetter(id, attempt.record, on: lane)
         case .status:
-            lane.countResponse(record)
+            lane.countResponse(attempt.record)
             if response.parent == nil, response.status >= 400 {
                 lane.alert(response.url, nil, "the server returned status \(response.status)")
             }
-            await process(id, response, .handleStatus, record, redirect: nil, on: lane)
+            return .handleStatus
         case .redirect(let target):
-            guard let next = lane.sessions.redirect(id, response, to: target, sign, on: lane) else {
-                return lane.sessions.repeatAlone(id, record, on: lane)
+            attempt.redirect = lane.sessions.redirect(id, response, to: target, attempt.sign, on: lane)
+            if attempt.redirect != nil {
+                lane.countResponse(attempt.record)
+                return .handleStatus
             }
-            lane.countResponse(record)
-            await process(id, response, .handleStatus, record, redirect: next, on: lane)
+            lane.sessions.repeatAlone(id, attempt.record, on: lane)
         case .fail(let failure, let isDeadLetter):
             lane.statistics.warn(.tooManyRedirects(response.url, limit: lane.classifier.maxRedirects))
-            let failed = FetchRecord(failure, of: record)
+            let failed = FetchRecord(failure, of: attempt.record)
             if isDeadLetter, lane.policy.keepsDeadLetters {
-                return lane.failures.deadLetter(id, failed, on: lane)
+                lane.failures.deadLetter(id, failed, on: lane)
+                return nil
             }
-            lane.countResponse(record)
+            lane.countResponse(attempt.record)
             lane.statistics.count(failure.kind)
             if response.parent == nil { lane.alert(response.url, failure.kind, failure.message) }
-            response.failure = failure
-            await process(id, response, .handleStatus, failed, redirect: nil, on: lane)
+            (response.failure, attempt.record) = (failure, failed)
+            return .handleStatus
         case .retry(let afterMs, let blocksHost):
-            lane.failures.retry(id, record, at: now, afterMs: afterMs, blocksHost: blocksHost, on: lane)
+            lane.failures.retry(
+                id, attempt.record, at: .now(), afterMs: afterMs, blocksHost: blocksHost, on: lane)
         case .retryLocally(let afterMs):
-            lane.failures.retry(id, record, at: now, afterMs: afterMs, after: .machine, on: lane)
+            lane.failures.retry(id, attempt.record, at: .now(), afterMs: afterMs, after: .machine, on: lane)
         case .skip(let reason): lane.failures.skip(id, reason, on: lane)
         }
-        lane.pump()
+        return nil
     }
 
     /// The retry policy's decision, unless the page's login, its inputs or its host call for another.
@@ -275,25 +373,21 @@ final class PageProcessor {
     }
 
     /// Ends a page that its step must not see: a login form in place of the wanted page, or a probe.
-    private func endsWithoutStep(
-        _ id: RequestID, _ sign: SessionInspector.Sign, _ record: FetchRecord, _ sent: Request,
-        on lane: isolated CrawlLane
-    ) async -> Bool {
-        var again: PendingRequest?
-        switch sign {
-        case .none, .loggedOut, .probe: return false
+    private func endWithoutStep(_ attempt: Attempt, on lane: isolated CrawlLane) -> Outcome? {
+        switch attempt.sign {
+        case .none, .loggedOut, .probe: return nil
         case .duplicate: break
-        case .reachedLogin: again = lane.sessions.requestBeforeLogin(lane.frontier.entry(id).payload)
+        case .reachedLogin:
+            attempt.redirect = lane.sessions.requestBeforeLogin(lane.frontier.entry(attempt.id).payload)
         }
-        let module = lane.frontier.entry(id).payload.moduleIndex
-        _ = lane.logins.releaseSession(sent, module: module, status: nil, on: lane)
-        if case .reachedLogin = sign, again == nil {
-            lane.failures.loggedOut(id, record, on: lane)
-        } else {
-            lane.countResponse(record)
-            await deliver(NodeOutput(), id, record, redirect: again, on: lane)
+        let pending = attempt.pending
+        _ = lane.logins.releaseSession(pending.request, module: pending.moduleIndex, status: nil, on: lane)
+        if case .reachedLogin = attempt.sign, attempt.redirect == nil {
+            lane.failures.loggedOut(attempt.id, attempt.record, on: lane)
+            return .handled
         }
-        return true
+        lane.countResponse(attempt.record)
+        return .skipsStep
     }
 
     /// Ends a page early if its response shows that the host refuses the crawl.
@@ -334,6 +428,7 @@ final class PageProcessor {
     }
 
     /// Counts each page once, with its final response.
+    @inline(never)
     private func meter(
         _ response: borrowing Response, of id: RequestID, _ step: ResponseClassifier.Step,
         on lane: isolated CrawlLane
@@ -350,92 +445,100 @@ final class PageProcessor {
 
     // MARK: Parsing
 
-    /// Passes the response to its step, and commits the output. The response is released in between, because
-    /// receive buffers are few and a sink may be slow.
-    private func process(
-        _ id: RequestID, _ response: consuming Response, _ work: Work, _ record: FetchRecord,
-        redirect: PendingRequest?, on lane: isolated CrawlLane
-    ) async {
-        let pending = lane.frontier.entry(id).payload
-        let parseContext = lane.parseContext(id, at: response.fetchedAt, fetchMs: response.fetchMs)
+    /// Passes the response to its step. Returns nil if there is nothing to commit.
+    @inline(never)
+    private func parse(
+        _ response: consuming Response, _ work: Work, _ attempt: Attempt, on lane: isolated CrawlLane
+    ) async -> ParsedPage? {
+        let id = attempt.id
+        let call = stepCall(work, response, attempt, on: lane)
         // PDFs may have to wait for each other, which is not the module's time.
-        if work == .parse, lane.stepRules(id)?.readsPDFs == true, parseContext.isInScope {
-            await response.loadPDFText()
-        }
-        var output: NodeOutput
+        if call.readsPDFs { await response.loadPDFText() }
         let turn = response.bodyBytes < ParserPool.bodyBytesMin ? nil : ParserTurn()
-        let slot = await lane.mark(pending)
-        lane.deadlines.begin(.page(id, record, mark: slot, turn: turn))
+        beginCall(attempt, mark: await lane.mark(id), turn, on: lane)
         let begunAt = lane.statistics.meter.parseStart()
         let endSpan = context.telemetry.tracer?.begin(.parse(lane.eventPage(id)))
         do {
-            output = try await run(pending, work, response, parseContext, turn, on: lane)
-            lane.statistics.meter.parsed(pending, since: begunAt)
+            let output: NodeOutput
+            if let turn {
+                output = try await context.parserPool.run(response, turn, call)
+            } else {
+                output = try await call.run(response)
+            }
+            lane.statistics.meter.parsed(module: call.module, node: call.node, since: begunAt)
             endSpan?(false)
-            guard lane.endCall() else { return }
-            if lane.isAborted { return lane.frontier.putBack(id) }
-            if work == .parse { context.errorWatch.succeeded(module: pending.moduleIndex) }
+            return stepReturned(output, work, attempt, on: lane)
         } catch {
             endSpan?(true)
-            guard lane.endCall() else { return }
-            // The error may be the module's reaction to its cancellation.
-            if lane.isClosing { return lane.frontier.putBack(id) }
-            if let failure = error as? OutputFailure {
-                return lane.failures.outputFailed(id, failure, on: lane)
-            }
-            return await lane.failures.moduleFailed(id, error, record, on: lane)
+            await stepFailed(error, attempt, on: lane)
+            return nil
         }
-        if output.repeatsAlone { return lane.sessions.repeatAlone(id, record, on: lane) }
-        if pending.fallsBackFor > 0 { output = output.dispatchesAlone }
-        await deliver(consume output, id, record, redirect: redirect, on: lane)
     }
 
-    private func run(
-        _ pending: PendingRequest, _ work: Work, _ response: consuming Response, _ parseContext: ParseContext,
-        _ turn: ParserTurn?, on lane: isolated CrawlLane
-    ) async throws -> NodeOutput {
-        let (module, index) = (pending.moduleIndex, pending.nodeIndex)
-        let (modules, reviewer) = (context.modules, lane.reviewer)
-        let isDeclared = modules[module].nodes[index].type == ObjectIdentifier(DeclaredNode.self)
-        let body =
-            switch work {
-            case .parse: modules[module].nodes[index].parse
-            case .handleStatus: modules[module].nodes[index].handleStatus
-            }
-        @Sendable func parse(_ response: borrowing Response) async throws -> NodeOutput {
-            var output = try await body(response, parseContext)
-            for warning in response.extractionWarnings { output.warn(warning) }
-            // An invalid or slow selector matched nothing, which must not pass for a page without matches.
-            if let fault = response.extractionFault { throw fault }
-            if work == .parse, !modules[module].listsPages, !isDeclared {
-                parseContext.saw(response.selectorResults, on: response.url)
-            }
-            if response.request.has(.holdsSession), response.isSuccess {
-                await reviewer.flow.startSteps(
-                    after: response, &output, module: module, node: index, parseContext)
-            }
-            reviewer.review(&output, of: response, module: module, node: index)
-            return output
+    @inline(never)
+    private func stepCall(
+        _ work: Work, _ response: borrowing Response, _ attempt: Attempt, on lane: isolated CrawlLane
+    ) -> StepCall {
+        StepCall(
+            module: attempt.pending.moduleIndex, node: attempt.pending.nodeIndex, parses: work == .parse,
+            lane.parseContext(attempt.id, at: response.fetchedAt, fetchMs: response.fetchMs), context.modules,
+            lane.reviewer)
+    }
+
+    @inline(never)
+    private func beginCall(_ attempt: Attempt, mark: Int?, _ turn: ParserTurn?, on lane: isolated CrawlLane) {
+        lane.deadlines.begin(.page(attempt.id, attempt.record, mark: mark, turn: turn))
+    }
+
+    @inline(never)
+    private func stepReturned(
+        _ output: NodeOutput, _ work: Work, _ attempt: Attempt, on lane: isolated CrawlLane
+    )
+        -> ParsedPage?
+    {
+        guard lane.endCall() else { return nil }
+        guard !lane.isAborted else {
+            lane.frontier.putBack(attempt.id)
+            return nil
         }
-        guard let turn else { return try await parse(response) }
-        return try await context.parserPool.run(response, turn, parse)
+        if work == .parse { context.errorWatch.succeeded(module: attempt.pending.moduleIndex) }
+        guard !output.repeatsAlone else {
+            lane.sessions.repeatAlone(attempt.id, attempt.record, on: lane)
+            return nil
+        }
+        if attempt.pending.fallsBackFor > 0 { return finished(attempt, output.dispatchesAlone) }
+        return finished(attempt, output)
+    }
+
+    @inline(never)
+    private func stepFailed(_ error: any Error, _ attempt: Attempt, on lane: isolated CrawlLane) async {
+        guard lane.endCall() else { return }
+        // The error may be the module's reaction to its cancellation.
+        if lane.isClosing { return lane.frontier.putBack(attempt.id) }
+        if let failure = error as? OutputFailure {
+            return lane.failures.outputFailed(attempt.id, failure, on: lane)
+        }
+        await lane.failures.moduleFailed(attempt.id, error, attempt.record, on: lane)
+    }
+
+    @inline(never)
+    private func finished(_ attempt: Attempt, _ output: NodeOutput) -> ParsedPage {
+        ParsedPage(attempt.id, output, attempt.record, redirect: attempt.redirect)
     }
 
     // MARK: Committing
 
     /// Commits a page, once the archive has its response.
-    func deliver(
-        _ output: consuming NodeOutput, _ id: RequestID, _ record: FetchRecord, redirect: PendingRequest?,
-        on lane: isolated CrawlLane
-    ) async {
-        if context.archive != nil, await !isArchived(id, on: lane) { return }
-        lane.failures.review(id, record, isRecorded: !output.items.isEmpty, on: lane)
-        await lane.commitPath.commit(
-            ParsedPage(id: id, output: consume output, record: record, redirect: redirect), on: lane)
+    func deliver(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
+        let page = consume page
+        if archiver != nil, await !isArchived(page.id, on: lane) { return }
+        lane.failures.review(page.id, page.record, isRecorded: !page.output.items.isEmpty, on: lane)
+        await lane.commitPath.commit(consume page, on: lane)
     }
 
     /// Waits until the archive has the page's response. If the write fails, the page stays queued and the run
     /// ends.
+    @inline(never)
     func isArchived(_ id: RequestID, on lane: isolated CrawlLane) async -> Bool {
         for receipt in archiver?.takeReceipts(of: id) ?? [] {
             guard let failure = await receipt.wait() else { continue }

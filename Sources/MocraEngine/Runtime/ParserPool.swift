@@ -34,13 +34,12 @@ final class ParserPool: Sendable {
         threads = (0..<count).map { ParserThread(name: "mocra-parse-\($0)") }
     }
 
-    /// Runs `body` with the response on one of the threads. Ownership: the response ends there.
-    func run(
-        _ response: consuming Response, _ turn: ParserTurn,
-        _ body: @Sendable (borrowing Response) async throws -> NodeOutput
-    ) async throws -> NodeOutput {
+    /// Makes the call on one of the threads. Ownership: the response ends there.
+    @inline(never)
+    func run(_ response: consuming Response, _ turn: ParserTurn, _ call: StepCall) async throws -> NodeOutput
+    {
         let index = next.wrappingAdd(1, ordering: .relaxed).oldValue
-        return try await threads[Int(UInt(bitPattern: index) % UInt(threads.count))].run(response, turn, body)
+        return try await threads[Int(UInt(bitPattern: index) % UInt(threads.count))].run(response, turn, call)
     }
 
     /// Ends the threads. Nothing may be running.
@@ -59,12 +58,11 @@ private actor ParserThread {
         thread = NamedThread(name: name)
     }
 
-    func run(
-        _ response: consuming Response, _ turn: ParserTurn,
-        _ body: @Sendable (borrowing Response) async throws -> NodeOutput
-    ) async throws -> NodeOutput {
+    @inline(never)
+    func run(_ response: consuming Response, _ turn: ParserTurn, _ call: StepCall) async throws -> NodeOutput
+    {
         turn.begin(on: thread)
-        return try await body(response)
+        return try await call.run(response)
     }
 
     nonisolated func stop() { thread.stop() }

@@ -48,6 +48,7 @@ final class RequestGenerator {
     // MARK: Generating
 
     /// Passes an input to its step, and queues the requests.
+    @inline(never)
     func generate(_ input: StepInput, on lane: isolated CrawlLane) async {
         let module = context.modules[input.moduleIndex]
         let node = module.nodes[input.nodeIndex]

@@ -4,7 +4,7 @@ import MocraFastPath
 ///
 /// A plain link is fetched once per step. Other requests get a `RequestWork`, whose salt keeps them apart
 /// from requests for the same URL.
-struct RequestOwnership: Sendable {
+final class RequestOwnership: Sendable {
     /// Above that of any module, and within the 32 bits of a stored key.
     static let urgentPriority: Int = Int(Int32.max) - 256
 

@@ -12,6 +12,7 @@ struct RobotsFetcher: Sendable {
     let context: RunContext
 
     /// Resolves a ticket from the runtime's cache, or else with a request. It holds a robots.txt slot.
+    @inline(never)
     func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
         guard let client = context.politeness.robotsCache else {
             _ = await request(ticket, on: lane)
@@ -24,64 +25,86 @@ struct RobotsFetcher: Sendable {
             client.cache.finish(key, with: await request(ticket, on: lane), at: .now())
         case .cancelled:
             lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
-        case .hit(.rules(let rules, let freshMs), let ageMs):
-            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        case .hit(let response, let ageMs): reuse(response, ageMs: ageMs, ticket, on: lane)
+        }
+    }
+
+    @inline(never)
+    private func reuse(
+        _ response: RobotsCache.Response, ageMs: Int, _ ticket: RobotsTicket, on lane: isolated CrawlLane
+    ) {
+        lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        switch response {
+        case .rules(let rules, let freshMs):
             perform(.readRules, ticket, Found(rules: rules, freshMs: freshMs, ageMs: ageMs), on: lane)
-            lane.pump()
-        case .hit(.redirect(let url, let cookies), _):
-            lane.frontier.robotsFetchEnded(ticket, sentAt: nil, isSpared: true)
+        case .redirect(let url, let cookies):
             var next = ticket
             (next.url, next.cookies, next.redirects) = (url, cookies, ticket.redirects + 1)
             lane.send(.ticket(next, notBefore: .now()), to: lane.owner(of: url))
-            lane.pump()
         }
+        lane.pump()
     }
 
     /// Sends a ticket's request and acts on the result. Returns the response if other runs may use it.
     private func request(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async -> RobotsCache.Response? {
         lane.statistics.counters.requests += 1
         lane.statistics.inFlight += 1
-        // The operator's policy overrides are for pages.
-        let machine = OriginRobotsMachine(
-            policy: ErrorPolicy(requestMaxRetries: lane.classifier.errors.policy.requestMaxRetries))
-        let step: OriginRobotsMachine.Step
-        var found = Found()
-        var isShareable = false
         do throws(FetchError) {
-            let download = try await download(ticket, on: lane)
-            lane.statistics.inFlight -= 1
-            context.archive?.add(download, fetchRequest(ticket, on: lane))
-            lane.frontier.robotsFetchEnded(
-                ticket, sentAt: download.timing.requestLeft(before: .now()),
-                isSpared: download.origin == .cache)
-            let answer = answer(download, ticket.url)
-            if case .status(_, _, .some(let waitMs)) = answer {
-                lane.hold(ticket.url, forMs: waitMs, from: .now())
-            }
-            step = machine.step(withCookies(ticket, of: download), answer, random: lane.random.next())
-            found.freshMs = freshMs(download)
-            // The response cache does not record which proxy or TLS identity a response came through.
-            isShareable = download.origin == .network
-            if step == .readRules { found.rules = readRules(download) }
-            warn(of: step, ticket, reason: "status \(download.status)", on: lane)
+            return received(try await download(ticket, on: lane), ticket, on: lane)
         } catch {
-            lane.statistics.inFlight -= 1
-            lane.frontier.robotsFetchEnded(ticket, sentAt: .now())
-            // The run is being aborted, and the origin's pages stay queued.
-            if error.kind == .cancelled { return nil }
-            if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
-            step = machine.step(ticket, .failed(FetchFailure(error)), random: lane.random.next())
-            warn(of: step, ticket, reason: error.message, on: lane)
+            failed(error, ticket, on: lane)
+            return nil
         }
+    }
+
+    @inline(never)
+    private func received(_ download: consuming Download, _ ticket: RobotsTicket, on lane: isolated CrawlLane)
+        -> RobotsCache.Response?
+    {
+        lane.statistics.inFlight -= 1
+        context.archive?.add(download, fetchRequest(ticket, on: lane))
+        lane.frontier.robotsFetchEnded(
+            ticket, sentAt: download.timing.requestLeft(before: .now()), isSpared: download.origin == .cache)
+        let answer = answer(download, ticket.url)
+        if case .status(_, _, .some(let waitMs)) = answer {
+            lane.hold(ticket.url, forMs: waitMs, from: .now())
+        }
+        let step = nextStep(withCookies(ticket, of: download), answer, on: lane)
+        var found = Found(freshMs: freshMs(download))
+        if step == .readRules { found.rules = readRules(download) }
+        let status = download.status
+        warn(of: step, ticket, reason: "status \(status)", on: lane)
         perform(step, ticket, found, on: lane)
         lane.pump()
-        guard isShareable else { return nil }
+        // The response cache does not record which proxy or TLS identity a response came through.
+        guard download.origin == .network else { return nil }
         switch step {
         case .readRules, .allowAll: return .rules(found.rules, freshMs: found.freshMs)
         case .fetch(let next, _, _) where next.redirects > ticket.redirects:
             return .redirect(to: next.url, cookies: next.cookies)
         case .fetch, .disallowAll, .failed: return nil
         }
+    }
+
+    @inline(never)
+    private func failed(_ error: FetchError, _ ticket: RobotsTicket, on lane: isolated CrawlLane) {
+        lane.statistics.inFlight -= 1
+        lane.frontier.robotsFetchEnded(ticket, sentAt: .now())
+        // The run is being aborted, and the origin's pages stay queued.
+        if error.kind == .cancelled { return }
+        if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+        let step = nextStep(ticket, .failed(FetchFailure(error)), on: lane)
+        warn(of: step, ticket, reason: error.message, on: lane)
+        perform(step, ticket, Found(), on: lane)
+        lane.pump()
+    }
+
+    private func nextStep(
+        _ ticket: RobotsTicket, _ answer: OriginRobotsMachine.Answer, on lane: isolated CrawlLane
+    ) -> OriginRobotsMachine.Step {
+        // The operator's policy overrides are for pages.
+        let policy = ErrorPolicy(requestMaxRetries: lane.classifier.errors.policy.requestMaxRetries)
+        return OriginRobotsMachine(policy: policy).step(ticket, answer, random: lane.random.next())
     }
 
     /// A redirect can lead to a host of another shard.
@@ -140,6 +163,7 @@ struct RobotsFetcher: Sendable {
         return ticket
     }
 
+    @inline(never)
     private func fetchRequest(_ ticket: RobotsTicket, on lane: isolated CrawlLane) -> FetchRequest {
         var request = fetchRequest(ticket.url, on: lane)
         if !ticket.cookies.isEmpty, ticket.url.origin == ticket.home.origin {
@@ -161,6 +185,7 @@ struct RobotsFetcher: Sendable {
     }
 
     /// Tells the frontier when the request has left, so that the host's other origins can proceed.
+    @inline(never)
     private func departure(of ticket: RobotsTicket, on lane: isolated CrawlLane) -> (@Sendable () -> Void)? {
         guard lane.frontier.isPaced(hostOf: ticket.url) else { return nil }
         return { [weak lane] in

@@ -18,7 +18,7 @@ final class RunContext: Sendable {
     /// By lane. Empty if the run has not borrowed its loops.
     let fetchSlots: [FetchSlots]
     /// Nil without a shared runtime.
-    let memory: MemoryBudget?
+    let queueMemory: MemoryBudget?
     let telemetry: RunTelemetry
 
     /// The retry policy, of which each lane takes a copy.
@@ -98,7 +98,7 @@ final class RunContext: Sendable {
         sessions = RunSessions(modules, cookies: cookies, marks: marks)
         urlRules = URLRules(plan, sessions, state)
         rendering = RunRendering(download, modules, plan.fetchRouter)
-        (fetchSlots, memory) = (loops?.slots ?? [], options.runtime?.memory)
+        (fetchSlots, queueMemory) = (loops?.slots ?? [], options.runtime?.queueMemory)
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
         telemetry = RunTelemetry(
             events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
@@ -148,12 +148,13 @@ final class RunContext: Sendable {
         if case .persistent(let durable, _) = storage { durable } else { nil }
     }
 
-    func itemSource(_ page: PendingRequest, _ output: NodeOutput) -> ItemBatch.Source {
+    /// - Parameter step: As `NodeOutput.itemStep`.
+    func itemSource(_ page: PendingRequest, step: NodeKey?) -> ItemBatch.Source {
         let module = page.moduleIndex
         var source = ItemBatch.Source(
             run: run, page: modules[module].identity(of: page), hasCrawlFields: modules[module].listsPages)
         source.route = routing.route(
-            ofStep: output.itemStep.flatMap { modules[module].nodeIndex($0) } ?? page.nodeIndex,
+            ofStep: step.flatMap { modules[module].nodeIndex($0) } ?? page.nodeIndex,
             in: modules[module])
         return source
     }
@@ -178,7 +179,7 @@ final class RunContext: Sendable {
 }
 
 /// The run-wide rules for the URLs that pages lead to.
-struct URLRules: Sendable {
+final class URLRules: Sendable {
     /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
     let canonicalization: URLCanonicalization
     /// Nil for a run with legacy defaults.

@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// The limits that each lane of a run works within.
-struct RunLimits: Sendable {
+final class RunLimits: Sendable {
     let laneCount: Int
     let frontier: FrontierLimits
     let fetch: FetchConfiguration
@@ -13,8 +13,6 @@ struct RunLimits: Sendable {
     let bufferedURLsMax: Int
     /// The same for all lanes of all runs of a runtime together.
     let runtimeURLsMax: Int
-    /// The size of each lane's `SeenCache`.
-    let seenCacheBytes: Int
 
     /// - Parameter part: A shard divides its loop and the memory budget with the node's other shards.
     init(_ configuration: EngineConfiguration, laneCount: Int, part: RunPart?, obeysRobots: Bool) {
@@ -41,7 +39,6 @@ struct RunLimits: Sendable {
         moduleTimeoutMs = configuration.crawler.moduleTurnMs
         bufferedURLsMax = memoryBytes / RunContext.heldBytes / laneCount
         runtimeURLsMax = budgetBytes / RunContext.heldBytes
-        seenCacheBytes = memoryBytes / 32 / laneCount
     }
 
     /// The memory for hosts without queued URLs.

@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// The robots.txt settings of a run, and the politeness state that spans its lanes.
-struct RunPoliteness: Sendable {
+final class RunPoliteness: Sendable {
     /// The name by which robots.txt addresses this crawler.
     let productToken: String
     /// How each module treats a page's own robots directives.

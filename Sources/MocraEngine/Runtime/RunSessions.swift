@@ -1,7 +1,7 @@
 import MocraFastPath
 
 /// The cookie jars, session pools and logins that a run's lanes share.
-struct RunSessions: Sendable {
+final class RunSessions: Sendable {
     /// Nil if no module has sessions.
     let cookies: SessionCookies?
     let logins: LoginKeeper

@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Passes a page's work on to the requests that continue it: the next pages of its list, and the requests
 /// that read the search which it has left in the session.
-struct SearchFlow {
+final class SearchFlow: Sendable {
     /// More requests than this are entries of a list rather than parts of one result.
     private static let resultRequestsMax: Int = 8
     /// Two steps that submit each other's forms must still end.
@@ -65,6 +65,7 @@ struct SearchFlow {
 
     /// Turns the inputs that read a page's search into requests, while the session still holds it: the only
     /// input of the search, or those of rows that are addressed by their position.
+    @inline(never)
     func startSteps(
         after response: borrowing Response, _ output: inout NodeOutput, module: Int, node: Int,
         _ context: ParseContext

@@ -20,7 +20,7 @@ struct RoutedInputs: Sendable {
 }
 
 /// Finds the steps that a page's output is for, along the edges of its workflow.
-struct StepRouter {
+final class StepRouter: Sendable {
     private let modules: [CompiledModule]
     private let steps: StepNumbering
     private let events: EventBus
@@ -37,17 +37,18 @@ struct StepRouter {
 
     func route(_ page: ParsedPage, from entry: RequestEntry<PendingRequest>) -> RoutedInputs {
         var routed = RoutedInputs()
+        let module = entry.subject.payload.moduleIndex
+        guard !page.output.dispatches.isEmpty || modules[module].hasFollowers else { return routed }
         let pending = entry.payload
-        let module = modules[pending.moduleIndex]
         if !page.output.dispatches.isEmpty {
-            let identity = module.identity(of: pending)
+            let identity = modules[module].identity(of: pending)
             for (ordinal, dispatch) in page.output.dispatches.enumerated() {
                 add(dispatch, .input(ordinal, of: identity), from: entry, to: &routed)
             }
-        } else if module.hasFollowers, pending.fallsBackFor == 0, !page.output.hasRequests,
-            page.redirect == nil, page.record.error == nil
+        } else if pending.fallsBackFor == 0, !page.output.hasRequests, page.redirect == nil,
+            page.record.error == nil
         {
-            routed.followers = module.followers[pending.nodeIndex].map { follower($0, of: entry) }
+            routed.followers = modules[module].followers[pending.nodeIndex].map { follower($0, of: entry) }
         }
         return routed
     }

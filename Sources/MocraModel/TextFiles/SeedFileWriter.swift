@@ -55,7 +55,7 @@ package final class SeedFileWriter {
     }
 
     private func flush() throws(StoreError) {
-        hasher.update(buffer.span)
+        unsafe buffer.withUnsafeBufferPointer { hasher.update(unsafe $0.span) }
         guard let file else { return }
         var written = 0
         do throws(FileDescriptor.Failure) {

@@ -128,6 +128,18 @@ final class EngineFactory: Sendable {
         return options
     }
 
+    /// The dead letters of a run that has no engine.
+    @concurrent func letterCount(of id: String) async -> Int {
+        do throws(StoreError) {
+            let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
+            defer { store.close() }
+            return try DeadLetterStore(store).counts().values.reduce(0, +)
+        } catch {
+            // A run that never began has no rows.
+            return 0
+        }
+    }
+
     /// The node's settings with those for the run's account, platform and modules.
     func configuration(of record: RunRecord) -> EngineConfiguration {
         let setup = setup

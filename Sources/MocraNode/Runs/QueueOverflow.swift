@@ -42,7 +42,7 @@ extension RunManager {
     /// - Parameter fullModules: The modules whose own queues are full. Empty if only the node's is.
     ///
     /// Errors: `full`, if the policy or the number of waiting callers does not allow it.
-    func admitWaiter(_ order: Order, fullModules: [String] = []) throws(NodeError) {
+    func admitWaiter(_ order: RunOrder, fullModules: [String] = []) throws(NodeError) {
         // Each caller has one of the API's places, and whoever makes room needs one too.
         let places = order.origin == .api ? setup.configuration.api.maxConcurrency / 2 : .max
         let waits =

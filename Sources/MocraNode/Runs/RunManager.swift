@@ -7,8 +7,12 @@ import MocraFastPath
 ///
 /// Isolation: an actor on a thread of its own, since it writes to the disk.
 actor RunManager: RunDispatcher {
-    typealias Setup = NodeSetup
-    typealias Order = RunOrder
+    /// A run's record as it was when the run started. The reference keeps it out of its task's frames.
+    private final class ActiveRun: Sendable {
+        let record: RunRecord
+
+        init(_ record: RunRecord) { self.record = record }
+    }
 
     /// How long a dispatch waits for space in the queue.
     static let roomMs = 10_000
@@ -36,6 +40,8 @@ actor RunManager: RunDispatcher {
     private(set) var ownPauses: Set<PauseScope>
     private(set) var engines: [String: Engine] = [:]
     private(set) var tasks: [String: Task<Void, Never>] = [:]
+    /// The tasks that follow traced runs.
+    private var tracings: [String: Task<Void, Never>] = [:]
     private var roomWaiters: [Int: CheckedContinuation<Void, Never>] = [:]
     private var endWaiters: [String: [CheckedContinuation<Void, Never>]] = [:]
     /// New runs whose first record is being written, with the repeated requests that wait for that.
@@ -62,7 +68,7 @@ actor RunManager: RunDispatcher {
     ///
     /// - Parameter onStuck: Called when the process has to end, because module code has blocked a loop.
     init(
-        _ setup: Setup, _ files: NodeFiles, _ runtime: CrawlRuntime, _ pulse: NodePulse, _ log: Logger,
+        _ setup: NodeSetup, _ files: NodeFiles, _ runtime: CrawlRuntime, _ pulse: NodePulse, _ log: Logger,
         middleware: [String: any Middleware] = [:], tracer: RunTracer? = nil, sharedCache: SharedCache,
         grants: RunGrants?, onStuck: @escaping @Sendable (String) -> Void
     ) throws(NodeError) {
@@ -93,8 +99,11 @@ actor RunManager: RunDispatcher {
     /// Cheaper than reading `table`: while a caller holds that, the next change copies every record.
     var counts: (running: Int, waiting: Int) { (table.runningCount, table.waitingCount) }
 
+    /// Reads the table without such a copy.
+    func read<Value: Sendable>(_ body: @Sendable (RunTableMachine) -> Value) -> Value { body(table) }
+
     /// The setup of the runs that start now.
-    nonisolated var setup: Setup { factory.setup }
+    nonisolated var setup: NodeSetup { factory.setup }
     nonisolated var modulesByName: [String: NodeModule] { factory.modulesByName }
     nonisolated var settings: NodeSettings { factory.settings }
     nonisolated var orders: HostOrders { factory.orders }
@@ -103,7 +112,7 @@ actor RunManager: RunDispatcher {
     nonisolated var sharedCache: SharedCache { factory.sharedCache }
 
     /// Runs that start or resume from now on use this setup.
-    func take(_ setup: Setup) async {
+    func take(_ setup: NodeSetup) async {
         await runtime.reload()
         factory.replace(setup)
         table.limits = RunTableMachine.Limits(setup)
@@ -125,7 +134,7 @@ actor RunManager: RunDispatcher {
     }
 
     /// Accepts a run, which is durable when this returns. A repeated request returns the earlier run.
-    func dispatch(_ order: Order) async throws(NodeError) -> RunRecord {
+    func dispatch(_ order: RunOrder) async throws(NodeError) -> RunRecord {
         // A repeated request succeeds even if a new one would be refused.
         if let known = await acceptedRun(order.scopedKey, id: order.id?.description) { return known }
         let record = try makeRecord(for: order, knownModules: modulesByName.keys)
@@ -182,7 +191,8 @@ actor RunManager: RunDispatcher {
     }
 
     /// Validates a request, and counts it against its account's rate limit.
-    func makeRecord(for order: Order, knownModules: some Collection<String>) throws(NodeError) -> RunRecord {
+    func makeRecord(for order: RunOrder, knownModules: some Collection<String>) throws(NodeError) -> RunRecord
+    {
         for name in order.modules where !knownModules.contains(name) {
             throw .noModule(name, nearest: EditDistance.nearest(to: name, among: knownModules.sorted()))
         }
@@ -273,7 +283,7 @@ actor RunManager: RunDispatcher {
         {
             grants?.recordChanged(record.id)
             resumeForRoom()
-            tasks[record.id] = Task { await self.execute(record) }
+            tasks[record.id] = Task { [run = ActiveRun(record)] in await self.execute(run) }
         }
         scheduleWakeUp()
     }
@@ -312,17 +322,35 @@ actor RunManager: RunDispatcher {
         waking = (at, task)
     }
 
-    /// Its frame lives as long as the run, so the work before and after is in functions of its own.
-    private func execute(_ record: RunRecord) async {
-        var tracing: Task<Void, Never>?
+    /// A task keeps the memory of its deepest call until it ends, so this one starts the run in another.
+    private func execute(_ run: ActiveRun) async {
+        guard let engine = await Task(operation: { await start(run) }).value else { return }
+        await engine.waitForEnd()
+        await finish(run, engine)
+    }
+
+    /// Returns nil if the run has ended already.
+    @inline(never) private func start(_ run: ActiveRun) async -> Engine? {
+        let record = run.record
         publishLater(record.id)
         do {
             try await records.write(table.runs[record.id] ?? record, publishes: false)
             let engine = try startEngine(for: record)
-            tracing = factory.tracer?.follow(record, engine.events(buffering: RunTracer.eventsMax))
-            await conclude(record, .success(try await Self.run(engine, options(for: record))), tracing)
+            tracings[record.id] = factory.tracer?.follow(
+                record, engine.events(buffering: RunTracer.eventsMax))
+            try await engine.start(options(for: record))
+            return engine
         } catch {
-            await conclude(record, .failure(error), tracing)
+            await conclude(record, .failure(error))
+            return nil
+        }
+    }
+
+    @inline(never) private func finish(_ run: ActiveRun, _ engine: Engine) async {
+        do {
+            await conclude(run.record, .success(try await engine.finish()))
+        } catch {
+            await conclude(run.record, .failure(error))
         }
     }
 
@@ -336,9 +364,7 @@ actor RunManager: RunDispatcher {
         return engine
     }
 
-    @inline(never) private func conclude(
-        _ record: RunRecord, _ result: Result<RunSummary, any Error>, _ tracing: Task<Void, Never>?
-    ) async {
+    @inline(never) private func conclude(_ record: RunRecord, _ result: Result<RunSummary, any Error>) async {
         let end: RunTableMachine.End
         var progress: RunProgress?
         switch result {
@@ -357,10 +383,10 @@ actor RunManager: RunDispatcher {
         endedAt = .now()
         pulse.ended(record.id, progress)
         engines[record.id] = nil
-        await tracing?.value
+        await tracings.removeValue(forKey: record.id)?.value
         // Before the run counts as over, so that whoever sees that sees its letters too.
         let hasNone = record.starts == 1 && record.deadLetters == 0 && progress?.hasFailures == false
-        let letters = hasNone ? 0 : await letterCount(of: record.id)
+        let letters = hasNone ? 0 : await factory.letterCount(of: record.id)
         unpublished[record.id] = nil
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
@@ -409,17 +435,6 @@ actor RunManager: RunDispatcher {
         return options
     }
 
-    @concurrent private nonisolated func letterCount(of id: String) async -> Int {
-        do throws(StoreError) {
-            let store = try RunDirectory(files.directory(of: id)).openForReading(in: runtime.store)
-            defer { store.close() }
-            return try DeadLetterStore(store).counts().values.reduce(0, +)
-        } catch {
-            // A run that never began has no rows.
-            return 0
-        }
-    }
-
     private func resumeWaiters(of id: String) {
         for waiter in endWaiters.removeValue(forKey: id) ?? [] { waiter.resume() }
     }
@@ -427,10 +442,6 @@ actor RunManager: RunDispatcher {
     private func resumeForRoom() {
         for waiter in roomWaiters.values { waiter.resume() }
         roomWaiters = [:]
-    }
-
-    @concurrent private static func run(_ engine: Engine, _ options: RunOptions) async throws -> RunSummary {
-        try await engine.run(options)
     }
 
     // MARK: What operators do
@@ -509,7 +520,7 @@ actor RunManager: RunDispatcher {
             if goesOn { try await records.write(record) }
             let (value, more) = try await body(files.directory(of: id))
             (result, hasMore) = (.success(value), more)
-            table.note(id, deadLetters: await letterCount(of: id))
+            table.note(id, deadLetters: await factory.letterCount(of: id))
         } catch {
             result = .failure(error)
         }

@@ -136,7 +136,7 @@ extension RunManager {
 
     /// - Parameter earlier: The record of the same request's previous run, so that it counts only once.
     fileprivate func prepare(
-        _ order: Order, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
+        _ order: RunOrder, as earlier: RunRecord? = nil, _ module: ScrapeModule, sinks: [any Sink]
     )
         throws -> DirectRun
     {

@@ -16,7 +16,7 @@ struct JobStatus {
 
     init(_ stored: RunRecord, _ node: NodeContext) {
         (id, limit, record) = (stored.id, stored.scrapeJob?.limit ?? .max, stored)
-        if !record.state.isOver, let run = node.office.pulse.last.runs[id], run.progress.elapsedMs > 0 {
+        if !record.state.isOver, let run = node.office.pulse.run(id), run.progress.elapsedMs > 0 {
             record.figures = RunFigures(run.progress)
             if let reason = run.waitsFor { warnings.append(reason) }
         }

@@ -6,6 +6,8 @@ import Synchronization
 /// Carries the outboxes of this node's shards to the owners of their receivers. One request per node is in
 /// flight, with the rows of all shards and runs, so a slow node holds up only its own links, on disk.
 final class LinkCourier: Sendable {
+    private typealias Route = (outbox: ShardOutbox, receiver: Int)
+
     private struct State {
         var parts: [ObjectIdentifier: RunPart] = [:]
         var busy: Set<MemberID> = []
@@ -36,13 +38,14 @@ final class LinkCourier: Sendable {
     func run() async {
         await withDiscardingTaskGroup { group in
             while true {
-                let (isBusy, hasParts) = state.withLock { state in
-                    (exchange(&state.sentLinks, with: 0) > Self.busyLinks, !state.parts.isEmpty)
-                }
-                for (member, shards) in hasParts ? shardsByOwner() : [:] {
+                let isBusy = state.withLock { exchange(&$0.sentLinks, with: 0) > Self.busyLinks }
+                for (member, routes) in routesByOwner() {
                     guard state.withLock({ $0.busy.insert(member).inserted }) else { continue }
                     group.addTask {
-                        while await self.send(to: member, shards) {}
+                        var routes = routes
+                        while await self.send(to: member, routes) {
+                            routes = self.routesByOwner()[member] ?? []
+                        }
                         self.state.withLock { _ = $0.busy.remove(member) }
                     }
                 }
@@ -52,28 +55,28 @@ final class LinkCourier: Sendable {
         }
     }
 
-    private func shardsByOwner() -> [MemberID: [Int]] {
-        var owned: [MemberID: [Int]] = [:]
-        for (index, shard) in (client.replica.read(\.shards)?.shards ?? []).enumerated()
-        where shard.epoch != nil {
-            if let owner = shard.owner { owned[owner, default: []].append(index) }
+    /// The outboxes that have rows for each node's shards.
+    private func routesByOwner() -> [MemberID: [Route]] {
+        let outboxes = state.withLock { Array($0.parts.values) }.compactMap(\.outbox)
+        let routes = outboxes.flatMap { outbox in outbox.receivers.map { (outbox, $0) } }
+        guard !routes.isEmpty, let shards = client.replica.read(\.shards)?.shards else { return [:] }
+        var byOwner: [MemberID: [Route]] = [:]
+        for (outbox, shard) in routes where shard < shards.count && shards[shard].epoch != nil {
+            if let owner = shards[shard].owner { byOwner[owner, default: []].append((outbox, shard)) }
         }
-        return owned
+        return byOwner
     }
 
     /// Returns whether more should follow at once.
-    private func send(to member: MemberID, _ shards: [Int]) async -> Bool {
+    private func send(to member: MemberID, _ routes: [Route]) async -> Bool {
         var taken: [(outbox: ShardOutbox, batch: LinkBatch)] = []
         var bytes = 0
         // Shuffled, so that the rows which do not fit are not always the same.
-        let outboxes = state.withLock { Array($0.parts.values) }.compactMap(\.outbox).shuffled()
-        for outbox in outboxes where outbox.inTransit > 0 {
-            for shard in shards.shuffled() where bytes < Self.requestBytes {
-                // A store that cannot be read is closed, or fails its engine too.
-                guard let batch = try? outbox.take(for: shard) else { continue }
-                taken.append((outbox, batch))
-                bytes += batch.byteCount
-            }
+        for (outbox, shard) in routes.shuffled() where bytes < Self.requestBytes {
+            // A store that cannot be read is closed, or fails its engine too.
+            guard let batch = try? outbox.take(for: shard) else { continue }
+            taken.append((outbox, batch))
+            bytes += batch.byteCount
         }
         guard !taken.isEmpty else { return false }
         state.withLock { state in state.sentLinks += taken.reduce(0) { $0 + $1.batch.linkCount } }

@@ -48,6 +48,7 @@ package struct LinkRecorder: Sendable {
         try await write(batch)
     }
 
+    @inline(never)
     func recordResult(of response: borrowing Response, _ context: ParseContext) async throws(OutputFailure) {
         let result: LinkResult
         if let failure = response.failure {

@@ -32,6 +32,7 @@ package final class SiteFeatures: Sendable {
     }
 
     /// Saves the response if it is a file. A file has an item even if it is marked `noindex`.
+    @inline(never)
     func fields(
         of response: borrowing Response, isIndexable: Bool, _ output: inout NodeOutput
     ) async throws(OutputFailure) -> Fields {
@@ -59,6 +60,7 @@ package final class SiteFeatures: Sendable {
     }
 
     /// Requests the assets of a page or a style sheet, and records its links.
+    @inline(never)
     func followReferences(of response: borrowing Response, _ output: inout NodeOutput)
         async throws(OutputFailure)
     {

@@ -46,7 +46,7 @@ struct PageVisit: Sendable {
         (self.outcome, self.page, itemStep) = (outcome, page, page.nodeIndex)
         id = pass.id(of: page.request, step: page.nodeIndex)
         guard RepeatedRequest.dueTime(of: page) == nil else { return }
-        // A continuous run has no next pass that would make the request anew.
+        // A continuous run has no next pass that would make the request again.
         let isRepeated =
             RepeatedRequest.isLasting(page.request)
             || pass.revisits != nil && page.isRepeatable && page.request.idempotencyKey == nil

@@ -84,7 +84,7 @@ extension PageTrail {
         guard let found = output.links else { return }
         var plain: Set<URLFingerprint> = []
         let (urls, ends) = found.plainURLs()
-        for index in found.indices {
+        for index in found.indices where !found.isRepeat(at: index) {
             let range = Int(index == 0 ? 0 : ends[index - 1])..<Int(ends[index])
             if !range.isEmpty, !plain.insert(URLFingerprint(urls.span.extracting(range))).inserted {
                 continue

@@ -119,12 +119,16 @@ struct CommitPolicy: Sendable {
 typealias LaneFrontier = FrontierMachine<PendingRequest>
 
 /// A leased page whose module has returned.
-struct ParsedPage {
+final class ParsedPage {
     let id: RequestID
     let output: NodeOutput
     let record: FetchRecord
     /// The request for its redirect target.
     let redirect: PendingRequest?
+
+    init(_ id: RequestID, _ output: NodeOutput, _ record: FetchRecord, redirect: PendingRequest? = nil) {
+        (self.id, self.output, self.record, self.redirect) = (id, output, record, redirect)
+    }
 }
 
 /// URLs for a lane's frontier, which already count as outstanding. Only its commit path reads them.

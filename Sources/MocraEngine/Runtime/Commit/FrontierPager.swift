@@ -50,10 +50,14 @@ struct FrontierPager {
                 if windows.foundUrgent(key) { load(rows[index], &frontier) }
             } else if let refused, refused.host == key.host, refused < key {
                 continue
-            } else if windows.found(key) {
-                load(rows[index], &frontier)
             } else {
-                refused = key
+                for row in sequence(first: rows[index], next: { $0.next }) {
+                    guard windows.found(row.key) else {
+                        refused = row.key
+                        break
+                    }
+                    load(row, &frontier)
+                }
             }
         }
     }

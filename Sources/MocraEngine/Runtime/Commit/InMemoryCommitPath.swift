@@ -23,18 +23,31 @@ final class InMemoryCommitPath: CommitPath {
 
     func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
         let page = consume page
-        let source = context.itemSource(lane.frontier.entry(page.id).payload, page.output)
-        if !page.output.items.isEmpty {
-            var items = page.output.items
-            items.source = source
-            do throws(SinkError) {
-                for index in context.sinks.indices where context.routing.sink(at: index, takes: items) {
+        let items = items(of: page, on: lane)
+        do throws(SinkError) {
+            for index in context.sinks.indices where !items.isEmpty {
+                if context.routing.sink(at: index, takes: items) {
                     try await context.sinks[index].write(items)
                 }
-            } catch {
-                lane.frontier.putBack(page.id)
-                return context.coordinator.end(.failed(.sink(error)))
             }
+        } catch {
+            lane.frontier.putBack(page.id)
+            return context.coordinator.end(.failed(.sink(error)))
+        }
+        finish(page, items, on: lane)
+    }
+
+    @inline(never)
+    private func items(of page: ParsedPage, on lane: isolated CrawlLane) -> ItemBatch {
+        var items = page.output.items
+        items.source = context.itemSource(lane.frontier.entry(page.id).payload, step: page.output.itemStep)
+        return items
+    }
+
+    /// Queues what a page leads to, once the sinks have its items.
+    @inline(never)
+    private func finish(_ page: ParsedPage, _ items: ItemBatch, on lane: isolated CrawlLane) {
+        if !items.isEmpty {
             lane.statistics.counters.items += items.count
             context.telemetry.events.tell(.items(lane.eventPage(page.id), count: items.count))
         }
@@ -47,7 +60,7 @@ final class InMemoryCommitPath: CommitPath {
         } else if let alias = context.urlRules.ownership.plainIdentity(of: entry.payload) {
             lane.frontier.markSeen(alias)
         }
-        if !page.output.isFinished {
+        if !page.output.isFinished, let source = items.source {
             let candidates = builder.candidates(
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)
             lane.statistics.count(candidates.errors)

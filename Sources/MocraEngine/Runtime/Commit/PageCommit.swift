@@ -1,29 +1,110 @@
 import MocraFastPath
 
-/// One page's change, on its way to its partition's store thread and back.
+/// Everything that one page changes in the store, which is committed together.
 ///
-/// Guard of `@unchecked Sendable`: the store thread sets the results before `end` is told, and the lane reads
-/// them afterwards.
+/// Guard of `@unchecked Sendable`: the lane fills it before it submits it. The store thread sets the results
+/// before it reports the end, and the lane reads them afterwards.
 final class PageCommit: @unchecked Sendable {
-    let completion: DurableRun.Completion
-    let end: CommitEnd = CommitEnd()
-    var admission: FrontierStore.Admission = FrontierStore.Admission()
-    private(set) var tasks: [StoredTask.Place] = []
-    /// Its items, with their outbox row.
-    private(set) var items: (sequence: UInt64, batch: ItemBatch)?
+    let candidate: FrontierStore.Candidate
+    let settlement: FrontierStore.Settlement
+    /// Nil if the page ended without a fetch.
+    let record: FetchRecord?
+    var tries: RequestTries
+    var items: ItemBatch = ItemBatch()
+    /// If set, it yields the items instead.
+    var history: Recrawl.Change?
+    var found: [FrontierStore.Found] = []
+    var plain: FrontierStore.FoundLinks?
+    /// The duplicates that the lane has dropped.
+    var known: Int = 0
+    /// Another identity of the page, which counts as done from now on unless it is known.
+    var alias: URLFingerprint?
+    var routed: RoutedInputs = RoutedInputs()
+    /// Set if its host's budget has changed.
+    var host: (name: String, row: StoredHost)?
+    /// The lane's counters since its last commit.
+    var delta: RunCounters = RunCounters()
 
-    init(_ completion: DurableRun.Completion) { self.completion = completion }
+    /// What the page's own partition has made of its links.
+    var admission: FrontierStore.Admission = FrontierStore.Admission()
+    /// The rows of `routed.tasks`, in order.
+    private(set) var taskPlaces: [StoredTask.Place] = []
+    /// The items that were stored, with their outbox row.
+    private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
+
+    init(
+        _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?
+    ) {
+        (candidate, tries) = (FrontierCandidate(entry), entry.tries)
+        (self.settlement, self.record) = (settlement, record)
+    }
 
     func apply(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
-        let log = try completion.settle(in: frontier, &batch)
-        admission = try frontier.admit(
-            completion.found, plain: completion.plain, known: completion.known, parentLog: log, &batch)
-        tasks = completion.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
-        let steps = StepInputs(
-            parts: completion.parts, followers: completion.followers, held: completion.held)
+        let log = try settle(in: frontier, &batch)
+        admission = try frontier.admit(found, plain: plain, known: known, parentLog: log, &batch)
+        taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
+        let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
-        let emitted = try completion.history?(frontier, &batch) ?? completion.items
-        if !emitted.isEmpty { items = (frontier.putItems(emitted, &batch), emitted) }
-        frontier.count(completion.delta, &batch)
+        let items = try history?(frontier, &batch) ?? items
+        if !items.isEmpty { emitted = (frontier.putItems(items, &batch), items) }
+        frontier.count(delta, &batch)
+    }
+
+    /// Ends the page. Returns the number of its log row, or of its last one if this end has none.
+    func settle(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) -> UInt64 {
+        guard let place = candidate.payload.place else {
+            preconditionFailure("a request without a place in the store was settled")
+        }
+        let end: LogRow.End
+        switch settlement {
+        case .done: end = .done
+        case .filtered(let reason):
+            end = .filtered
+            if reason == .trap {
+                DeferredURLs(frontier: frontier).add(candidate, at: place.key, &batch)
+            }
+        case .dead(let kind):
+            end = .dead
+            try DeadLetterWriter(frontier).addLetter(
+                candidate, kind, record, tries: tries, &batch)
+        }
+        let log = self.log(end, in: frontier, &batch) ?? frontier.crawlLog.lastRow(of: place)
+        try frontier.settle(
+            candidate.payload.request, at: place, identity: candidate.identity,
+            depth: candidate.depth,
+            settlement, log: log, &batch)
+        if let alias, case let plain = Request(candidate.url), try frontier.seenRow(alias, of: plain) == nil {
+            let row = SeenRow(fate: .done, depth: candidate.depth, parentLog: place.parentLog, lastLog: log)
+            try frontier.putSeen(alias, of: plain, row, &batch)
+        }
+        if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
+        if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
+        if settlement == .done, let record, record.status > 0 {
+            frontier.count(page: record)
+            if record.isRendered { frontier.counts.counters.rendered += 1 }
+        }
+        return log
+    }
+
+    func log(_ end: LogRow.End, in frontier: FrontierStore, _ batch: inout StoreBatch) -> UInt64? {
+        guard let record, let place = candidate.payload.place else {
+            return nil
+        }
+        var row = LogRow(
+            end: end, at: record.at,
+            node: frontier.modules.number(
+                module: candidate.payload.moduleIndex, node: candidate.payload.nodeIndex),
+            url: candidate.url.href)
+        row.status = record.status
+        row.error = record.error
+        row.bytes = record.bytes
+        row.wireBytes = record.wireBytes
+        row.fetchMs = record.fetchMs
+        row.depth = candidate.depth
+        row.attempt = tries.starts
+        row.message = record.message
+        frontier.counts.receivedBytes += record.wireBytes
+        record.cookies?.write(&batch)
+        return frontier.log(row, of: place, &batch)
     }
 }

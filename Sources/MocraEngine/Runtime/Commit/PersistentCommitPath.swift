@@ -35,20 +35,13 @@ final class PersistentCommitPath: CommitPath {
     // MARK: Pages
 
     func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
-        let (id, record) = (page.id, page.record)
-        let entry = lane.frontier.entry(id)
+        let page = consume page
+        let id = page.id
         // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
-        let (completion, inputs) = prepare(consume page, entry, on: lane)
-        let itemCount = completion.items.count
-        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
-            context.part?.node.handover.isOpen != true
-        {
-            durable.allowGathering(lane: lane.index)
-        }
-        let commit: DurableRun.Commit
+        let commit = prepare(consume page, on: lane)
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
-            commit = try await durable.complete(completion, on: lane.lane.taskExecutor)
+            try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
             endSpan?(false)
         } catch {
             endSpan?(true)
@@ -56,23 +49,32 @@ final class PersistentCommitPath: CommitPath {
             return context.coordinator.end(.failed(.store(error)))
         }
         lane.workers.pageEnded(committedAt: commit.admission.endedAt ?? .now())
-        if entry.holdsSession { await awaitDeliveries(on: lane) }
-        if itemCount > 0 {
-            context.telemetry.events.tell(.items(lane.eventPage(id), count: itemCount))
+        if lane.frontier.entry(id).holdsSession { await awaitDeliveries(on: lane) }
+        finish(id, consume commit, on: lane)
+        // The page is safe. Slow sinks hold up only the worker.
+        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
+    }
+
+    /// Starts what a committed page has led to, and ends its lease.
+    @inline(never)
+    private func finish(_ id: RequestID, _ commit: PageCommit, on lane: isolated CrawlLane) {
+        let entry = lane.frontier.entry(id)
+        if !commit.items.isEmpty {
+            context.telemetry.events.tell(.items(lane.eventPage(id), count: commit.items.count))
         }
-        for (var input, place) in zip(inputs, commit.tasks) {
+        for (var input, place) in zip(commit.routed.inputs, commit.taskPlaces) {
             input.task = place
             context.coordinator.addOutstanding(1)
             lane.start(input)
         }
         followUp(commit.admission, on: lane)
         if entry.repetition != nil { lane.showTrapGuard(id, discovered: commit.admission.discovered) }
-        if record.status == 403 { lane.deadLetter(lane.blockedHosts.committed(entry, record)) }
+        if let record = commit.record, record.status == 403 {
+            lane.deadLetter(lane.blockedHosts.committed(entry, record))
+        }
         lane.frontier.finish(id)
         pager.settled(entry.payload, &lane.frontier)
         context.coordinator.removeOutstanding(1)
-        // The page is safe. Slow sinks hold up only the worker.
-        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
     }
 
     func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
@@ -84,7 +86,7 @@ final class PersistentCommitPath: CommitPath {
             record?.message = reason.explanation
         }
         context.recrawl?.pageEnded(entry, hasFailed: false)
-        durable.settle(completion(entry, .filtered(reason), record, on: lane))
+        durable.settle(makeCommit(entry, .filtered(reason), record, on: lane))
         lane.frontier.refuse(id, reason)
         pager.settled(entry.payload, &lane.frontier)
     }
@@ -94,7 +96,7 @@ final class PersistentCommitPath: CommitPath {
     ) {
         let entry = lane.frontier.entry(id)
         context.recrawl?.pageEnded(entry, hasFailed: true)
-        durable.settle(completion(entry, .dead(kind), record, on: lane))
+        durable.settle(makeCommit(entry, .dead(kind), record, on: lane))
         lane.frontier.bury(id)
         let module = context.modules[entry.payload.moduleIndex].name
         lane.statistics.meter.count(.deadLetter(module: module, kind))
@@ -105,14 +107,14 @@ final class PersistentCommitPath: CommitPath {
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
         on lane: isolated CrawlLane
     ) {
-        var completion = completion(lane.frontier.entry(id), .done, record, on: lane)
+        let commit = makeCommit(lane.frontier.entry(id), .done, record, on: lane)
         switch cause {
-        case .target: completion.tries.retries += 1
-        case .machine: completion.tries.localRetries += 1
-        case .module: completion.tries.moduleRetries += 1
+        case .target: commit.tries.retries += 1
+        case .machine: commit.tries.localRetries += 1
+        case .module: commit.tries.moduleRetries += 1
         }
         let dueMs = WallClockInstant.now().milliseconds + Int64(afterMs)
-        durable.retry(completion, notBefore: WallClockInstant(milliseconds: dueMs))
+        durable.retry(commit, notBefore: WallClockInstant(milliseconds: dueMs))
     }
 
     /// The store counts the response when it settles the page.
@@ -131,6 +133,7 @@ final class PersistentCommitPath: CommitPath {
 
     /// Returns once the lane has the URLs of its finished commits, so that a page's continuation is queued
     /// before the page releases the session. A commit that ends before its worker suspends overtakes them.
+    @inline(never)
     private func awaitDeliveries(on lane: isolated CrawlLane) async {
         await Awaiter<Void>.wait { awaiter in
             // Only a post from another thread queues behind those of the store thread.
@@ -138,14 +141,14 @@ final class PersistentCommitPath: CommitPath {
         }
     }
 
-    /// Builds a page's transaction. The inputs start once their rows, `completion.tasks`, are committed.
-    private func prepare(
-        _ page: ParsedPage, _ entry: RequestEntry<PendingRequest>, on lane: isolated CrawlLane
-    ) -> (completion: DurableRun.Completion, inputs: [StepInput]) {
-        let (page, history) = context.recrawl?.compare(page, entry, lane: lane.index) ?? (page, nil)
+    /// Builds a page's transaction. Its step inputs start once their rows are committed.
+    @inline(never)
+    private func prepare(_ parsed: ParsedPage, on lane: isolated CrawlLane) -> PageCommit {
+        let entry = lane.frontier.entry(parsed.id)
+        let (page, history) = context.recrawl?.compare(parsed, entry, lane: lane.index) ?? (parsed, nil)
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
-        let source = context.itemSource(entry.payload, page.output)
+        let source = context.itemSource(entry.payload, step: page.output.itemStep)
         var candidates = FoundRequests()
         var routed = RoutedInputs()
         if !page.output.isFinished {
@@ -164,34 +167,30 @@ final class PersistentCommitPath: CommitPath {
             for index in routed.tasks.indices { routed.tasks[index].origin = origin }
         }
         if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
-        var completion = completion(entry, .done, page.record, on: lane)
-        completion.items = page.output.items
-        completion.items.source = source
-        completion.history = history
-        completion.found = lane.frontier.withRefusals(candidates.found)
-        completion.plain = candidates.plain.map { ($0, lane.frontier.refusal(of: $0.template)) }
-        completion.known = candidates.known
-        if page.redirect == nil {
-            completion.alias = context.urlRules.ownership.plainIdentity(of: entry.payload)
+        let commit = makeCommit(entry, .done, page.record, on: lane)
+        commit.items = page.output.items
+        commit.items.source = source
+        (commit.history, commit.routed, commit.known) = (history, routed, candidates.known)
+        commit.found = lane.frontier.withRefusals(candidates.found)
+        if let plain = candidates.plain { commit.plain = (plain, lane.frontier.refusal(of: plain.template)) }
+        if page.redirect == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
+        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
+            context.part?.node.handover.isOpen != true
+        {
+            durable.allowGathering(lane: lane.index)
         }
-        completion.tasks = routed.tasks
-        completion.parts = routed.parts
-        completion.followers = routed.followers
-        completion.held = routed.held
-        return (completion, routed.inputs)
+        return commit
     }
 
     /// What every change to a page carries, including the lane's counters since its last commit.
-    private func completion(
+    private func makeCommit(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?,
         on lane: isolated CrawlLane
-    ) -> DurableRun.Completion {
-        var completion = DurableRun.Completion(
-            candidate: FrontierCandidate(entry, scope: .any), tries: entry.tries, settlement: settlement,
-            record: record)
-        completion.host = hosts.charge(entry, lane.frontier.hosts[entry.host].budget)
-        completion.delta = lane.statistics.takeCounters()
-        return completion
+    ) -> PageCommit {
+        let commit = PageCommit(entry, settlement, record)
+        commit.host = hosts.charge(entry, lane.frontier.hosts[entry.host].budget)
+        commit.delta = lane.statistics.takeCounters()
+        return commit
     }
 
     // MARK: Requests
@@ -309,7 +308,9 @@ final class PersistentCommitPath: CommitPath {
             lane.blockedHosts.evict(host.index)
             lane.statistics.hostTimings.evict(host.index, named: host.name)
         }
-        pager.setBudget(lane.bufferedURLsMax())
+        let urlsMax = lane.bufferedURLsMax()
+        pager.setBudget(urlsMax)
+        submitted.setBudget(urlsMax)
         pager.refill(&lane.frontier)
     }
 
@@ -363,9 +364,12 @@ private struct SubmittedURLs: SeenFilter {
     private let hasDepthLimit: Bool
 
     init(_ limits: RunLimits) {
-        cache = SeenCache(bytesMax: limits.seenCacheBytes)
+        cache = SeenCache(bytesMax: 0)
         hasDepthLimit = limits.frontier.maxDepth != nil
     }
+
+    /// The cache may grow to a thirty-second of the memory for the lane's queued URLs.
+    mutating func setBudget(_ urls: Int) { cache.bytesMax = urls * RunContext.heldBytes / 32 }
 
     /// Records the URL at once: the store commits a lane's pages in order, so later ones may drop it.
     mutating func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool {

@@ -111,7 +111,7 @@ final class Recrawl: Sendable {
         case .gone, .failed, .refused: break
         }
         output.removeItems()
-        let rest = ParsedPage(id: parsed.id, output: output, record: parsed.record, redirect: parsed.redirect)
+        let rest = ParsedPage(parsed.id, output, parsed.record, redirect: parsed.redirect)
         return (rest, change(recording: visit, pass))
     }
 

@@ -16,6 +16,7 @@ final class RenderStage {
     /// Replaces the response with the rendered page, if it is to be rendered.
     ///
     /// - Returns: False if the page was queued again or has ended.
+    @inline(never)
     func render(
         _ id: RequestID, _ response: inout Response, sent: FetchRequest, _ record: inout FetchRecord,
         on lane: isolated CrawlLane

@@ -9,19 +9,25 @@ struct RunResumption: Sendable {
     let lanes: [CrawlLane]
     let context: RunContext
 
+    private var queued: Int { state.ledger.queued - state.opening.absent.queued }
+
     /// The caller counts one unit of outstanding work for it.
     func begin() {
-        state.writer.perform {
-            do throws(StoreError) {
-                try restore()
-            } catch {
-                context.coordinator.end(.failed(.store(error)))
-            }
-            context.durable?.open()
-        }
+        if let inputs = state.firstInputs { return open { () throws(StoreError) in try start(inputs) } }
+        state.writer.perform { open { () throws(StoreError) in try start(try restore()) } }
     }
 
-    private func restore() throws(StoreError) {
+    private func open(after body: () throws(StoreError) -> Void) {
+        do throws(StoreError) {
+            try body()
+        } catch {
+            context.coordinator.end(.failed(.store(error)))
+        }
+        context.durable?.open()
+    }
+
+    /// Reads what an earlier process left, and returns its step inputs.
+    private func restore() throws(StoreError) -> [(place: StoredTask.Place, task: StoredTask)] {
         let (opening, coordinator) = (state.opening, context.coordinator)
         for (index, module) in context.modules.enumerated() where !module.nodes.isEmpty {
             coordinator.addStartOrigins(try state.frontier.origins(module: index), module: index)
@@ -37,17 +43,20 @@ struct RunResumption: Sendable {
             coordinator.addOutstanding(
                 held.values.count { state.frontier.modules.isRegistered($0.task.node) })
         }
-        let tasks = try opening.tasks()
-        let queued = state.ledger.queued - opening.absent.queued
+        // A shard pauses meanwhile, and its rows come from a journal with checksums.
+        if queued <= Self.rowsCountedMax, context.part == nil {
+            try FrontierReader(state.frontier).checkRowCount(queued)
+        }
+        return try opening.tasks()
+    }
+
+    private func start(_ tasks: [(place: StoredTask.Place, task: StoredTask)]) throws(StoreError) {
+        let coordinator = context.coordinator
         coordinator.addOutstanding(queued + tasks.count)
         if coordinator.isByteBudgetUsed, queued + tasks.count > 0 {
             _ = coordinator.noteStop(.maxBytes)
             for lane in lanes { lane.requestStop() }
             return
-        }
-        // A shard pauses meanwhile, and its rows come from a journal with checksums.
-        if queued <= Self.rowsCountedMax, context.part == nil {
-            try FrontierReader(state.frontier).checkRowCount(queued)
         }
         if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
         for (place, task) in tasks { try restore(task, at: place) }

@@ -24,6 +24,8 @@ struct RunState: Sendable {
     let sessions: SessionCookies?
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
+    /// The inputs of a new run, whose store has no other work. Nil if the store must be read.
+    let firstInputs: [(place: StoredTask.Place, task: StoredTask)]?
 
     var writer: StoreWriter { partitions[0].writer }
     var frontier: FrontierStore { partitions[0].frontier }
@@ -58,7 +60,10 @@ struct RunState: Sendable {
         await retention.stop()
         crashWatch?.close()
         // Partition 0 last, since the others write cookies through it.
-        for partition in partitions.reversed() { await partition.writer.stop() }
+        for partition in partitions.reversed() {
+            await partition.writer.stop()
+            partition.frontier.seen.sharedBudget?.share.report(0)
+        }
         store.close()
     }
 }
@@ -145,10 +150,6 @@ struct RunStateOpener {
         frontier.maxURLLength = configuration.frontier.maxURLLength
         let budgetBytes = configuration.frontier.memoryBudgetMb << 20
         frontier.seen.bytesMax = max(2 << 20, budgetBytes / 2 / (options.part?.node.sharers ?? 1))
-        // A new run's number is being written on thread 0, and its rows must not overtake that.
-        if firstThread > 0, opening.isNew, store is RunStore {
-            try await StoreWriter(store, syncMode: syncMode).commit { _ in }
-        }
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
@@ -165,9 +166,12 @@ struct RunStateOpener {
                 }
                 frontier.outbox.remote = RemoteShards(map: part.shards, outbox: outbox)
             }
-            try await opening.prepare(writer, frontier, modules, startsAgain: options.startsAgain)
+            // With several lanes, another store thread's rows could reach the disk first.
+            let inputs = try await opening.prepare(
+                writer, frontier, modules, startsAgain: options.startsAgain,
+                waits: !opening.isNew || laneCount > 1 || options.runtime == nil)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
-            if !configuration.frontier.trapGuard {
+            if !opening.isNew, !configuration.frontier.trapGuard {
                 try await DeferredURLs(frontier: frontier).requeue(writer)
             }
             try await LostNodes(frontier)?.bury(writer)
@@ -185,6 +189,11 @@ struct RunStateOpener {
                         : StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: index),
                     frontier: part)
             }
+            if let memory = options.runtime?.seenMemory {
+                for partition in partitions {
+                    partition.frontier.seen.sharedBudget = (MemoryBudget.Share(memory), budgetBytes / 2)
+                }
+            }
             // Nobody else changes them before the lanes begin.
             return RunState(
                 store: store, names: names, opening: opening, partitions: partitions,
@@ -193,7 +202,8 @@ struct RunStateOpener {
                 intake: intake,
                 retention: RetentionSchedule(writer, frontier, configuration.store, isNew: opening.isNew),
                 sessions: sessions,
-                seedScope: seedScope)
+                seedScope: seedScope,
+                firstInputs: opening.isNew && counted.isEmpty && crashWatch == nil ? inputs : nil)
         } catch {
             await writer.stop()
             throw error
