@@ -88,32 +88,12 @@ struct CommandKeyProvider: KeyProvider {
     private static func start(
         _ command: String, _ id: String, _ input: [UInt8], _ output: FileDescriptor, _ errors: FileDescriptor
     ) throws(FileDescriptor.Failure) -> pid_t {
-        let streams = [try filledPipe(input), output, errors]
-        var actions = unsafe posix_spawn_file_actions_t()
-        unsafe posix_spawn_file_actions_init(&actions)
-        defer { unsafe posix_spawn_file_actions_destroy(&actions) }
-        for (target, stream) in streams.enumerated() {
-            unsafe posix_spawn_file_actions_adddup2(&actions, stream.number, Int32(target))
-        }
-        var attributes = posix_spawnattr_t()
-        unsafe posix_spawnattr_init(&attributes)
-        defer { unsafe posix_spawnattr_destroy(&attributes) }
-        var signals = sigset_t()
-        unsafe posix_spawnattr_setsigmask(&attributes, &signals)
-        unsafe sigfillset(&signals)
-        unsafe posix_spawnattr_setsigdefault(&attributes, &signals)
-        unsafe posix_spawnattr_setflags(
-            &attributes, Int16(POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETPGROUP))
+        let pipe = try filledPipe(input)
+        defer { withExtendedLifetime(pipe) {} }
         let variables = ProcessInfo.processInfo.environment.merging(["KMS_KEY_ID": id]) { $1 }
-        let (arguments, environment) = (["/bin/sh", "-c", command], variables.map { "\($0)=\($1)" })
-        let argv = unsafe arguments.map { unsafe strdup($0) } + [nil]
-        let envp = unsafe environment.map { unsafe strdup($0) } + [nil]
-        defer { unsafe (argv + envp).forEach { unsafe free($0) } }
-        var process: pid_t = 0
-        let code = unsafe posix_spawn(&process, "/bin/sh", &actions, &attributes, argv, envp)
-        withExtendedLifetime(streams) {}
-        guard code == 0 else { throw FileDescriptor.Failure(code) }
-        return process
+        return try ProcessGroup.start(
+            ["/bin/sh", "-c", command], environment: variables.map { "\($0)=\($1)" },
+            descriptors: [0: pipe.number, 1: output.number, 2: errors.number])
     }
 
     private static func wait(for process: pid_t, _ output: FileDescriptor, _ errors: FileDescriptor)
