@@ -13,7 +13,7 @@ struct SeenRows {
     private let store: any Store
     private let layout: KeyLayout
     private var unwritten: [URLFingerprint: SeenRow] = [:]
-    private var staged: [Key] = []
+    private var staged: [(key: Key, row: SeenRow)] = []
     private var generation: UInt64 = 0
     private var keyBytes = RowWriter()
     private var valueBytes = RowWriter()
@@ -56,7 +56,7 @@ struct SeenRows {
     mutating func stage(_ key: Key, _ row: SeenRow, _ batch: borrowing StoreBatch) {
         forgetWrittenRows(batch)
         unwritten[key.identity] = row
-        staged.append(key)
+        staged.append((key, row))
     }
 
     /// Drops the copies of rows from earlier batches, which another partition may have changed since.
@@ -70,12 +70,17 @@ struct SeenRows {
     /// Adds the staged rows in key order, in which RocksDB finds each place near the one before.
     mutating func flush(_ batch: inout StoreBatch) {
         guard !staged.isEmpty else { return }
-        staged.sort { $0.identity.high < $1.identity.high }
-        for key in staged {
+        let hostMask: UInt64 = layout == .sharded ? .max : 0
+        // The sort is stable, so a URL's last row is written last.
+        let order = staged.enumerated()
+            .map { (host: $1.key.host & hostMask, identity: $1.key.identity.high, index: $0) }
+            .sorted { ($0.host, $0.identity) < ($1.host, $1.identity) }
+        for place in order {
+            let (key, row) = staged[place.index]
             keyBytes.removeAll()
             Self.write(key, layout, to: &keyBytes)
             valueBytes.removeAll()
-            unwritten[key.identity]?.write(to: &valueBytes)
+            row.write(to: &valueBytes)
             batch.put(.seen, keyBytes.bytes, valueBytes.bytes)
         }
         staged.removeAll(keepingCapacity: staged.count < 4_096)
