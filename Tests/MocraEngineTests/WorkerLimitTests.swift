@@ -15,7 +15,7 @@ struct WorkerLimitTests {
     }
 
     @Test func followsTheLagOfTheLoop() {
-        var machine = WorkerLimitMachine(limitMax: 1_000)
+        var machine = WorkerLimitMachine(limitMax: 1_000, .shard)
         end(10, lagMs: 100, running: 1_000, &machine)
         #expect(machine.limit == nil)
         end(1_000, lagMs: 101, running: 1_000, &machine)
@@ -27,7 +27,7 @@ struct WorkerLimitTests {
     }
 
     @Test func doublesWhileNoPageIsLate() {
-        var machine = WorkerLimitMachine(limitMax: 100)
+        var machine = WorkerLimitMachine(limitMax: 100, .shard)
         end(1, lagMs: 500, running: 1, &machine)
         #expect(machine.limit == 96)
         end(100, lagMs: 500, running: 1, &machine)
@@ -41,7 +41,7 @@ struct WorkerLimitTests {
 
     @Test func onlyAnOverloadedLaneYieldsToAHandover() {
         let handover = HandoverWindow()
-        var pool = WorkerPool(limit: 100, handover: handover)
+        var pool = WorkerPool(limit: 100, lanes: 1, handover: handover)
         func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
         handover.open(forMs: 3_600_000)
         #expect(allows(100))
@@ -54,15 +54,17 @@ struct WorkerLimitTests {
         #expect(allows(32) && !allows(100))
     }
 
-    @Test func aLaneWithoutShardsHasNoLoadLimit() {
-        var pool = WorkerPool(limit: 100, handover: nil)
-        pool.pageEnded(committedAt: start)
-        let allowsAll = pool.isWithinLoadLimit(adding: 100)
-        #expect(allowsAll)
+    @Test(arguments: [(1, 1_536), (2, 1_200), (4, 600), (16, 512)])
+    func aLateLaneWithoutShardsKeepsLargeCommits(lanes: Int, workers: Int) {
+        var pool = WorkerPool(limit: 1_536, lanes: lanes, handover: nil)
+        func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
+        for _ in 0..<1_000 { pool.pageEnded(committedAt: start) }
+        #expect(allows(workers))
+        #expect(allows(workers + 1) == (lanes == 1))
     }
 
     @Test func leavesAFewWorkersAlone() {
-        var machine = WorkerLimitMachine(limitMax: 8)
+        var machine = WorkerLimitMachine(limitMax: 8, .shard)
         end(100, lagMs: 500, running: 8, &machine)
         #expect(machine.limit == nil)
     }

@@ -93,7 +93,8 @@ import MocraFastPath
         sessions = SessionInspector(context)
         renderer = RenderStage(context)
         subrequests = SubrequestClient(context)
-        workers = WorkerPool(limit: limits.workersMax, handover: context.part?.node.handover)
+        workers = WorkerPool(
+            limit: limits.workersMax, lanes: limits.laneCount, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
         memory = context.queueMemory.map(MemoryBudget.Share.init)

@@ -35,8 +35,10 @@ struct WorkerPool {
     /// The load limit has kept a worker from work.
     private var hasHeldBackWork = false
 
-    init(limit: Int, handover: HandoverWindow?) {
-        (self.limit, load, self.handover) = (limit, WorkerLimitMachine(limitMax: limit), handover)
+    /// - Parameter lanes: Those of the run.
+    init(limit: Int, lanes: Int, handover: HandoverWindow?) {
+        (self.limit, self.handover) = (limit, handover)
+        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run(lanes: lanes) : .shard)
     }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
@@ -105,11 +107,9 @@ struct WorkerPool {
     }
 
     mutating func pageEnded(committedAt: LoopInstant) {
-        // The limit costs CPU, because commits get smaller. Only a shard must stop and resume quickly.
-        guard let handover else { return }
         load.pageEnded(
             committedAt: committedAt, running: runningCount - streamingCount,
-            isDuringHandover: handover.isOpen, at: .now())
+            isDuringHandover: handover?.isOpen == true, at: .now())
     }
 
     /// Returns when to call it again. Nil if there is no load limit.
