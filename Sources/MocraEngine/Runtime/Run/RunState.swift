@@ -134,6 +134,19 @@ struct RunStateOpener {
             .openForWriting(in: shared, options: StoreOptions(configuration.store))
     }
 
+    /// The memory for hosts' seen logs.
+    private var seenBytesMax: Int { configuration.frontier.memoryBudgetMb << 19 }
+
+    private func makeFrontier(_ opening: RunOpening) -> FrontierStore {
+        let frontier = FrontierStore(
+            opening, maxDepth: configuration.frontier.maxDepth,
+            ordersByDepth: configuration.frontier.strategy == .breadth)
+        (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
+        frontier.maxURLLength = configuration.frontier.maxURLLength
+        frontier.seen.bytesMax = max(2 << 20, seenBytesMax / (options.part?.node.sharers ?? 1))
+        return frontier
+    }
+
     private func prepare(_ store: any Store, _ intake: DiskIntake?) async throws(StoreError) -> RunState {
         let modules = plan.modules
         var system = SystemRandomNumberGenerator()
@@ -142,14 +155,8 @@ struct RunStateOpener {
             store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
             separatesWork: options.part?.separatesWork ?? true,
             storesHostLogs: options.part?.storesHostLogs ?? true)
-        let frontier = FrontierStore(
-            opening, maxDepth: configuration.frontier.maxDepth,
-            ordersByDepth: configuration.frontier.strategy == .breadth)
+        let frontier = makeFrontier(opening)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
-        (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
-        frontier.maxURLLength = configuration.frontier.maxURLLength
-        let budgetBytes = configuration.frontier.memoryBudgetMb << 20
-        frontier.seen.bytesMax = max(2 << 20, budgetBytes / 2 / (options.part?.node.sharers ?? 1))
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
@@ -166,10 +173,11 @@ struct RunStateOpener {
                 }
                 frontier.outbox.remote = RemoteShards(map: part.shards, outbox: outbox)
             }
-            // With several lanes, another store thread's rows could reach the disk first.
+            // With several lanes, another store thread's rows could reach the disk first. A crash in module
+            // code is counted in its input's row.
             let inputs = try await opening.prepare(
                 writer, frontier, modules, startsAgain: options.startsAgain,
-                waits: !opening.isNew || laneCount > 1 || options.runtime == nil)
+                waits: !opening.isNew || laneCount > 1 || options.runtime == nil || options.hasCode)
             if !opening.isNew { try await TransferRecovery(frontier: frontier).run(writer) }
             if !opening.isNew, !configuration.frontier.trapGuard {
                 try await DeferredURLs(frontier: frontier).requeue(writer)
@@ -191,7 +199,7 @@ struct RunStateOpener {
             }
             if let memory = options.runtime?.seenMemory {
                 for partition in partitions {
-                    partition.frontier.seen.sharedBudget = (MemoryBudget.Share(memory), budgetBytes / 2)
+                    partition.frontier.seen.sharedBudget = (MemoryBudget.Share(memory), seenBytesMax)
                 }
             }
             // Nobody else changes them before the lanes begin.
