@@ -15,7 +15,7 @@ var swiftSettings: [SwiftSetting] = [
     // tidy: allow unsafe flags because every SwiftPM that can read this manifest accepts them in a dependency
     .unsafeFlags(["-Xllvm", "-sil-disable-pass=optimize-hop-to-executor"]),
     // Debug builds, and so all tests, keep the run-time checks for overlapping access.
-    // tidy: allow unsafe flags because of the same reason as above
+    // tidy: allow unsafe flags because SwiftPM accepts them, as above
     .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
 ]
 

@@ -36,7 +36,7 @@ extension Engine {
         try await withRun { run throws(StoreError) in try await run.handle.removeLetters(ids) }
     }
 
-    /// By step of a module, the number of inputs whose page was fetched again. `resets` allows that once more.
+    /// By step of a module, the number of inputs whose page was refetched. `resets` allows that once more.
     package func fallbackGates(of module: String, resets: Bool) async throws(StoreError) -> [String: Int]? {
         try await withRun { run throws(StoreError) in
             try await run.context.durable?.fallbackGates(of: module, resets: resets)

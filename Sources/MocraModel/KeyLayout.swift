@@ -5,7 +5,7 @@ package import MocraFastPath
 package enum KeyLayout: Sendable {
     /// Store format 2. A seen key is a bare fingerprint, and each queued URL has a row of its own.
     case flat
-    /// Formats 3 and 4. Both keys begin with the host key, whose first byte is the shard of the host's domain.
+    /// Formats 3 and 4. Both keys begin with the host key, whose first byte is the shard of its domain.
     /// The links from one page to one host share a frontier row (`FrontierSegment`).
     case sharded
 

@@ -32,7 +32,8 @@ public struct WebURL: Sendable {
             UInt32(truncatingIfNeeded: word &>> (18 &* index)) & 0x3_FFFF
         }
         return Layout(
-            isSecure: first >> 54 & 1 == 1, port: UInt16(truncatingIfNeeded: (first >> 56) << 8 | second >> 56),
+            isSecure: first >> 54 & 1 == 1,
+            port: UInt16(truncatingIfNeeded: (first >> 56) << 8 | second >> 56),
             usernameEnd: offset(first, 0), hostStart: offset(first, 1), hostEnd: offset(first, 2),
             pathStart: offset(second, 0), pathEnd: offset(second, 1), queryEnd: offset(second, 2))
     }
