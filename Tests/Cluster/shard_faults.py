@@ -3,7 +3,7 @@
 
 One of those three then loses the broker for good.
 
-usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 100] [--faults 20] [--seed N]
+usage: shard_faults.py MOCRA [--broker nats|kafka] [--hosts 100] [--pages 150] [--faults 20] [--seed N]
 
 Each node has its own network namespace. With NATS there are three servers. Kafka is the single broker at
 MOCRA_TEST_KAFKA, whose loopback address is relayed into each namespace.
@@ -145,6 +145,7 @@ def test_crawl_through_faults(lab: Lab) -> None:
         if number in (options.faults // 4, options.faults // 4 + 1):
             test.add_node()
         before = len(web.log)
+        assert len({hit[1:3] for hit in web.log}) < total - 100, "the crawl is too short: raise --pages"
         wait_until(f"fetches before fault {number}", lambda n=before: len(web.log) > n + 10, timeout=120)
         test.inject(first[number] if number < len(first) else test.chance.choice(faults))
         if number % 10 == 9:
