@@ -10,7 +10,9 @@ import http.server
 import json
 import re
 import shutil
+import signal
 import threading
+import time
 from pathlib import Path
 
 from harness import Cluster, Config, Lab, Node, Skip, free_port, main, wait_until
@@ -66,6 +68,7 @@ class Shop:
     def reset(self) -> None:
         self.passwords: list[str] = []
         self.orders: list[str] = []
+        self.anonymous: list[str] = []
         self.token, self.served = "", 0
 
     def url(self, host: int, path: str = "/") -> str:
@@ -79,6 +82,8 @@ class Shop:
             self.token = f"token{len(self.passwords)}"
             return (200, f"sid={self.token}", self.token) if body == "right" else (403, "", "")
         if path.startswith("/members/"):
+            if "Authorization" not in headers:
+                self.anonymous.append(self.url(host, path))
             if headers.get("Authorization") != f"Bearer {self.token}":
                 return 401, "", ""
             if host == HOSTS - 1 and cookie != f"sid={self.token}":
@@ -157,6 +162,20 @@ def test_modules_work_alike_on_one_node_and_on_three(lab: Lab) -> None:
     shop = Shop(lab)
     check_modules([lab.node("alone", prefix=shop.launcher(lab)).start()], shop)
     check_modules(start_cluster(lab, shop).nodes, shop)
+
+
+def test_a_link_that_overtakes_a_seed_gets_the_login(lab: Lab) -> None:
+    shop = Shop(lab)
+    nodes = start_cluster(lab, shop).nodes
+    for index, slow in enumerate(nodes):
+        shop.reset()
+        slow.signal(signal.SIGSTOP)
+        run = wait_until("the dispatch", lambda index=index: nodes[index - 1].dispatch("members"))
+        # Meanwhile, other shards can find links to the hosts of the suspended node.
+        time.sleep(0.5)
+        slow.signal(signal.SIGCONT)
+        slow.wait_for_run(run)
+        assert shop.anonymous == []
 
 
 def test_a_password_refused_during_a_pause_is_not_sent_again(lab: Lab) -> None:
@@ -247,6 +266,23 @@ def test_hooks_and_logins_do_not_crash_nodes_without_end(lab: Lab) -> None:
         assert least <= count_crashes(cluster.nodes, run, state, most) <= most, call
         ended = cluster.nodes[0].run(run)
         assert call in ended.get("reason", "") + "".join(ended["figures"]["notices"]), ended
+
+
+def test_the_first_crash_of_a_run_counts(lab: Lab) -> None:
+    shop = Shop(lab)
+    node = lab.node("alone", prefix=shop.launcher(lab))
+    node.environment["CRASH_IN"] = "generate"
+    run, crashes = node.start().dispatch("members"), []
+
+    def is_over() -> bool:
+        if not node.is_running:
+            crashes.append(node)
+            node.start(wait=False)
+        return node.run(run)["state"] in ("completed", "failed")
+
+    wait_until("the run to end", is_over)
+    assert len(crashes) == 3, crashes
+    assert [letter["kind"] for letter in node.get("/dlq/messages")["messages"]] == ["poison"]
 
 
 def test_a_page_that_crashes_every_node_becomes_a_dead_letter(lab: Lab) -> None:

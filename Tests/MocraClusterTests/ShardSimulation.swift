@@ -45,6 +45,11 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private var isNested = false
     /// Journals that have lost records, until a node without a copy can replay them again.
     private var shortened: Set<Int> = []
+    /// Journals that have lost records since their last rewrite. Late appends or a snapshot can make one
+    /// readable for a new node, while a node with a copy still sees the gap.
+    private var unrepaired: Set<Int> = []
+    /// The unrepaired journals in which a node has seen the gap.
+    private var disputed: Set<Int> = []
     /// It stays cut off from the broker after the other faults have ended.
     private var isolated: Node?
     private var violation: (any Error)?
@@ -66,6 +71,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             if faultSteps > 0, chance(0.06) { injectFault() }
             if isFaulty(0.05) { pick(logs).restoreTrimmed(.random(in: 1...30, using: &random)) }
             if faultSteps == 0 { try endFaults() }
+            if faultSteps < 0, !disputed.isEmpty { try recoverShortenedJournals() }
             control.advance(toMs: control.nowMs + 200, term: 0, generation: 0)
             if chance(0.1), case let node = pick(nodes), node.zombieView == nil { renew(node) }
             step(pick(nodes))
@@ -121,6 +127,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             case .fenced: counts["fenced", default: 0] += 1
             case .unavailable: break
             case .damaged where shortened.contains(index) || node.zombieView != nil: break
+            case .damaged where unrepaired.contains(index): disputed.insert(index)
             case .damaged, .foreign, .store, nil: violation = error
             }
         }
@@ -169,6 +176,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
             shard: index, rewrite.restart, sequence: rewrite.sequence, mayLackCommits: false)
         guard control.apply(.journal(restart)) == .done else { return }
         counts["repaired", default: 0] += 1
+        unrepaired.remove(index)
+        if disputed.remove(index) != nil { shortened.insert(index) }
         // Otherwise the node has crashed.
         if !isFaulty(0.2) { try rewrite.finish() }
     }
@@ -232,7 +241,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         switch Int.random(in: 0..<10, using: &random) {
         case 0: expire(node)
         case 1: node.shards = [:]
-        case 2 where shortened.isEmpty:
+        case 2 where mayLoseDisk(of: node):
             expire(node)
             lastMember += 1
             (node.member, node.disk, node.shards) = (lastMember, MemoryStore(), [:])
@@ -244,6 +253,11 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         case 5: loseTail(of: .random(in: logs.indices, using: &random))
         default: recover(node)
         }
+    }
+
+    /// Records that both the broker and the node with their copy lose cannot be recovered.
+    private func mayLoseDisk(of node: Node) -> Bool {
+        shortened.isEmpty && !unrepaired.contains { copy(of: $0, on: node)?.isIntact == true }
     }
 
     private func cutOff(_ node: Node) {
@@ -259,6 +273,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
         advance(index, epoch, shard.journal.sequence)
         logs[index].loseTail(.random(in: 1...8, using: &random))
         shortened.insert(index)
+        unrepaired.insert(index)
     }
 
     private func endFaults() throws {
@@ -273,7 +288,7 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private func recoverShortenedJournals() throws {
         faultSteps = min(faultSteps, 0)
         for node in nodes where node !== isolated { recover(node) }
-        for index in shortened.sorted() where !isReadable(index) {
+        for index in shortened.union(disputed).sorted() where disputed.contains(index) || !isReadable(index) {
             for node in nodes { node.shards[index] = nil }
             guard let node = nodes.first(where: { copy(of: index, on: $0)?.isIntact == true }) else {
                 throw Violation(description: "no node has an intact copy of shard \(index)")

@@ -4,6 +4,10 @@ import MocraFastPath
 
 private func log(_ line: String) { FileHandle.standardError.write(Data("hook \(line)\n".utf8)) }
 
+private func crash(in call: String) {
+    if ProcessInfo.processInfo.environment["CRASH_IN"] == call { fatalError(call) }
+}
+
 struct Page: Codable, Sendable {
     let text: String
 
@@ -32,7 +36,8 @@ struct Members: Module {
         let seeds: [Request]
 
         func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
-            try seeds.map { try Request("/members/0", base: $0.url) }
+            crash(in: "generate")
+            return try seeds.map { try Request("/members/0", base: $0.url) }
         }
 
         func parse(_ page: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
@@ -155,10 +160,6 @@ struct Crashing: Module, Login {
     func signIn(_ client: LoginClient) async throws -> [HeaderField] {
         crash(in: "login")
         return try await Token(seeds: seeds, password: "right").signIn(client)
-    }
-
-    private func crash(in call: String) {
-        if ProcessInfo.processInfo.environment["CRASH_IN"] == call { fatalError(call) }
     }
 }
 

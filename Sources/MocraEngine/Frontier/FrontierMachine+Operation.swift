@@ -10,17 +10,6 @@ struct FrontierOrder: Sendable, Equatable {
 }
 
 extension FrontierMachine {
-    /// Each candidate with its `refusal`. A call that is not inlined would copy the machine.
-    @inline(__always)
-    func withRefusals(
-        _ candidates: [FrontierCandidate<Payload>]
-    ) -> [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] {
-        var judged: [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] = []
-        judged.reserveCapacity(candidates.count)
-        for candidate in candidates { judged.append((candidate, refusal(of: candidate))) }
-        return judged
-    }
-
     /// An operator's word on a host takes the place of the one before.
     mutating func order(_ order: FrontierOrder, host name: String) {
         guard let host = hosts.apply(order, to: name) else { return }

@@ -3,51 +3,6 @@
 
 import MocraFastPath
 
-/// What became of a candidate.
-enum FrontierAdmission: Sendable, Equatable {
-    case queued
-    /// Known already, or in a queue with a smaller depth from now on.
-    case duplicate
-    case filtered(SkipReason)
-}
-
-/// What is to be done next.
-enum FrontierAction: Sendable, Equatable {
-    /// Fetch this request, which is leased and takes one of its host's places.
-    case fetch(RequestID)
-    /// Fetch this robots.txt, which takes one of the lane's places for such, and one of its host's until its
-    /// request has left.
-    case fetchRobots(RobotsTicket)
-    /// Refuse this request, which is leased, for this reason.
-    case skip(RequestID, SkipReason)
-    /// Leave this request, which is leased, where it is.
-    case setAside(RequestID)
-    /// End this request, which is leased, with this failure; `wasTried` as in `HostMachine.Step`.
-    case fail(RequestID, FetchFailure, wasTried: Bool)
-    /// Find the address of this URL's host, which has this number.
-    case lookup(WebURL, host: Int)
-    /// Nothing before this moment, unless an event comes first.
-    case wait(until: LoopInstant)
-    /// Nothing until an event comes.
-    case idle
-}
-
-/// What a request's module makes of its turn.
-enum ModuleGate: Sendable, Equatable {
-    case open
-    /// It is worth asking again then.
-    case closed(until: LoopInstant)
-    /// For as long as the process lives.
-    case shut
-}
-
-/// Whose fault made a retry necessary; each is counted apart.
-enum RetryCause: Sendable, Equatable {
-    case target
-    case machine
-    case module
-}
-
 /// Hosts, queues and the ledger. `Payload` travels along unread.
 struct FrontierMachine<Payload: Sendable>: Sendable {
     /// In the seen-set: where a URL is. Everything below is the slot of a queued or leased request.
@@ -80,12 +35,9 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var setAsideCount = 0
     /// In the place of requests of a store that were sent away: their places, for who counts what waits.
     private(set) var sentAway: [Payload] = []
-    /// Set when the page budget of the run is used up.
-    private var closedFor: SkipReason?
+    private(set) var admission: AdmissionRules
     /// Nil where fetches at an address are not limited.
     private let places: AddressPlaces?
-    /// Nil where domains have no budget.
-    let domains: DomainBudgets?
     private let lane: Int
     /// Hosts that have got a place at their address: of this lane, and of others.
     private var served: [Int] = []
@@ -102,10 +54,10 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         places: AddressPlaces? = nil, domains: DomainBudgets? = nil, lane: Int = 0, idleBytesMax: Int = .max
     ) {
         self.places = places
-        self.domains = domains
         self.lane = lane
         self.limits = limits
         self.seenElsewhere = seenElsewhere
+        admission = AdmissionRules(limits, domains: domains)
         hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
         errands = RobotsErrandMachine(runningMax: limits.robotsFetchesMax)
         workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
@@ -202,7 +154,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private mutating func admit(
         _ candidate: FrontierCandidate<Payload>, _ notBefore: LoopInstant?
     ) -> FrontierAdmission {
-        if let reason = refusal(of: candidate) {
+        if let reason = admission.refusal(of: candidate) {
             if let identity = candidate.identity {
                 seen[identity] = reason == .depth ? Seen.tooDeep : Seen.settled
             }
@@ -211,25 +163,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         }
         enqueue(candidate, notBefore: notBefore)
         return .queued
-    }
-
-    /// Why a URL is not to be taken in, whether or not it is known.
-    @inline(__always)
-    func refusal(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
-        // A request that carries an item is refused only in its host's turn, where its step hears of it.
-        if candidate.isUnscoped, !candidate.isLink { return closedFor }
-        if !candidate.isUnscoped {
-            if !candidate.isInScope { return .scope }
-            if let maxDepth = limits.maxDepth, candidate.depth > maxDepth { return .depth }
-        }
-        if candidate.isLink, !limits.filter.isEmpty,
-            !limits.filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
-        {
-            return .filter
-        }
-        if candidate.url.href.utf8.count > limits.maxURLLength { return .trap }
-        if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
-        return closedFor
     }
 
     private mutating func enqueue(
@@ -499,7 +432,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     ///
     /// Complexity: O(requests held).
     mutating func refuseUnstarted(_ reason: SkipReason) -> Int {
-        closedFor = reason
+        admission.closedFor = reason
         var refused = 0
         for id in table.ids where !table[id].isLeased && table[id].starts == 0 {
             _ = settle(id)

@@ -138,6 +138,10 @@ package struct CompiledModule: Sendable {
     let taskRules: TaskRules
     /// Origins that get its credentials before its first step has run.
     private(set) var trustedOrigins: Set<String>
+    /// Whether it has a login or headers that only its seed origins may get.
+    var hasCredentials: Bool {
+        login != nil || headers.contains { Redirects.isBoundToOrigin($0.name.lowercased()) }
+    }
     /// The step that a run starts with, and its input.
     private(set) var start: (node: Int, input: any Codable & Sendable, bytes: [UInt8]) = (
         0, NoInput(), StoredTask.noInput

@@ -92,16 +92,24 @@ final class LinkOutbox {
     }
 
     /// Tells the shards of seed origins about them. Call it before the seed URLs are admitted.
-    func share(origins: [String], module: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch) {
-        guard let map = remote?.map else { return }
+    ///
+    /// - Returns: The sequence of each shard's row.
+    @discardableResult
+    func share(origins: [String], module: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch)
+        -> [Int: UInt64]
+    {
+        guard let map = remote?.map else { return [:] }
         let byShard = Dictionary(grouping: origins) { origin in
             // Each origin was taken from a URL.
             (try? WebURL(origin)).map { map.shard(ofHostKey: router.layout.hostKey(of: $0)) } ?? map.own
         }
         let step = modules.number(module: module, node: 0)
+        var rows: [Int: UInt64] = [:]
         for (shard, origins) in byShard where shard != map.own {
-            put(ShardMessage.value(origins: origins, firstStep: step), count: 1, to: shard, &counts, &batch)
+            let value = ShardMessage.value(origins: origins, firstStep: step)
+            rows[shard] = put(value, count: 1, to: shard, &counts, &batch)
         }
+        return rows
     }
 
     // MARK: Destinations
@@ -175,11 +183,14 @@ final class LinkOutbox {
         }
     }
 
+    /// Returns the row's sequence.
+    @discardableResult
     private func put(
         _ value: [UInt8], count: Int, to shard: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch
-    ) {
+    ) -> UInt64 {
         let sequence = (remote?.outbox.sequenceBase ?? 0) + sequences.nextFrontier(&counts)
         batch.put(.queue, ShardOutbox.key(receiver: shard, sequence: sequence, count: count), value)
         unwrittenRows.append((shard, count))
+        return sequence
     }
 }

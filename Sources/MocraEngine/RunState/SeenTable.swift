@@ -65,7 +65,7 @@ final class SeenTable {
 
     /// The memory for logs.
     var bytesMax: Int = 64 << 20
-    /// Set if it shares so many bytes with the tables of other runs.
+    /// A budget that this table shares with those of other runs, and its size in bytes.
     var sharedBudget: (share: MemoryBudget.Share, bytes: Int)?
     private let store: any Store
     /// False for a run that began before store format 4. Its logs are only a cache of `SeenRows`.

@@ -77,6 +77,11 @@ package final class ShardOutbox: Sendable {
         }
     }
 
+    /// Whether the receivers have committed these rows, which are given as sequences by receiver.
+    func areAcknowledged(_ rows: [Int: UInt64]) -> Bool {
+        lines.withLock { lines in rows.allSatisfy { lines[$0.key].acknowledged >= $0.value } }
+    }
+
     func committed(_ rows: [(receiver: Int, count: Int)]) {
         lines.withLock { lines in for row in rows { lines[row.receiver].count += row.count } }
     }

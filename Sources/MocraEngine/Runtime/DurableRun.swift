@@ -169,6 +169,17 @@ final class DurableRun: Sendable {
         }.refusedStarts
     }
 
+    /// Commits seed origins for their shards. Returns the sequence of each shard's row.
+    func share(origins: [String], module: Int) async throws(StoreError) -> [Int: UInt64] {
+        let rows = Box<[Int: UInt64]>()
+        _ = try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
+            rows.value = frontier.outbox.share(origins: origins, module: module, &frontier.counts, &batch)
+            frontier.count(RunCounters(), &batch)
+            return FrontierStore.Admission()
+        }
+        return rows.value ?? [:]
+    }
+
     /// Takes URLs in that no page led to. `isAgain`: also those that were dealt with.
     ///
     /// Errors: `StoreError`, after which the run can only end.

@@ -60,7 +60,7 @@ package final class FrontierMeter: @unchecked Sendable {
                 url: request.url, identity: request.identity(namespace: modules[0].namespace),
                 depth: 1, priority: 0,
                 payload: PendingRequest(request: request, moduleIndex: 0, nodeIndex: 0, parent: page))
-            found.candidates.append((candidate, machine.refusal(of: candidate)))
+            found.candidates.append((candidate, machine.admission.refusal(of: candidate)))
         }
         return found
     }

@@ -188,7 +188,7 @@ final class RequestGenerator {
         return Set(origins.filter { !index.contains(origin: $0) })
     }
 
-    /// Sends an input's requests to the frontier. Returns false if the store failed, which ends the run.
+    /// Sends an input's requests to the frontier. Returns false if the run fails or stops first.
     private func enqueue(
         _ requests: [Request], of input: StepInput, _ lineages: RequestLineages, isLast: Bool,
         on lane: isolated CrawlLane

@@ -34,7 +34,8 @@ protocol CommitPath: AnyObject {
 
     // MARK: Requests and step inputs
 
-    /// Queues requests of a step input. `isLast` also completes the input. Returns false if the store failed.
+    /// Queues requests of a step input. `isLast` also completes the input. Returns false if the store failed
+    /// or the lane stopped first.
     ///
     /// - Parameter origins: New origins that may receive the module's credentials.
     func enqueue(

@@ -66,7 +66,7 @@ final class InMemoryCommitPath: CommitPath {
             lane.statistics.count(candidates.errors)
             route(candidates.found, on: lane)
             if entry.repetition != nil {
-                let accepted = candidates.found.filter { lane.frontier.refusal(of: $0) == nil }
+                let accepted = candidates.found.filter { lane.frontier.admission.refusal(of: $0) == nil }
                 lane.showTrapGuard(page.id, discovered: accepted.map(\.url))
             }
             start(router.route(page, from: entry), on: lane)

@@ -20,6 +20,8 @@ final class PersistentCommitPath: CommitPath {
     private var leases: ModuleLeases?
     /// The marks that are also in a shard's journal, by their slot.
     private var watched: [Int: CrashWatch.Entry] = [:]
+    /// The modules whose first seed origins `announce` has sent.
+    private var announced: Set<Int> = []
 
     init(_ durable: DurableRun, _ board: LeaseBoard?, lane: Int, _ context: RunContext) {
         self.context = context
@@ -171,8 +173,10 @@ final class PersistentCommitPath: CommitPath {
         commit.items = page.output.items
         commit.items.source = source
         (commit.history, commit.routed, commit.known) = (history, routed, candidates.known)
-        commit.found = lane.frontier.withRefusals(candidates.found)
-        if let plain = candidates.plain { commit.plain = (plain, lane.frontier.refusal(of: plain.template)) }
+        commit.found = lane.frontier.admission.withRefusals(candidates.found)
+        if let plain = candidates.plain {
+            commit.plain = (plain, lane.frontier.admission.refusal(of: plain.template))
+        }
         if page.redirect == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
         if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
             context.part?.node.handover.isOpen != true
@@ -203,14 +207,33 @@ final class PersistentCommitPath: CommitPath {
         let candidates = builder.candidates(requests, from: RequestSource(input), lineages, seen: &listed)
         lane.statistics.count(candidates.errors)
         do throws(StoreError) {
+            guard try await announce(origins, module: input.moduleIndex, on: lane) else { return false }
             let refused = try await durable.complete(
-                row(of: input), isLast: isLast, found: lane.frontier.withRefusals(candidates.found),
+                row(of: input), isLast: isLast, found: lane.frontier.admission.withRefusals(candidates.found),
                 known: candidates.known, origins: origins.sorted(), module: input.moduleIndex,
                 delta: lane.statistics.takeCounters(), on: lane.lane.taskExecutor)
             for (candidate, reason) in refused { lane.statistics.note(seed: candidate, filtered: reason) }
         } catch {
             context.coordinator.end(.failed(.store(error)))
             return false
+        }
+        return true
+    }
+
+    /// Waits until the shards of a module's first seed origins know them. Otherwise a link from a third shard
+    /// could arrive first, and be fetched without credentials. Returns false if the lane stops meanwhile.
+    private func announce(_ origins: Set<String>, module: Int, on lane: isolated CrawlLane)
+        async throws(StoreError) -> Bool
+    {
+        guard origins.count > 1, let outbox = durable.frontier.outbox.remote?.outbox,
+            context.modules[module].hasCredentials, announced.insert(module).inserted
+        else { return true }
+        let rows = try await durable.share(origins: origins.sorted(), module: module)
+        while !outbox.areAcknowledged(rows) {
+            lane.preconditionIsolated()
+            if lane.isStopping { return false }
+            // Only a closing lane cancels the sleep, and it is stopping then.
+            try? await Task.sleep(for: .milliseconds(10))
         }
         return true
     }
@@ -232,7 +255,7 @@ final class PersistentCommitPath: CommitPath {
             return refetches ? builder.candidate(pending, depth: 0) : candidate
         }
         let admission = try await durable.add(
-            lane.frontier.withRefusals(found), known: candidates.known, isAgain: refetches)
+            lane.frontier.admission.withRefusals(found), known: candidates.known, isAgain: refetches)
         var added = AddedURLs()
         added.queued = admission.newCount
         added.refused = admission.refusedStarts.map { ($0.candidate.url.href, $0.reason) }

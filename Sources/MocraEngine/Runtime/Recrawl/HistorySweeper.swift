@@ -207,7 +207,7 @@ struct HistorySweeper: Sendable {
         _ pages: [(page: PendingRequest, depth: Int)], on lane: isolated CrawlLane
     ) -> [FrontierStore.Found] {
         let builder = CandidateBuilder(context, filtersOnlyLane: nil)
-        return lane.frontier.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })
+        return lane.frontier.admission.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })
             .filter { $0.refusal == nil }
     }
 }

@@ -96,7 +96,7 @@ extension CrawlLane {
         return links.map { link in
             guard context.isInExtendedScope(link) else { return link }
             let candidate = builder.candidate(link.candidate.payload, depth: link.candidate.depth)
-            return (candidate, frontier.refusal(of: candidate))
+            return (candidate, frontier.admission.refusal(of: candidate))
         }
     }
 }

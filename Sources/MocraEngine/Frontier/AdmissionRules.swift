@@ -1,0 +1,43 @@
+import MocraFastPath
+
+/// Decides which URLs a frontier accepts: by scope, depth, patterns, length and budgets.
+struct AdmissionRules: Sendable {
+    /// Set once the run's page budget is used up.
+    var closedFor: SkipReason?
+    /// Nil if domains have no budget.
+    private let domains: DomainBudgets?
+    private let maxDepth: Int?
+    private let maxURLLength: Int
+    private let filter: URLFilter
+
+    init(_ limits: FrontierLimits, domains: DomainBudgets?) {
+        (maxDepth, maxURLLength, filter) = (limits.maxDepth, limits.maxURLLength, limits.filter)
+        self.domains = domains
+    }
+
+    /// Why a URL is refused, whether or not it is known.
+    @inline(__always)
+    func refusal<Payload>(of candidate: FrontierCandidate<Payload>) -> SkipReason? {
+        // A request that carries an item is refused only in its host's turn, so that its step is told.
+        if candidate.isUnscoped, !candidate.isLink { return closedFor }
+        if !candidate.isUnscoped {
+            if !candidate.isInScope { return .scope }
+            if let maxDepth, candidate.depth > maxDepth { return .depth }
+        }
+        if candidate.isLink, !filter.isEmpty,
+            !filter.allows(candidate.url, onlyExcludes: candidate.isUnscoped)
+        {
+            return .filter
+        }
+        if candidate.url.href.utf8.count > maxURLLength { return .trap }
+        if let domains, domains.isUsed(byHost: candidate.url.host) { return .budget }
+        return closedFor
+    }
+
+    /// Pairs each candidate with its `refusal`.
+    func withRefusals<Payload>(
+        _ candidates: [FrontierCandidate<Payload>]
+    ) -> [(candidate: FrontierCandidate<Payload>, refusal: SkipReason?)] {
+        candidates.map { ($0, refusal(of: $0)) }
+    }
+}
