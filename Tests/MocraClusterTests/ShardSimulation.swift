@@ -46,7 +46,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     /// Journals that have lost records, until a node without a copy can replay them again.
     private var shortened: Set<Int> = []
     /// Journals that have lost records since their last rewrite. Late appends or a snapshot can make one
-    /// readable for a new node, while a node with a copy still sees the gap.
+    /// readable for a new node, while a node with a copy still sees the gap. Trimmed records that return
+    /// show it again.
     private var unrepaired: Set<Int> = []
     /// The unrepaired journals in which a node has seen the gap.
     private var disputed: Set<Int> = []
@@ -288,7 +289,8 @@ final class ShardSimulation: @unchecked Sendable {  // Guard: one thread runs a 
     private func recoverShortenedJournals() throws {
         faultSteps = min(faultSteps, 0)
         for node in nodes where node !== isolated { recover(node) }
-        for index in shortened.union(disputed).sorted() where disputed.contains(index) || !isReadable(index) {
+        for index in shortened.union(unrepaired).sorted() where disputed.contains(index) || !isReadable(index)
+        {
             for node in nodes { node.shards[index] = nil }
             guard let node = nodes.first(where: { copy(of: index, on: $0)?.isIntact == true }) else {
                 throw Violation(description: "no node has an intact copy of shard \(index)")

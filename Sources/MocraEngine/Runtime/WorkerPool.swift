@@ -35,10 +35,9 @@ struct WorkerPool {
     /// The load limit has kept a worker from work.
     private var hasHeldBackWork = false
 
-    /// - Parameter lanes: Those of the run.
-    init(limit: Int, lanes: Int, handover: HandoverWindow?) {
+    init(limit: Int, handover: HandoverWindow?) {
         (self.limit, self.handover) = (limit, handover)
-        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run(lanes: lanes) : .shard)
+        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run : .shard)
     }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
