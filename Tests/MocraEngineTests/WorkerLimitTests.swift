@@ -41,7 +41,7 @@ struct WorkerLimitTests {
 
     @Test func onlyAnOverloadedLaneYieldsToAHandover() {
         let handover = HandoverWindow()
-        var pool = WorkerPool(limit: 100, handover: handover)
+        var pool = WorkerPool(limit: 100, lanes: 1, handover: handover)
         func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
         handover.open(forMs: 3_600_000)
         #expect(allows(100))
@@ -54,12 +54,13 @@ struct WorkerLimitTests {
         #expect(allows(32) && !allows(100))
     }
 
-    @Test func aLateLaneWithoutShardsKeepsLargeCommits() {
-        var pool = WorkerPool(limit: 1_536, handover: nil)
+    @Test(arguments: [(1, 1_536), (2, 1_200), (4, 600), (16, 512)])
+    func aLateLaneWithoutShardsKeepsLargeCommits(lanes: Int, workers: Int) {
+        var pool = WorkerPool(limit: 1_536, lanes: lanes, handover: nil)
         func allows(_ workers: Int) -> Bool { pool.isWithinLoadLimit(adding: workers) }
         for _ in 0..<1_000 { pool.pageEnded(committedAt: start) }
-        #expect(allows(512))
-        #expect(!allows(513))
+        #expect(allows(workers))
+        #expect(allows(workers + 1) == (lanes == 1))
     }
 
     @Test func leavesAFewWorkersAlone() {

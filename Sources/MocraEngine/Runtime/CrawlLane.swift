@@ -94,7 +94,7 @@ import MocraFastPath
         renderer = RenderStage(context)
         subrequests = SubrequestClient(context)
         workers = WorkerPool(
-            limit: limits.workersMax, handover: context.part?.node.handover)
+            limit: limits.workersMax, lanes: limits.laneCount, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
         memory = context.queueMemory.map(MemoryBudget.Share.init)

@@ -8,12 +8,13 @@ struct WorkerLimitMachine {
     struct Policy {
         /// A shard must stop and resume quickly.
         static let shard: Policy = Policy(lagMsMax: 100, limitMin: 32)
-        /// Saves memory. A lower limit would cost CPU, as commits get smaller.
-        static let run: Policy = Policy(lagMsMax: 25, limitMin: 512)
 
         /// A job that waits longer for the loop shows that there are too many pages.
         let lagMsMax: Int
         let limitMin: Int
+
+        /// Saves memory where a run has several lanes. A lower limit would cost CPU, as commits get smaller.
+        static func run(lanes: Int) -> Policy { Policy(lagMsMax: 25, limitMin: max(512, 2_400 / lanes)) }
     }
 
     /// The limit doubles if no page is late for this long, because slow hosts may hold all workers.

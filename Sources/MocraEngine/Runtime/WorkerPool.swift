@@ -35,9 +35,10 @@ struct WorkerPool {
     /// The load limit has kept a worker from work.
     private var hasHeldBackWork = false
 
-    init(limit: Int, handover: HandoverWindow?) {
+    /// - Parameter lanes: Those of the run.
+    init(limit: Int, lanes: Int, handover: HandoverWindow?) {
         (self.limit, self.handover) = (limit, handover)
-        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run : .shard)
+        load = WorkerLimitMachine(limitMax: limit, handover == nil ? .run(lanes: lanes) : .shard)
     }
 
     /// Resumes a parked worker. If all are running and the limit allows, calls `start` for a new one.
