@@ -1,6 +1,6 @@
 # The front door: each target is one script, so that all of them also work without make.
 .PHONY: help run run-cluster test test-full build install docs lint format sanitize fuzz
-.PHONY: bench soak dist package verify size clean
+.PHONY: bench soak dist audit package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
@@ -8,8 +8,8 @@ help:
 	@echo '  [BROKER=nats|HOST:PORT]   as one sharded run, with NATS or with your Kafka broker'
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test release drivers crash sites'
-	@echo '                            cluster upgrade queues browser sinks scrape docs api deploy dist'
-	@echo '                            fuzz address thread (or both: sanitizers) consumers'
+	@echo '                            cluster upgrade queues browser sinks encryption scrape docs api'
+	@echo '                            deploy dist fuzz address thread (or both: sanitizers) consumers'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
 	@echo 'make docs                   API reference of the libraries, in .build/docs'
@@ -19,7 +19,8 @@ help:
 	@echo 'make fuzz [TIME=60]         fuzz each parser for TIME seconds'
 	@echo 'make bench [ROUNDS=3]       compare the fetch client with wrk, h2load and libcurl'
 	@echo 'make soak                   crawl the demo site through 500 kills (MOCRA_CRASH_KILLS)'
-	@echo 'make dist                   build a relocatable archive of mocra and mocra-bench'
+	@echo 'make dist                   build a relocatable archive and its CycloneDX file'
+	@echo 'make audit [SBOM=…]         check that file, or SBOM, for known vulnerabilities with Grype'
 	@echo 'make package                build the Debian package'
 	@echo 'make verify                 install and run that package in a clean Debian root'
 	@echo 'make size                   size of the packaged binary, by component'
@@ -82,6 +83,11 @@ soak:
 dist:
 	@scripts/bootstrap --package
 	@scripts/dist
+	@scripts/sbom .build/dist/mocra-*.tar.xz
+
+audit: export SBOM := $(SBOM)
+audit: $(if $(SBOM),,dist)
+	@scripts/audit $${SBOM:+"$$SBOM"}
 
 package:
 	@scripts/bootstrap --package
