@@ -1,4 +1,5 @@
-# Builds the archive, the Debian package and the image for a version tag, and publishes them.
+# Tests a version tag, builds the archive and the Debian package, audits the archive's components, and publishes
+# both with the image.
 name: Release
 
 on:
@@ -9,31 +10,59 @@ permissions:
   contents: read
 
 jobs:
+  # Tests and builds share a job, so that both use the dependency versions that SwiftPM resolves first.
   packages:
     runs-on: ubuntu-24.04
-    # The archive runs wherever glibc is at least as new as this image's.
-    container: swift:6.3-bookworm
-    timeout-minutes: 90
+    container:
+      # The archive runs wherever glibc is at least as new as this image's.
+      image: swift:6.3-bookworm
+      # The tests use io_uring and namespaces, and leave killed processes for init to reap.
+      options: --privileged --init --ulimit memlock=-1
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
-      - name: Build
+      - name: Prepare the container
         run: |
-          scripts/bootstrap --package
-          make dist package
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          scripts/bootstrap --test
+          # Chromium's sandbox needs user namespaces, which Ubuntu's kernel restricts.
+          sysctl --ignore --write kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Test
+        run: .ci/run
+      - name: Test the optimized binaries
+        run: scripts/test-full release
+      - name: Build
+        run: make dist package
       - name: Check that the tag names this version
         run: test "$(.build/release/mocra --version)" = "mocra ${GITHUB_REF_NAME#v}"
       - name: Collect the files
         run: |
           mkdir release
-          cp .build/dist/mocra-* .build/package/mocra_*.deb release
+          cp .build/dist/mocra-* .build/package/mocra_*.deb Package.resolved release
       - uses: actions/upload-artifact@v4
         with:
           name: release
           path: release
           if-no-files-found: error
 
-  publish:
+  audit:
     needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: release
+      - name: Install Grype
+        run: |
+          "$CONDA/bin/conda" create -y -p "$PWD/.build/grype" --override-channels -c conda-forge grype
+      - name: Check for known vulnerabilities
+        run: scripts/audit release/mocra-*.cdx.json
+
+  publish:
+    needs: [packages, audit]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
