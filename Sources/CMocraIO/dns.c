@@ -18,6 +18,8 @@
 
 #define LOOKUPS_MAX (DNS_QUERIES_MAX / 2)
 #define ZONE_LOOKUPS_MAX (LOOKUPS_MAX / 4)
+// Places that only checks of the servers may take, so that a check never waits for silent names.
+#define CHECK_PLACES 4u
 #define BUCKETS 4096u
 #define TIMEOUT_MS 2000u
 #define TRIES 2u
@@ -45,6 +47,8 @@ typedef struct lookup {
     struct lookup *previous;
     uint64_t hash;
     uint64_t delay_ends;  // 0: not delayed
+    uint64_t queued_ns;
+    uint64_t held_until;  // when it started, if the window delayed that; else 0
     uint32_t waiting_first;
     uint32_t place;  // in `asked`; MOCRA_NONE while queued
     uint32_t queries[2];
@@ -95,6 +99,8 @@ struct mocra_resolver {
     uint32_t places[LOOKUPS_MAX];
     lookup *asked[LOOKUPS_MAX];
     lookup_list delayed;  // by the end of the delay
+    zone checks;          // in no bucket, and never among the zones that take turns
+    uint64_t held_ns;     // when the window last kept a look-up from starting
     zone *ready_first;
     zone *ready_last;
     zone *zones[BUCKETS];
@@ -146,6 +152,7 @@ int mocra_resolver_create(mocra_driver *driver, const mocra_resolver_options *op
     if (resolver == NULL) return MOCRA_ERR_MEMORY;
     if (getrandom(&resolver->seed, sizeof(resolver->seed), GRND_NONBLOCK) != sizeof(resolver->seed))
         resolver->seed = (uint64_t)(uintptr_t)resolver;
+    resolver->checks.ready = true;
     resolver->places_free = LOOKUPS_MAX;
     for (uint32_t i = 0; i < LOOKUPS_MAX; i++) resolver->places[i] = i;
     int result = set_up(resolver, driver, options, reason, reason_size);
@@ -157,6 +164,13 @@ int mocra_resolver_create(mocra_driver *driver, const mocra_resolver_options *op
     return MOCRA_OK;
 }
 
+static void free_queue(zone *from) {
+    for (lookup *item = from->queue.first, *next; item != NULL; item = next) {
+        next = item->next;
+        free(item);
+    }
+}
+
 void mocra_resolver_destroy(mocra_resolver *resolver) {
     if (resolver == NULL) return;
     dns_client_destroy(resolver->client);
@@ -164,14 +178,11 @@ void mocra_resolver_destroy(mocra_resolver *resolver) {
     mocra_hosts_destroy(resolver->given);
     dns_system_destroy(resolver->system);
     for (uint32_t i = 0; i < LOOKUPS_MAX; i++) free(resolver->asked[i]);
+    free_queue(&resolver->checks);
     for (uint32_t i = 0; i < BUCKETS; i++) {
         while (resolver->zones[i] != NULL) {
             zone *from = resolver->zones[i];
-            for (lookup *item = from->queue.first; item != NULL;) {
-                lookup *next = item->next;
-                free(item);
-                item = next;
-            }
+            free_queue(from);
             resolver->zones[i] = from->next_in_bucket;
             free(from);
         }
@@ -235,14 +246,16 @@ static lookup *find_lookup(mocra_resolver *resolver, const char *name, size_t le
     return item;
 }
 
-static lookup *add_lookup(mocra_resolver *resolver, const char *name, size_t length, uint64_t hash) {
+static lookup *add_lookup(mocra_resolver *resolver, const char *name, size_t length, uint64_t hash,
+                          bool is_check, uint64_t now) {
     lookup *item = calloc(1, sizeof(*item));
-    zone *of = item != NULL ? zone_of(resolver, name, length) : NULL;
+    zone *of = item == NULL ? NULL : is_check ? &resolver->checks : zone_of(resolver, name, length);
     if (of == NULL) {
         free(item);
         return NULL;
     }
     item->hash = hash;
+    item->queued_ns = now;
     item->waiting_first = item->place = MOCRA_NONE;
     item->zone = of;
     item->length = (uint8_t)length;
@@ -279,14 +292,32 @@ static void free_lookup(mocra_resolver *resolver, lookup *item) {
 static void ask(mocra_resolver *resolver, lookup *item, int family, uint64_t now) {
     item->questions[family] = QUESTION_ASKED;
     uint16_t type = family == V4 ? MOCRA_DNS_TYPE_A : MOCRA_DNS_TYPE_AAAA;
+    if (item->length == 0) type = MOCRA_DNS_TYPE_NS;
     item->queries[family] = dns_client_ask(resolver->client, item->place * 2 + (uint32_t)family, item->name,
                                            item->length, type, now);
 }
 
+static void start(mocra_resolver *resolver, lookup *item, uint64_t now) {
+    list_remove(&item->zone->queue, item);
+    item->zone->under_way++;
+    make_ready(resolver, item->zone);
+    item->place = resolver->places[--resolver->places_free];
+    resolver->asked[item->place] = item;
+    if (resolver->held_ns >= item->queued_ns) item->held_until = now;
+    if (item->length > 0 && dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
+    if (item->length == 0 || dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
+}
+
 // Starts what waits, zone by zone in turn, as far as places and limits allow.
 static void start_queued(mocra_resolver *resolver, uint64_t now) {
-    while (resolver->ready_first != NULL && resolver->places_free > 0 &&
-           dns_client_room(resolver->client) >= 2) {
+    // A place has two queries, so the client has room for it.
+    while (resolver->checks.queue.first != NULL && resolver->places_free > 0)
+        start(resolver, resolver->checks.queue.first, now);
+    while (resolver->ready_first != NULL) {
+        if (resolver->places_free <= CHECK_PLACES || !dns_client_may_send(resolver->client, 2)) {
+            resolver->held_ns = now;
+            return;
+        }
         zone *from = resolver->ready_first;
         resolver->ready_first = from->next_ready;
         if (resolver->ready_first == NULL) resolver->ready_last = NULL;
@@ -297,13 +328,7 @@ static void start_queued(mocra_resolver *resolver, uint64_t now) {
             release_zone(resolver, from);
             continue;
         }
-        list_remove(&from->queue, item);
-        from->under_way++;
-        make_ready(resolver, from);
-        item->place = resolver->places[--resolver->places_free];
-        resolver->asked[item->place] = item;
-        if (dns_system_has(resolver->system, true, now)) ask(resolver, item, V6, now);
-        if (dns_system_has(resolver->system, false, now)) ask(resolver, item, V4, now);
+        start(resolver, item, now);
     }
 }
 
@@ -384,17 +409,60 @@ static bool find_given(const mocra_resolver *resolver, const uint8_t *host, size
     return mocra_hosts_find(resolver->given, name, strlen(name), port, out);
 }
 
-const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
-                                              uint16_t port, uint64_t now) {
-    const mocra_dns_search *search = dns_system_search(resolver->system);
-    if (search->count == 0) return NULL;
+static bool needs_dns(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
+                      uint64_t now) {
     char name[MOCRA_DNS_NAME_MAX + 1];
     size_t name_length = mocra_dns_name(host, length, name);
     mocra_addresses found;
-    bool is_local = name_length == 0 || mocra_dns_name_is_local(name, name_length) ||
-                    find_given(resolver, host, length, port, &found) ||
-                    dns_system_find(resolver->system, name, name_length, now, &found);
-    return is_local ? NULL : search;
+    return name_length > 0 && !mocra_dns_name_is_local(name, name_length) &&
+           !find_given(resolver, host, length, port, &found) &&
+           !dns_system_find(resolver->system, name, name_length, now, &found);
+}
+
+const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
+                                              uint16_t port, uint64_t now) {
+    const mocra_dns_search *search = dns_system_search(resolver->system);
+    return search->count > 0 && needs_dns(resolver, host, length, port, now) ? search : NULL;
+}
+
+// Makes `waiter` wait for a look-up of the name, which it shares with others. A check shares only checks.
+static int join(mocra_resolver *resolver, const char *name, size_t length, bool is_check, uint32_t waiter,
+                uint64_t now) {
+    uint64_t hash = hash_name(resolver, name, length) + is_check;
+    lookup *item = find_lookup(resolver, name, length, hash);
+    if (item == NULL) item = add_lookup(resolver, name, length, hash, is_check, now);
+    if (item == NULL) return MOCRA_ERR_MEMORY;
+    bool forsaken = item->place != MOCRA_NONE && item->waiting_first == MOCRA_NONE;
+    int result = wait_for(resolver, item, waiter);
+    if (result != MOCRA_MORE) {
+        leave(resolver, item);
+        return result;
+    }
+    if (forsaken) set_abandoned(resolver, item, false);
+    start_queued(resolver, now);
+    return MOCRA_MORE;
+}
+
+int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
+                         bool asks_root, uint32_t waiter, uint64_t now) {
+    mocra_address literal;
+    if (mocra_address_parse(host, length, &literal) || !needs_dns(resolver, host, length, port, now))
+        return MOCRA_ERR_ARGUMENT;
+    char name[MOCRA_DNS_NAME_MAX + 1] = "";
+    return join(resolver, name, asks_root ? 0 : mocra_dns_name(host, length, name), true, waiter, now);
+}
+
+uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter) {
+    const lookup *item = waiter < resolver->waiters_capacity ? resolver->waiters[waiter].owner : NULL;
+    if (item == NULL) return 0;
+    // Behind its own zone's look-ups it waits for that zone's servers, and not for the window.
+    if (item->place == MOCRA_NONE) return item->zone->ready ? MOCRA_NEVER : 0;
+    return item->held_until;
+}
+
+void mocra_resolver_state(const mocra_resolver *resolver, uint32_t *window, uint64_t *answered_ns) {
+    *window = dns_shared_window(dns_client_shared(resolver->client));
+    *answered_ns = dns_shared_answered_ns(dns_client_shared(resolver->client));
 }
 
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
@@ -420,19 +488,7 @@ int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t
         return known;
     }
     resolver->cache_misses++;
-    uint64_t hash = hash_name(resolver, name, name_length);
-    lookup *item = find_lookup(resolver, name, name_length, hash);
-    if (item == NULL) item = add_lookup(resolver, name, name_length, hash);
-    if (item == NULL) return MOCRA_ERR_MEMORY;
-    bool forsaken = item->place != MOCRA_NONE && item->waiting_first == MOCRA_NONE;
-    int result = wait_for(resolver, item, waiter);
-    if (result != MOCRA_MORE) {
-        leave(resolver, item);
-        return result;
-    }
-    if (forsaken) set_abandoned(resolver, item, false);
-    start_queued(resolver, now);
-    return MOCRA_MORE;
+    return join(resolver, name, name_length, false, waiter, now);
 }
 
 void mocra_resolver_event(mocra_resolver *resolver, const mocra_driver_event *event) {
@@ -470,6 +526,8 @@ static void tell(mocra_resolver *resolver, lookup *item, uint64_t now, mocra_res
     set_abandoned(resolver, item, true);
     uint64_t lifetime_ns;
     int error = conclude(item, &lifetime_ns);
+    if (item->length == 0) error = item->errors[V4];
+    if (item->zone == &resolver->checks) lifetime_ns = 0;
     // A TTL of 0 is for those who wait alone.
     if (lifetime_ns > 0)
         mocra_dns_cache_put(resolver->cache, item->name, item->length, error, &item->addresses,
@@ -527,7 +585,7 @@ void mocra_resolver_dispatch(mocra_resolver *resolver, uint64_t now, mocra_resol
     if (resolver->lookups == 0) return;
     dns_result result;
     dns_client_process(resolver->client, now);
-    while (dns_client_take(resolver->client, &result)) take(resolver, &result, now, resolved, context);
+    while (dns_client_take(resolver->client, now, &result)) take(resolver, &result, now, resolved, context);
     while (resolver->delayed.first != NULL && resolver->delayed.first->delay_ends <= now)
         tell(resolver, resolver->delayed.first, now, resolved, context);
     start_queued(resolver, now);

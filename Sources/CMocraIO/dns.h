@@ -30,6 +30,14 @@ void mocra_resolver_destroy(mocra_resolver *resolver);
 // MEMORY. `port` only chooses among given addresses: those that come out have none.
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
                            uint32_t waiter, uint64_t now, mocra_addresses *out);
+// Tests the DNS servers, past the cache and the window: by looking up `host`, or with `asks_root` by asking
+// for the root, to which any response will do. MOCRA_MORE as above; ARGUMENT if `host` resolves without DNS.
+int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,
+                         bool asks_root, uint32_t waiter, uint64_t now);
+// Until when the window kept `waiter`'s look-up from starting: MOCRA_NEVER while it does, 0 if it never did.
+uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter);
+// As dns_shared_window and dns_shared_answered_ns.
+void mocra_resolver_state(const mocra_resolver *resolver, uint32_t *window, uint64_t *answered_ns);
 // The search list to apply to a host. NULL if the list is empty or the host resolves without DNS.
 const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
                                               uint16_t port, uint64_t now);

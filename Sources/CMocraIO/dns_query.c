@@ -25,9 +25,11 @@ typedef struct query {
     dns_client *client;
     uint32_t next;  // in the free, returned or finished list
     uint32_t tag;
+    uint64_t sent_ns;  // of the first attempt
     uint16_t type;
     uint8_t server;
     uint8_t attempts;
+    uint8_t timeouts;
     uint8_t length;
     bool abandoned;
     bool spoke;      // the server sent something in the last attempt
@@ -59,6 +61,7 @@ typedef struct list {
 struct dns_client {
     mocra_driver *driver;
     mocra_dns_servers servers;
+    dns_shared *shared;
     uint32_t attempts_max;
     uint32_t free_first;
     uint32_t free_count;
@@ -175,6 +178,7 @@ static int list_servers(const channel *from, mocra_dns_servers *out) {
             address->v4.sin_addr = node->addr.addr4;
         else
             memcpy(&address->v6.sin6_addr, &node->addr.addr6, sizeof(address->v6.sin6_addr));
+        address->length = node->family == AF_INET ? sizeof(address->v4) : sizeof(address->v6);
         mocra_address_set_port(address, node->udp_port != 0 ? (uint16_t)node->udp_port : 53);
     }
     if (nodes != NULL) ares_free_data(nodes);
@@ -215,6 +219,8 @@ int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, ui
         result = read_system_servers(&client->servers);
     client->attempts_max = tries * client->servers.count;
     if (client->attempts_max > DNS_ATTEMPTS_MAX) client->attempts_max = DNS_ATTEMPTS_MAX;
+    if (result == MOCRA_OK && (client->shared = dns_shared_acquire(&client->servers, timeout_ms)) == NULL)
+        result = MOCRA_ERR_MEMORY;
     for (uint32_t i = 0; i < client->servers.count && result == MOCRA_OK; i++) {
         client->channels[i].client = client;
         result = open_channel(&client->channels[i], &client->servers.list[i], timeout_ms);
@@ -231,11 +237,17 @@ void dns_client_destroy(dns_client *client) {
     if (client == NULL) return;
     for (uint32_t i = 0; i < MOCRA_DNS_SERVERS_MAX; i++)
         if (client->channels[i].handle != NULL) ares_destroy(client->channels[i].handle);
+    dns_shared_release(client->shared, DNS_QUERIES_MAX - client->free_count);
     free(client);
 }
 
-uint32_t dns_client_room(const dns_client *client) {
-    return client->free_count;
+bool dns_client_may_send(const dns_client *client, uint32_t count) {
+    uint32_t in_flight = DNS_QUERIES_MAX - client->free_count;
+    return in_flight == 0 || in_flight + count <= dns_shared_portion(client->shared);
+}
+
+const dns_shared *dns_client_shared(const dns_client *client) {
+    return client->shared;
 }
 
 static int translate(int status) {
@@ -259,6 +271,11 @@ static void on_answer(void *context, int status, int timeouts, unsigned char *da
     item->error = data != NULL && size > 0 ? mocra_dns_answer_parse(data, (size_t)size, item->name,
                                                                     item->length, item->type, &item->answer)
                                            : translate(status);
+    if (item->length == 0 && data != NULL) {
+        item->error = MOCRA_OK;
+        item->answer = (mocra_dns_answer){0};
+    }
+    if (item->error == MOCRA_ERR_DNS_TIMEOUT) item->timeouts++;
     // A server that reports a failure is alive: another one may know more, but this one is not down.
     item->spoke = data != NULL && status != ARES_EREFUSED;
     push(client, &client->returned, (uint32_t)(item - client->queries));
@@ -307,8 +324,11 @@ uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size
     uint32_t index = client->free_first;
     query *item = &client->queries[index];
     client->free_first = item->next;
+    dns_shared_sent(client->shared, client->free_count == DNS_QUERIES_MAX, now);
     client->free_count--;
     item->tag = tag;
+    item->sent_ns = now;
+    item->timeouts = 0;
     item->type = type;
     item->attempts = 0;
     item->tried = 0;
@@ -372,7 +392,7 @@ void dns_client_process(dns_client *client, uint64_t now) {
     }
 }
 
-bool dns_client_take(dns_client *client, dns_result *out) {
+bool dns_client_take(dns_client *client, uint64_t now, dns_result *out) {
     uint32_t index = pop(client, &client->finished);
     if (index == MOCRA_NONE) return false;
     query *item = &client->queries[index];
@@ -382,6 +402,10 @@ bool dns_client_take(dns_client *client, dns_result *out) {
     item->next = client->free_first;
     client->free_first = index;
     client->free_count++;
+    // A resolver that has lost its upstream servers still responds for the root.
+    bool answered = item->length > 0 && (item->error == MOCRA_OK || item->error == MOCRA_ERR_DNS_NAME);
+    dns_shared_ended(client->shared, client->free_count == DNS_QUERIES_MAX, item->sent_ns, item->timeouts,
+                     answered, now);
     return true;
 }
 

@@ -3,6 +3,7 @@
 #ifndef MOCRA_DNS_QUERY_H
 #define MOCRA_DNS_QUERY_H
 
+#include "dns_shared.h"
 #include "mocra_dns_message.h"
 #include "mocra_dns_servers.h"
 #include "mocra_driver.h"
@@ -25,10 +26,14 @@ typedef struct dns_result {
 int dns_client_create(mocra_driver *driver, const mocra_dns_servers *servers, uint32_t timeout_ms,
                       uint32_t tries, dns_client **out);
 void dns_client_destroy(dns_client *client);
-// Questions that can be asked now.
-uint32_t dns_client_room(const dns_client *client);
-// Asks (there must be room). The result comes with dns_client_take, and bears the tag. Returns a number for
-// dns_client_abandon, valid until then.
+// Whether the window that the process's loops share leaves this one `count` more queries. A loop without
+// any in flight may always send, so a loop that is refused will be woken by its own queries.
+bool dns_client_may_send(const dns_client *client, uint32_t count);
+// Lives as long as the client.
+const dns_shared *dns_client_shared(const dns_client *client);
+// An empty name asks for the root, and any response makes that MOCRA_OK, without addresses.
+// Asks; fewer than DNS_QUERIES_MAX may be in flight. The result comes with dns_client_take, and bears the
+// tag. Returns a number for dns_client_abandon, valid until then.
 uint32_t dns_client_ask(dns_client *client, uint32_t tag, const char *name, size_t length, uint16_t type,
                         uint64_t now);
 // Nobody waits for the result any more: it is not asked again when an attempt fails. Or, `abandoned` false,
@@ -39,7 +44,7 @@ void dns_client_event(dns_client *client, const mocra_driver_event *event);
 // Lets time-outs happen and asks again what failed.
 void dns_client_process(dns_client *client, uint64_t now);
 // The next result; false when there is none.
-bool dns_client_take(dns_client *client, dns_result *out);
+bool dns_client_take(dns_client *client, uint64_t now, dns_result *out);
 // When dns_client_process wants to be called again; MOCRA_NEVER when nothing is under way.
 uint64_t dns_client_next(const dns_client *client, uint64_t now);
 

@@ -99,7 +99,9 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->head = options->head;
     item->repeatable = options->repeatable && !options->stream_content;
     item->notify_requested = options->notify_requested;
-    item->retried = item->refused = item->wants_fresh = item->downgraded = false;
+    item->retried = item->refused = item->downgraded = false;
+    item->check = (uint8_t)options->check;
+    item->wants_fresh = options->check == MOCRA_CHECK_CONNECTION;
     item->refusals = 0;
     item->upgrades = options->upgrades;
     item->http2 = options->http2 && options->secure && !options->upgrades;
@@ -148,7 +150,8 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     }
     // With a connection at hand no address is needed.
     uint8_t key[POOL_KEY_BYTES_MAX];
-    if (!item->lookup_only && mocra_pool_has_open(loop->pool, key, proxy_pool_key(item, key)))
+    bool may_reuse = !item->lookup_only && !item->wants_fresh;
+    if (may_reuse && mocra_pool_has_open(loop->pool, key, proxy_pool_key(item, key)))
         fetch_acquire(loop, item);
     else
         fetch_resolve(loop, item);
@@ -168,8 +171,12 @@ static bool resolve_next(mocra_loop *loop, fetch *item) {
         if (length == 0) return false;
         name = (const uint8_t *)candidate;
     }
+    bool asks_root = item->check == MOCRA_CHECK_ROOT;
     int result =
-        mocra_resolver_resolve(loop->resolver, name, length, port, item->index, loop->now, &item->addresses);
+        asks_root || item->check == MOCRA_CHECK_NAME
+            ? mocra_resolver_check(loop->resolver, name, length, port, asks_root, item->index, loop->now)
+            : mocra_resolver_resolve(loop->resolver, name, length, port, item->index, loop->now,
+                                     &item->addresses);
     if (result != MOCRA_MORE) fetch_resolved(loop, item->index, result, &item->addresses);
     return true;
 }
@@ -395,9 +402,17 @@ static bool has_backlog(mocra_loop *loop, const fetch *item) {
     return false;
 }
 
+// Whether the DNS window has kept the fetch's look-up from having its full time.
+static bool is_held_by_window(const mocra_loop *loop, const fetch *item) {
+    if (item->state != FETCH_RESOLVING) return false;
+    uint64_t held_until = mocra_resolver_held_until(loop->resolver, item->index);
+    return held_until == MOCRA_NEVER || (held_until != 0 && loop->now < held_until + item->connect_ns);
+}
+
 // What the fetch spent its time waiting for, if that was this process and not the server; otherwise NULL.
 static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
     if (item->state == FETCH_WAITING) return "no free connection";
+    if (is_held_by_window(loop, item)) return "too many DNS lookups";
     if (item->state == FETCH_ACTIVE) {
         const connection *carrier = connection_at(loop, item->connection);
         if (carrier->handshakes == &loop->handshakes_waiting) return "too many TLS handshakes";
@@ -431,7 +446,8 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
         race_tick(loop, item);
         return;
     }
-    if (phase_over && loop->now < item->total_deadline && has_backlog(loop, item)) {
+    if (phase_over && loop->now < item->total_deadline &&
+        (has_backlog(loop, item) || is_held_by_window(loop, item))) {
         item->phase_deadline = loop->now + BACKLOG_NS;
         bool is_last = item->total_deadline < item->phase_deadline;
         mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);
@@ -444,6 +460,9 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     const char *cause = error != MOCRA_ERR_DESCRIPTORS ? local_wait(loop, item, error) : NULL;
     if (cause != NULL)
         snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s", cause);
+    // The engine looks for this text too: a timeout later in the negotiation may be the site's.
+    else if (error == MOCRA_ERR_PROXY_TIMEOUT && item->state != FETCH_ACTIVE)
+        snprintf(item->response.reason, sizeof(item->response.reason), "the proxy is unreachable");
     end(loop, item, MOCRA_EVENT_DEADLINE, error);
 }
 

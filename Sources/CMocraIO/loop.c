@@ -338,6 +338,10 @@ static uint32_t connections_opening(const mocra_loop *loop) {
     return count;
 }
 
+void mocra_loop_resolver_state(const mocra_loop *loop, uint32_t *window, uint64_t *answered_ns) {
+    mocra_resolver_state(loop->resolver, window, answered_ns);
+}
+
 void mocra_loop_read_statistics(const mocra_loop *loop, mocra_loop_statistics *out) {
     mocra_driver_features features = mocra_driver_used_features(loop->driver);
     mocra_tls_statistics tls = {0};

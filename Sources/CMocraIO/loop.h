@@ -131,6 +131,7 @@ typedef struct fetch {
     bool content_open;     // more content will be pushed
     bool content_chunked;
     bool lookup_only;
+    uint8_t check;  // a mocra_check
     bool upgrades;
     bool wants_room;       // whoever pushes waits
     int32_t stream_error;  // why we reset the stream
