@@ -193,6 +193,8 @@ scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py; }
 account_tests() { process_test Accounts/quick.py; }
 region_tests() { process_test Accounts/regions.py; }
+outage_tests() { process_test Reachability/outages.py; }
+list_tests() { process_test Reachability/lists.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests
@@ -200,6 +202,7 @@ process_test_steps() {
     step "sharded crawls" side_by_side shard_tests module_tests
     step "lost brokers and journals" side_by_side fault_tests journal_tests
     step "content, files and link checks" side_by_side content_tests file_tests
+    step "outages and URL lists" side_by_side outage_tests list_tests
     step "sinks" side_by_side sink_tests format_tests
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "encryption and backups" side_by_side encryption_tests backup_tests

@@ -62,6 +62,10 @@ extension EngineConfiguration {
             .number(\.download.fetch.maxResponseSizeBytes, 1_024...(1 << 30), .bytes),
             "Maximum decompressed body size. A larger body is truncated and marked as such."),
         ConfigurationKey(
+            "download_config.max_file_size",
+            .optionalNumber(\.download.maxFileSizeBytes, 1...(1 << 50), .bytes),
+            "Maximum size of a saved file. A larger one fails with too_large."),
+        ConfigurationKey(
             "download_config.max_header_size",
             .number(\.download.fetch.maxHeaderSizeBytes, 1_024...(16 << 20), .bytes),
             "Maximum size of the response headers. Larger headers fail the fetch."),
@@ -266,6 +270,10 @@ extension EngineConfiguration {
             "crawler.module_locker_ttl", .number(\.crawler.moduleTurnMs, 1_000...86_400_000, .seconds),
             "How long a module may process a page or input before it is considered hung and the"
                 + " work is retried."),
+        ConfigurationKey(
+            "crawler.outage_max_secs", .number(\.crawler.outageMaxMs, 0...(365 * 86_400_000), .seconds),
+            "How long to wait for our own resolver, network or proxy. A command then stops resumably, and a"
+                + " cluster moves the node's work. 0 means no limit."),
         ConfigurationKey(
             "crawler.idle_stop_secs", .number(\.crawler.idleStopMs, 0...(365 * 86_400_000), .seconds),
             "Stop the node after it has been idle for this long. 0 means never."),

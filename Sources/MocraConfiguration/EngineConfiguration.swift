@@ -55,6 +55,8 @@ public struct DownloadConfiguration: Sendable, Equatable {
     public var fetch: FetchConfiguration
     /// Redirects in a row before a URL ends with `redirect_loop`.
     public var maxRedirects = 10
+    /// The largest file that is saved; nil for no limit. Units: bytes.
+    public var maxFileSizeBytes: Int?
     /// A URL or address under which the crawl's operator is reached; part of the default user agent.
     public var contact: String?
     /// Whether modules send cookies back to the servers that set them, unless a module overrides it.
@@ -193,6 +195,9 @@ public struct CrawlerConfiguration: Sendable, Equatable {
     /// How long a module may wait while it handles a page or an input, before another worker takes over. It
     /// does not bound computation, which runs on the lane's thread.
     public var moduleTurnMs = 60_000
+    /// How long a run waits for this machine's resolver, network or proxy before it ends as `suspended`. On a
+    /// node it keeps waiting, and a cluster may then move it. 0 disables the limit. Units: milliseconds.
+    public var outageMaxMs: Int = 900_000
     /// Maximum concurrent runs on a node.
     public var taskConcurrency = 8
     /// A node exits after it has been idle for this long; 0 disables that. Units: milliseconds.

@@ -24,6 +24,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             Example: mocra crawl --module books.toml -o books.csv
             Example: mocra crawl --resume .mocra/docs.example.org
             Example: mocra crawl --from urls.txt -o - | jq -r .title
+            Example: mocra crawl --from domains.csv --list -o homepages.jsonl
             Example: mocra crawl https://docs.example.org/ -o pages.csv --fields url,title -o pages.warc.gz
             Example: mocra crawl https://shop.example.org/ --select 'price=css:.price::text'
             Example: mocra crawl https://forum.example.org/ --cookie-file cookies.txt
@@ -54,12 +55,36 @@ package struct CrawlCommand: AsyncParsableCommand {
         try LocalPath.check([
             "--state": storage.state, "--resume": storage.resume, "--cache": cacheOptions.cache,
         ])
+        guard !storage.retryFailed || storage.resume != nil && !storage.fresh && schedule.every == nil else {
+            throw ValidationError("--retry-failed requires --resume DIR, without --fresh or --every")
+        }
     }
 
     package func run() async throws {
         if schedule.every != nil || schedule.timeZone != nil { return try await ScheduledCrawl(self).run() }
         let (engine, options, plan, state) = try prepare()
+        if storage.retryFailed, let state { try await retryFailed(in: state.path) }
         try await run(engine, options, plan, state)
+    }
+
+    private func retryFailed(in path: String) async throws {
+        guard CrawlState.exists(path) else { return }
+        do throws(StoreError) {
+            let run = try StoredRun(changing: path)
+            let count: Int
+            do throws(StoreError) {
+                count = try await run.retryFailed()
+            } catch {
+                await run.close()
+                throw error
+            }
+            await run.close()
+            if !reporting.quiet {
+                Terminal.printError("mocra: failed URLs to retry: \(HumanText.count(count))")
+            }
+        } catch {
+            throw Ending(error.exitCode, error.description)
+        }
     }
 
     /// The engine of a crawl that may begin. `continued` outputs go on behind those of an earlier crawl.
@@ -67,7 +92,8 @@ package struct CrawlCommand: AsyncParsableCommand {
     func prepare(
         continued: [String] = [], held: CrawlState? = nil
     ) throws -> (Engine, RunOptions, CrawlPlan, CrawlState?) {
-        var list = try StartList(urls: urls, from: seeds.from, isPersistent: !storage.noState)
+        var list = try StartList(
+            urls: urls, from: seeds.from, isList: seeds.list, isPersistent: !storage.noState)
         let named = list.urls
         var (plan, state, goesOn) = try openState(named, held: held)
         plan = plan.datingOutputs()
@@ -128,6 +154,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.content, plan.files) = (contentOptions.plan, fileOptions.plan)
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
+        (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
         plan.module = seeds.module
         plan.render = network.render
         plan.config = settings.config
@@ -192,6 +219,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         // A continuous crawl has no end, so the same command continues it.
         if try storage.resume != nil || plan.isContinuous() && earlier.isContinuous() {
             try plan.checkResuming(earlier)
+            try plan.checkResumingList(earlier)
             plan = plan.merged(over: earlier)
             Self.warnAboutDroppedUploads(of: earlier, in: plan, state: path)
             if let wider = plan.wider(than: earlier), !reporting.quiet {
@@ -328,6 +356,11 @@ package struct CrawlCommand: AsyncParsableCommand {
         } else if summary.requests == 0, summary.ledger.dead == 0 {
             Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")
         }
+        if summary.outcome == .completed, plan.isList == true,
+            summary.errors.keys.contains(where: \.isTransient)
+        {
+            Terminal.printError("retry transient failures: mocra crawl --resume \(path) --retry-failed")
+        }
         if summary.ledger.dead > 0 {
             Terminal.printError("list dead letters: mocra dlq --state \(path)")
             Terminal.printError(
@@ -385,6 +418,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(
                 Ending.wrongUse, "--json and the items cannot share standard output: add -o FILE")
         }
+        try plan.checkList()
         _ = try CrawlOutputs(plan)
         _ = try engineConfiguration(plan, nil)
         _ = try plan.proxyPool()

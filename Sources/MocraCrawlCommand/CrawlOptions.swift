@@ -12,6 +12,12 @@ extension CrawlCommand {
         var from: String?
         @Flag(
             help: """
+                Fetch exactly the inputs of --from, and write one row for each. Follows redirects to any \
+                host, and reads no links.
+                """)
+        var list = false
+        @Flag(
+            help: """
                 Also crawl the URLs in the sitemaps that robots.txt names, or else in /sitemap.xml. A seed \
                 URL may itself be a sitemap.
                 """)
@@ -58,7 +64,9 @@ extension CrawlCommand {
         var maxPages: String?
         @Option(
             parsing: .unconditional,
-            help: ArgumentHelp("Start no new requests after this time: 90, 90s, 5m, 2h.", valueName: "time"))
+            help: ArgumentHelp(
+                "Start no new requests after this time, and end long downloads: 90, 90s, 5m, 2h.",
+                valueName: "time"))
         var maxTime: String?
     }
 
@@ -132,6 +140,12 @@ extension CrawlCommand {
                 Discard the stored crawl and start again. A finished crawl is replaced without this flag.
                 """)
         var fresh = false
+        @Flag(
+            help: """
+                With --resume, fetch the URLs again that failed for a transient reason, such as a timeout or \
+                an unreadable robots.txt.
+                """)
+        var retryFailed = false
         @Flag(help: "Run in memory. The crawl cannot be resumed after a crash.")
         var noState = false
         @Option(

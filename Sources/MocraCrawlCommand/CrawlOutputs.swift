@@ -28,7 +28,7 @@ package struct CrawlOutputs {
         if fields != nil, !hasTable {
             throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
-        let known = SiteModule.itemFields + selected + (try plan.featureFields())
+        let known = plan.standardFields + selected + (try plan.featureFields())
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
             throw Ending(
                 Ending.wrongUse,
@@ -45,7 +45,9 @@ package struct CrawlOutputs {
         guard hasTable else { return }
         let modules = try plan.declaredModules()
         columns = fields.map { .only($0) } ?? CSVColumns(declared: [modules?.flatMap(\.itemFields) ?? known])
-        fieldTypes = modules?.flatMap(\.fieldTypes) ?? SiteModule.fieldTypes
+        fieldTypes =
+            modules?.flatMap(\.fieldTypes)
+            ?? (plan.isList == true ? ListModule.fieldTypes : SiteModule.fieldTypes)
     }
 
     /// Refuses flags for servers where they mean nothing, or would give one server what is for another.

@@ -70,6 +70,9 @@ package struct CrawlPlan: Codable, Equatable {
     var upsert: Bool?
     /// Whether the flags or a module have made the crawl keep a history.
     var hasHistory: Bool?
+    /// Whether `seedFiles` has all inputs of a list. `starts` then only names the crawl.
+    var isList: Bool?
+    var saveMaxSize: String?
 
     var outputs: [String] { output == nil && checksLinks ? [] : [output ?? "-"] + (moreOutputs ?? []) }
 
@@ -112,6 +115,8 @@ package struct CrawlPlan: Codable, Equatable {
         plan.files = files?.merged(over: earlier.files) ?? earlier.files
         plan.changes = changes?.merged(over: earlier.changes) ?? earlier.changes
         plan.upsert = upsert ?? earlier.upsert
+        plan.isList = isList ?? earlier.isList
+        plan.saveMaxSize = saveMaxSize ?? earlier.saveMaxSize
         plan.proxies = proxies ?? earlier.proxies
         plan.cookies = cookies?.merged(over: earlier.cookies) ?? earlier.cookies
         // What is given now counts, in whichever way it was given before.
@@ -133,6 +138,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--disk-reserve", "store.disk_reserve", diskReserve),
             ("--robots", "politeness.robots", robots),
             ("--render", "download_config.render", render),
+            ("--save-max-size", "download_config.max_file_size", saveMaxSize),
             ("--include", "frontier.include", include),
             ("--exclude", "frontier.exclude", exclude),
             ("--allow-private", "download_config.address_policy", allowPrivate ? "any" : nil),

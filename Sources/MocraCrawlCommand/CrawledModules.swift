@@ -18,12 +18,23 @@ extension CrawlCommand {
         if plan.cookies?.pairs.isEmpty == false {
             for file in seedFiles { try file.forEach { cookieURLs.append($0) } }
         }
+        let (fields, cookies) = (
+            try siteFields(plan.select ?? []), try plan.cookies?.cookies(cookieURLs) ?? []
+        )
+        let canonicalization = engine.configuration.frontier.canonicalization
+        let features = try plan.openFeatures(state: state, canonicalization: canonicalization)
+        if plan.isList == true {
+            return try engine.register(
+                ListModule(
+                    try StreamedSeeds(seedFiles, canonicalization: canonicalization),
+                    headers: try headers(plan),
+                    fields: fields, features: features, cookies: cookies, followsCookies: plan.cookies != nil)
+            )
+        }
         var site = SiteModule(
             starts: starts, allowedHosts: try allowedHosts(plan), headers: try headers(plan),
-            sitemaps: plan.sitemap, fields: try siteFields(plan.select ?? []),
-            cookies: try plan.cookies?.cookies(cookieURLs) ?? [], followsCookies: plan.cookies != nil)
-        let canonicalization = engine.configuration.frontier.canonicalization
-        site.features = try plan.openFeatures(state: state, canonicalization: canonicalization)
+            sitemaps: plan.sitemap, fields: fields, cookies: cookies, followsCookies: plan.cookies != nil)
+        site.features = features
         site.relations = plan.followRel ?? []
         site.changes = try plan.changes.map { (try $0.tracking(), plan.siteDefinition) }
         if !seedFiles.isEmpty {

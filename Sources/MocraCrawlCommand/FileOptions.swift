@@ -7,7 +7,7 @@ struct FileOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             """
-            Save files of any size in this directory or below an s3:// URL; by default every response that \
+            Save files in this directory or below an s3:// URL; by default every response that \
             is not HTML. With --module, the directory for its file fields.
             """, valueName: "directory"))
     var save: String?
@@ -21,6 +21,11 @@ struct FileOptions: ParsableArguments {
         help: ArgumentHelp(
             "Save only files whose URL matches this regular expression. Repeatable.", valueName: "regex"))
     var saveMatch: [String] = []
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Fail a file that is larger than this, such as 50MB (default: no limit).", valueName: "bytes"))
+    var saveMaxSize: String?
     @Flag(
         help: """
             Also fetch the images, style sheets, scripts and fonts of each page, from any host, for --save \

@@ -30,20 +30,26 @@ final class ProgressReport: Sendable {
         task = Task {
             var recent: [RunProgress] = []
             var pauseBefore: IntakePause?
+            var outageBefore: Outage?
             var shown: Set<String> = []
             var machine = ForecastMachine(
                 pagesMax: engine.configuration.frontier.maxPages, maxTimeMs: options.maxTimeMs)
-            while !Task.isCancelled {
+            // Pauses are reported within a second, however rare the progress lines are.
+            let tickMs = min(form.interval, 1_000)
+            for elapsedMs in stride(from: tickMs, to: .max, by: tickMs) {
                 do {
                     // The interval of the display, not a wait for anything.
-                    try await Task.sleep(for: .milliseconds(form.interval))
+                    try await Task.sleep(for: .milliseconds(tickMs))
                 } catch {
                     return
                 }
                 let pause = engine.pause
                 if (pause == nil) != (pauseBefore == nil) { Self.tell(pause, form) }
                 pauseBefore = pause
-                if form == .faults { continue }
+                let outage = engine.outage
+                if outage?.part != outageBefore?.part { Self.tell(outage, after: outageBefore, form) }
+                outageBefore = outage
+                if form == .faults || elapsedMs % form.interval != 0 { continue }
                 let progress = await engine.progress()
                 Self.showUrgent(progress.warnings, &shown, form)
                 let forecast = machine.observed(progress)
@@ -86,6 +92,12 @@ final class ProgressReport: Sendable {
     private static func tell(_ pause: IntakePause?, _ form: Form) {
         if form == .live { Terminal.clearLive() }
         let text = pause?.description ?? "the disk has free space again: resuming the crawl"
+        Terminal.printError("mocra: " + text)
+    }
+
+    private static func tell(_ outage: Outage?, after before: Outage?, _ form: Form) {
+        if form == .live { Terminal.clearLive() }
+        let text = outage?.description ?? "the \(before?.part.rawValue ?? "") works again: resuming the crawl"
         Terminal.printError("mocra: " + text)
     }
 

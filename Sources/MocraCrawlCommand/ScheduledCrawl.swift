@@ -115,7 +115,8 @@ actor ScheduledCrawl {
             throw Ending(
                 Ending.wrongUse, "--every reads the list again for each run: pass a file with --from FILE")
         }
-        var list = try StartList(urls: command.urls, from: command.seeds.from, isPersistent: true)
+        var list = try StartList(
+            urls: command.urls, from: command.seeds.from, isList: command.seeds.list, isPersistent: true)
         try list.readRest { _ in }
         let named = list.urls
         var probe = command

@@ -13,9 +13,12 @@ struct StartList {
     private(set) var urls: [WebURL] = []
     /// The URLs of a large list that follow, and its reader.
     private var rest: (urls: ArraySlice<WebURL>, reader: SeedReader)?
+    /// With `--list`, the inputs that have been read, and the reader of the others.
+    private var inputs: (first: [ListInput], reader: SeedReader)?
     private let name: String
 
-    init(urls arguments: [String], from path: String?, isPersistent: Bool) throws {
+    /// - Parameter isList: Whether every row is an input, valid or not. `urls` then has the first valid one.
+    init(urls arguments: [String], from path: String?, isList: Bool, isPersistent: Bool) throws {
         name =
             path == "-"
             ? "standard input"
@@ -25,16 +28,24 @@ struct StartList {
         } catch {
             throw Ending(Ending.wrongUse, error.message)
         }
-        if let path { try read(path, bytesMax: isPersistent ? Self.streamedBytesMax : SeedList.bytesMax) }
+        let bytesMax = isPersistent ? Self.streamedBytesMax : SeedList.bytesMax
+        guard !isList || urls.isEmpty else {
+            throw Ending(
+                Ending.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
+        }
+        if let path {
+            try isList ? readFirstInputs(path, bytesMax: bytesMax) : read(path, bytesMax: bytesMax)
+        }
         var seen: Set<WebURL> = []
         urls.removeAll { !seen.insert($0).inserted }
     }
 
     /// Copies the rest of a large list to a state directory, or to memory without one. Nil for a small list.
     mutating func copyRest(to directory: String?) throws -> SeedFile? {
-        guard rest != nil else { return nil }
+        guard rest != nil || inputs != nil else { return nil }
         let writer = try SeedFileWriter(directory: directory)
         try readRest { try writer.append($0) }
+        try readInputs { try writer.append($0) }
         return try writer.finish()
     }
 
@@ -48,6 +59,38 @@ struct StartList {
             throw Ending(Ending.wrongUse, "--from \(error)")
         }
         report(reader)
+    }
+
+    private mutating func readInputs(_ body: (ListInput) throws -> Void) throws {
+        guard var (first, reader) = inputs.take() else { return }
+        while !first.isEmpty { try body(first.removeLast()) }
+        do {
+            while let input = try reader.nextInput() { try body(input) }
+        } catch let error as TextFileError {
+            throw Ending(Ending.wrongUse, "--from \(error)")
+        }
+        report(reader)
+    }
+
+    /// Reads up to the first valid input. A file that has none near its start is not a list of URLs.
+    private mutating func readFirstInputs(_ path: String, bytesMax: Int) throws {
+        var first: [ListInput] = []
+        do {
+            var reader = try SeedReader(try open(path, bytesMax: bytesMax))
+            while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
+                let input = try reader.nextInput()
+            {
+                first.append(input)
+            }
+            if !first.isEmpty { inputs = (first.reversed(), reader) }
+        } catch {
+            throw Ending(Ending.wrongUse, "--from \(error)")
+        }
+        guard let last = first.last else { return Terminal.printError("mocra: \(name) contains no URLs") }
+        guard last.isValid else {
+            throw Ending(Ending.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")
+        }
+        urls = [last.url]
     }
 
     private mutating func read(_ path: String, bytesMax: Int) throws {

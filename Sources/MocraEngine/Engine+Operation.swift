@@ -32,6 +32,11 @@ extension Engine {
         try await withRun { run throws(StoreError) in try await run.handle.requeue(ids) }
     }
 
+    /// Queues the URLs that failed for a transient reason again. Returns their number.
+    package func retryFailed() async throws(StoreError) -> Int? {
+        try await withRun { run throws(StoreError) in try await run.handle.retryFailed() }
+    }
+
     package func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
         try await withRun { run throws(StoreError) in try await run.handle.removeLetters(ids) }
     }
@@ -49,6 +54,9 @@ extension Engine {
     }
 
     // MARK: Loops and hosts
+
+    /// The outage that the process's runs wait for. Complexity: O(1).
+    package var outage: Outage? { currentRun?.context.outages.current }
 
     /// The connections and buffers of the run's loops.
     package func loops() async -> [LoopStatistics] { await withRun { await $0.handle.loops() } ?? [] }

@@ -72,6 +72,21 @@ public enum ErrorKind: String, Sendable, Hashable, CaseIterable {
             }
     }
 
+    /// Whether a URL that ended with this kind may work on another day. `FetchFailure.isTransient` knows more.
+    package var isTransient: Bool {
+        switch self {
+        case .dns, .connect, .reset, .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow,
+            .http429, .http503, .http5xx, .proxy, .internal:
+            true
+        default: false
+        }
+    }
+
+    /// Whether the host took the request and did not finish its response in time.
+    package var isResponseTimeout: Bool {
+        self == .timeoutFirstByte || self == .timeoutIdle || self == .timeoutTotal || self == .slow
+    }
+
     /// The kind for a response's status; nil if the status is not an error.
     public init?(status: Int) {
         switch status {

@@ -26,4 +26,14 @@ public struct FetchFailure: Error, Sendable, Equatable {
         default: break
         }
     }
+
+    /// Whether the URL may work on another day. Unlike `isRetryable`, that is so for a host that was given up.
+    package var isTransient: Bool {
+        kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
+    }
+
+    /// Whether no TCP connection came about. A handshake that times out has the same kind.
+    package var isConnectFailure: Bool {
+        kind == .connect || kind == .timeoutConnect && !message.contains("TLS handshake")
+    }
 }

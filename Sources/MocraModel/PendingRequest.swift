@@ -59,6 +59,9 @@ package struct PendingRequest: Sendable {
     /// Whether fetching it again later gives the same page. One that reads the server's session may not.
     package var isRepeatable: Bool { request.work?.restart.isEmpty ?? true }
 
+    /// Whether it continues a request that has just ended.
+    package var isRedirect: Bool { !redirectChain.isEmpty || request.has(.fallback) }
+
     /// Whether a person named this URL, or one that redirected here.
     package var isStart: Bool { parent == nil }
 }

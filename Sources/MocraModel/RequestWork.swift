@@ -29,6 +29,12 @@ package struct RequestWork: Sendable, Equatable {
         package static let search: Traits = Traits(rawValue: 512)
         /// The page before it was short, so any refusal just ends the list.
         package static let expectsEnd: Traits = Traits(rawValue: 1_024)
+        /// It has a `ListInput`, and ends with that input's row or with a request that continues it.
+        package static let listInput: Traits = Traits(rawValue: 2_048)
+        /// It ends without a fetch: its input is invalid, or starts again from its own URL.
+        package static let unfetched: Traits = Traits(rawValue: 4_096)
+        /// Its input is a bare domain that was not reachable over HTTPS.
+        package static let fallback: Traits = Traits(rawValue: 8_192)
     }
 
     /// The key in stored `meta`. Versions without this type pass it along unread.

@@ -15,8 +15,8 @@ public enum RunOutcome: Sendable, Hashable {
 
     /// Every discovered URL was dealt with.
     case completed
-    /// Nothing more can be done until a person approves step inputs, or imports a dropped shard. A persistent
-    /// run can then resume.
+    /// Nothing more can be done until a person approves step inputs, imports a dropped shard, or repairs
+    /// the resolver, network or proxy. A persistent run can then resume.
     case suspended
     /// A limit was reached, so URLs were left or refused.
     case limited(Limit)

@@ -164,7 +164,11 @@ public final class NodeService: Service {
             await traces.finish()
             throw error
         }
-        let beat = Task { await pulse.beat() }
+        let beat = Task { [outages = OutageLog(runtime: runtime, log: logger)] in
+            async let logged: Void = outages.follow()
+            await pulse.beat()
+            await logged
+        }
         let times = Task { [end] in
             // Without its times a node seems well, and does nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }

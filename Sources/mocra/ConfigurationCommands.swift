@@ -37,7 +37,7 @@ struct ConfigurationCommand: AsyncParsableCommand {
             name: .long, parsing: .unconditionalSingleValue,
             help: ArgumentHelp("Override a configuration key. Repeatable.", valueName: "key=value"))
         var set: [String] = []
-        @Flag(help: "Accept a node's file without modules, for a program that has its own.")
+        @Flag(help: "Do not warn about a node's file without modules, for a program that has its own.")
         var embedded = false
 
         func run() async throws {
@@ -56,10 +56,17 @@ struct ConfigurationCommand: AsyncParsableCommand {
         private func check(_ file: String) async throws {
             let node = try NodeFile(file, set: set)
             let layers = node.layers
-            let warnings =
+            let declaresNone = node.isForNode && node.modules.isEmpty
+            var warnings =
                 node.isForNode
-                ? try await NodeValidation.check(layers, modules: node.enabledModules, isEmbedded: embedded)
+                ? try await NodeValidation.check(
+                    layers, modules: node.enabledModules, isEmbedded: embedded || declaresNone)
                 : layers.configuration.warnings
+            if declaresNone, !embedded {
+                warnings.append(
+                    "no module is declared: mocra run needs one in [[modules]]; if your program has its own,"
+                        + " pass --embedded")
+            }
             let count = EngineConfiguration.keys.count { layers.source(of: $0.name) != .builtIn }
             let name = layers.name.map { " \($0);" } ?? ""
             let hint = node.isForNode ? "" : " (for mocra crawl; mocra run needs a name)"

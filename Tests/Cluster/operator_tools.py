@@ -82,7 +82,6 @@ def test_config_check_refuses_what_run_refuses(lab: Lab) -> None:
     kafka = {"brokers": [f"127.0.0.1:{free_port()}"], "properties": {"no.such.property": "1"}}
     cases: list[tuple[Config, str]] = [
         ({"name": None}, "needs a name"),
-        ({"modules": None}, "needs a module"),
         ({"api": {"port": None}}, "the API has no port"),
         ({"api": {"api_key_file": missing}}, "api.api_key_file"),
         ({"api": pem}, "api.tls_cert"),
@@ -108,6 +107,7 @@ def test_config_check_refuses_what_run_refuses(lab: Lab) -> None:
     }
     path = write(lab.directory / "mocra.toml", merged(node.config, change, {"name": None}))
     lab.mocra("config", "check", path, "--embedded", "--set", "name=shop")
+    assert "no module is declared" in lab.mocra("config", "check", path, "--set", "name=shop").stderr
     assert not log.exists() and not data.parent.exists(), "the check wrote files"
     crawl = write(lab.directory / "crawl.toml", {"modules": node.config["modules"]})
     assert "for mocra crawl" in lab.mocra("config", "check", crawl).stdout

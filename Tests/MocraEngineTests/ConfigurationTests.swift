@@ -41,6 +41,7 @@ struct ConfigurationTests {
             ("frontier.strategy", "breadth", nil), ("frontier.trap_guard", "true", nil),
             ("frontier.memory_budget_mb", "256", nil),
             ("frontier.max_url_length", "2048", "bytes"), ("crawler.request_max_retries", "3", nil),
+            ("crawler.outage_max_secs", "900", "s"), ("download_config.max_file_size", "-", "bytes"),
             ("crawler.task_max_errors", "100", nil), ("crawler.module_max_errors", "20", nil),
             ("crawler.module_locker_ttl", "60", "s"),
             ("channel_config.capacity", "1024", nil), ("channel_config.backend", "memory", nil),
@@ -77,7 +78,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 173)
+        #expect(names.count == 175)
     }
 
     @Test func `the defaults are valid`() {

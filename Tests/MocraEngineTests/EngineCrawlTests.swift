@@ -233,6 +233,6 @@ struct EngineCrawlTests {
         let crawled = try await crawl(site, from: starts, lanes: lanes)
         #expect(crawled.urls == starts)
         #expect(crawled.summary.skips == [.robots: 8])
-        #expect(site.count("http://z.test/rules") == 8)
+        #expect(site.count("http://z.test/rules") == 1)
     }
 }

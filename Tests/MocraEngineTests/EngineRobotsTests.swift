@@ -30,7 +30,7 @@ struct EngineRobotsTests {
         #expect(try await eventually { pages.allSatisfy { site.count($0) == 1 } })
         engine.cancel()
         #expect(try await run.value.outcome == .cancelled)
-        #expect(site.urls.count { $0.contains("slow") } == 1, "a quarter of four workers")
+        #expect(site.urls.count { $0.contains("slow") } <= 3, "one worker is kept for pages")
     }
 
     @Test func `a robots_txt that hangs leaves its host to other origins`() async throws {

@@ -16,8 +16,10 @@ package enum CommandVersion {
     package static let hostLogs: UInt8 = 3
     /// Introduced bound keys in forwarded requests, idempotency keys by account, and erasing runs.
     package static let accounts: UInt8 = 3
+    /// Introduced the fault of a node that cannot reach the web.
+    package static let outages: UInt8 = 4
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 3
+    package static let supported: UInt8 = 4
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {
@@ -27,12 +29,13 @@ package enum CommandVersion {
 
 extension ControlCommand {
     /// The version that introduced the command.
-    var version: UInt8 {
+    package var version: UInt8 {
         switch self {
         case .renew, .expire, .forget, .submit, .adopt, .claim, .report, .cancel, .setPaused,
             .replaceSettings, .resetSchedule, .fire, .shards, .setBusyRuns, .reopen, .removedLetters:
             CommandVersion.initial
         case .raiseVersion(let version): version
+        case .setFault(_, .network): CommandVersion.outages
         case .setFault, .journal: CommandVersion.faults
         case .erase: CommandVersion.accounts
         }

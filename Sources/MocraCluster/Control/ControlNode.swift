@@ -34,7 +34,7 @@ package struct ControlNode: Codable, Sendable, Equatable {
 
     /// Why a node with a lease cannot work. The names are part of the Raft log's format.
     package enum Fault: String, Codable, Sendable {
-        case broker, disk
+        case broker, disk, network
     }
 
     package var profile: Profile

@@ -60,7 +60,8 @@ public struct DeclaredModule: Sendable {
     /// Like `digest`, but also changes with the contents of its seed lists. Complexity: O(seed URLs).
     package var digestWithSeeds: String {
         var hasher = ContentHasher()
-        for line in [digest] + (nodes.first?.starts?.urls.map(\.href) ?? []) {
+        let starts = nodes.first?.starts
+        for line in [digest] + (starts?.inputs?.map(\.encoded) ?? starts?.urls.map(\.href) ?? []) {
             let bytes = Array("\(line)\n".utf8)
             hasher.update(bytes.span)
         }
@@ -73,8 +74,13 @@ public struct DeclaredModule: Sendable {
     /// The field names of the steps that emit items, in order and with repeats.
     package var ownFields: [String] { nodes.filter(\.emits).flatMap(\.fields).map(\.name) }
 
-    /// As `ownFields`, followed by those that tracking changes adds.
-    package var itemFields: [String] { ownFields + (changes == nil ? [] : ChangeItem.fieldNames) }
+    /// Whether it writes one row for each input.
+    package var isList: Bool { nodes.first?.starts?.inputs != nil }
+
+    /// As `ownFields`, with those that a list or tracking changes adds.
+    package var itemFields: [String] {
+        (isList ? ListStep.fieldNames : []) + ownFields + (changes == nil ? [] : ChangeItem.fieldNames)
+    }
 
     /// Whether some of its items need approval.
     public var asksPersons: Bool { nodes.contains { $0.wait != nil } }

@@ -46,7 +46,7 @@ struct DeclaredModuleReader {
         let isEnabled = table.flag("enabled") ?? true
         let headers = DeclaredRequest.members("headers", &table, secrets)
         DeclaredRequest.checkHeaders(headers, table)
-        let starts = starts(&table)
+        let starts = starts(&table, isList: table.flag("list") ?? false)
         var login = login(&table)
         let listed = table.list("nodes")
         let edges = table.list("edges")
@@ -68,7 +68,11 @@ struct DeclaredModuleReader {
         if listed.isEmpty { table.fault("nodes", "missing: declare at least one step") }
         reader.add(edges, to: &nodes)
         table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
-        if starts.isEmpty, table.value("start") == nil, let first = nodes.first, first.request.url == nil {
+        if starts.inputs != nil {
+            table.checkList(nodes, hasLogin: login != nil, headers: headers, &options)
+        } else if starts.isEmpty, table.value("start") == nil, let first = nodes.first,
+            first.request.url == nil
+        {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
@@ -240,9 +244,13 @@ struct DeclaredModuleReader {
 
     // MARK: Starts
 
-    private func starts(_ table: inout TableReader) -> DeclaredStarts {
-        var starts = DeclaredStarts()
-        for value in table.list("start") {
+    private func starts(_ table: inout TableReader, isList: Bool) -> DeclaredStarts {
+        var starts = DeclaredStarts(inputs: isList ? [] : nil)
+        let values = table.list("start")
+        if isList, values.count > 1, values.contains(where: { $0.string == nil }) {
+            table.fault("start", "a list has one file, or URLs: their lines must not be ambiguous")
+        }
+        for (index, value) in values.enumerated() {
             if case .table = value.kind, var source = TableReader(value, table.path(of: "start"), faults) {
                 let sitemap = source.url("sitemap")
                 if let sitemap { starts.sitemaps.append(sitemap) }
@@ -254,15 +262,18 @@ struct DeclaredModuleReader {
                 }
             } else if let url = table.url("start", value) {
                 starts.urls.append(url)
+                starts.inputs?.append(ListInput(url.href, line: index + 1))
             }
         }
+        if isList, !starts.sitemaps.isEmpty { table.fault("start", "a list reads no sitemap") }
         return starts
     }
 
     private func addSeeds(inFile name: String, to starts: inout DeclaredStarts, _ table: TableReader) {
         let path = URL(fileURLWithPath: name, relativeTo: URL(fileURLWithPath: file.name)).path
         do {
-            let list = try RemoteFiles.seedList(at: name, orPath: path)
+            let list = try RemoteFiles.seedList(at: name, orPath: path, keepsInputs: starts.inputs != nil)
+            starts.inputs? += list.inputs
             for problem in list.problems { table.fault("from", "\(name), \(problem)") }
             starts.urls += list.urls
             starts.warnings += list.warnings.map { "\(name): \($0)" }

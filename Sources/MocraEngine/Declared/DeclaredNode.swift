@@ -77,6 +77,13 @@ struct DeclaredNode: Sendable {
     }
 
     private func start() throws -> [Request] {
+        if let inputs = starts?.inputs {
+            return try inputs.map { input in
+                var request = try request(to: input.url, DeclaredInput())
+                input.attach(to: &request)
+                return request
+            }
+        }
         guard let starts, !starts.isEmpty else { return [try request(DeclaredInput())] }
         return try starts.urls.map { try request(to: $0, DeclaredInput()) }
             + starts.sitemaps.map { url in
@@ -387,6 +394,8 @@ private struct DeclaredBudget {
 struct DeclaredStarts: Sendable {
     var urls: [WebURL] = []
     var sitemaps: [WebURL] = []
+    /// Set for a module with `list = true`. `urls` then has the valid ones.
+    var inputs: [ListInput]?
     /// What was guessed or skipped while reading the module and its seed lists.
     var warnings: [String] = []
 
@@ -403,7 +412,7 @@ extension DeclaredNode {
         let readsContent = fields.contains(where: \.readsContent)
         var node = erased(nodes, readsContent: readsContent)
         if readsContent { node.rules = StepRules(readsPDFs: true) }
-        return node
+        return starts?.inputs == nil ? node : ListStep.wrap(node)
     }
 
     private func erased(_ nodes: DeclaredNodes, readsContent: Bool) -> ErasedNode {

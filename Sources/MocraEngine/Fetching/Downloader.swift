@@ -81,6 +81,11 @@ extension DownloadLane {
     public func address(of url: WebURL) async -> InternetAddress? { nil }
 }
 
+/// A lane that may fetch over this machine's own network, which can then be checked.
+protocol NetworkLane {
+    var ringLoop: RingLoop? { get }
+}
+
 /// A lane that can apply the address policy to a URL without fetching it.
 protocol AddressCheckingLane {
     /// Throws what a fetch would throw if the host does not resolve, or the policy forbids its address.

@@ -72,6 +72,10 @@ public final class RingLane: DownloadLane {
     }
 }
 
+extension RingLane: NetworkLane {
+    var ringLoop: RingLoop? { loop }
+}
+
 extension RingLane: AddressCheckingLane {
     func checkAddress(for request: FetchRequest) async throws(FetchError) {
         try await loop.checkAddressPolicy(for: request)

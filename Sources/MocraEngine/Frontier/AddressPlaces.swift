@@ -76,12 +76,15 @@ final class AddressPlace: Sendable {
         /// Of `waiting`, how many have got a place already.
         var served = 0
         var turns: AddressTurnMachine
+        /// By port. Only those that have failed since their last response have one.
+        var breakers: [UInt16: AddressBreakerMachine] = [:]
     }
 
     let address: InternetAddress
     private let fetchesMax: Int
     private let isPaced: Bool
     private let state: Mutex<State>
+    private let hasBreakers: Atomic<Bool> = Atomic(false)
 
     init(_ address: InternetAddress, fetchesMax: Int, turns: AddressTurnMachine) {
         self.address = address
@@ -104,6 +107,29 @@ final class AddressPlace: Sendable {
     func giveTurnBack(_ instant: LoopInstant) {
         guard isPaced else { return }
         state.withLock { $0.turns.giveBack(instant) }
+    }
+
+    /// No connection to the URL's port came about, through no fault of this machine.
+    func connectFailed(_ url: WebURL, startedAt: LoopInstant, at now: LoopInstant) {
+        state.withLock { state in
+            state.breakers[url.effectivePort, default: AddressBreakerMachine()]
+                .failed(host: url.host.hashValue, startedAt: startedAt, at: now)
+            hasBreakers.store(true, ordering: .relaxed)
+        }
+    }
+
+    func responded(_ url: WebURL) {
+        guard hasBreakers.load(ordering: .relaxed) else { return }
+        state.withLock { state in
+            state.breakers[url.effectivePort] = nil
+            hasBreakers.store(!state.breakers.isEmpty, ordering: .relaxed)
+        }
+    }
+
+    /// Whether the breaker of the URL's port is open.
+    func refuses(_ url: WebURL) -> Bool {
+        hasBreakers.load(ordering: .relaxed)
+            && state.withLock { $0.breakers[url.effectivePort]?.refuses(at: .now()) ?? false }
     }
 
     /// A fetch of `host` is to begin. False: not yet, and `end` will give `host` a place.

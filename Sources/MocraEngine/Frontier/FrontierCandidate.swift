@@ -33,6 +33,8 @@ struct FrontierCandidate<Payload: Sendable>: Sendable {
     /// Whether it is exempt from the scope, the depth limit and the include patterns, as an asset is.
     var isUnscoped = false
     var sessionUse = SessionUse.shared
+    /// Whether a redirect led to it, so that its host need not wait for a visit.
+    var isRedirect: Bool = false
 
     init(
         url: WebURL, identity: URLFingerprint?, depth: Int, priority: Int, isInScope: Bool = true,

@@ -18,7 +18,11 @@ struct FrontierLimits: Sendable, Equatable {
     var robotsTtlMs = 86_400_000
     /// Fetches of robots.txt files at a time.
     var robotsFetchesMax = 64
-    /// The total timeout of one such fetch. Units: milliseconds.
+    /// More of them, while no page is ready.
+    var robotsBorrowedMax: Int = 0
+    /// Whether a host's queued URLs fail with its robots.txt, or after three response timeouts in a row.
+    var failsHostsEarly: Bool = false
+    /// The total timeout of a fetch of robots.txt. Units: milliseconds.
     var robotsTimeoutMs = RobotsErrandMachine.timeoutMs
     var guardsTraps = true
     var filter = URLFilter()

@@ -27,6 +27,7 @@ extension FrontierMachine {
         if let report {
             hosts[host].politeness.heard(report, startedAt: startedAt, isFirst: table[id].starts == 1)
             hosts[host].budget.received(bytes: report.bytes)
+            if limits.failsHostsEarly { hosts[host].countTimeout(report) }
         }
         table[id].hasLeft = false
         endAtAddress(host)
@@ -111,12 +112,18 @@ extension FrontierMachine {
         reschedule(entry.host)
     }
 
-    /// Undoes the first start of a request that `next` has just returned. Its next start is the first.
+    /// As `putBack`, and it waits until `instant`.
+    mutating func putBack(_ id: RequestID, until instant: LoopInstant) {
+        unlease(id)
+        postpone(id, until: instant)
+        reschedule(table[id].host)
+    }
+
+    /// Undoes the first start of a request that `next` has just returned. It stays leased.
     mutating func undoFirstStart(_ id: RequestID) {
         spared(id)
         hosts[table[id].host].budget.takeBack()
         table[id].starts = 0
-        putBack(id)
     }
 
     /// A leased request, of which no fetch has begun, stays queued, and this process does not come back to

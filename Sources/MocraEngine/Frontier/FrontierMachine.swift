@@ -27,7 +27,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     var table = RequestTable<Payload>()
     private var ready = ReadyHosts()
     /// Hosts that want a robots.txt have a queue of their own.
-    private var errands: RobotsErrandMachine
+    var errands: RobotsErrandMachine
+    var lookups: LookupQueue = LookupQueue()
     /// Changed here and in FrontierMachine+Leased alone.
     var seen: [URLFingerprint: UInt32] = [:]
     private var sequence: UInt64 = 0
@@ -37,11 +38,11 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
     /// Nil where fetches at an address are not limited.
-    private let places: AddressPlaces?
-    private let lane: Int
+    let places: AddressPlaces?
+    let lane: Int
     /// Hosts that have got a place at their address: of this lane, and of others.
-    private var served: [Int] = []
-    private var servedElsewhere: [AddressPlace.Host] = []
+    var served: [Int] = []
+    var servedElsewhere: [AddressPlace.Host] = []
     /// The latest moment that is known.
     private(set) var latest = LoopInstant(nanoseconds: 0)
 
@@ -59,7 +60,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         self.seenElsewhere = seenElsewhere
         admission = AdmissionRules(limits, domains: domains)
         hosts = HostTable(limits, domains: domains, restartedAt: restartedAt)
-        errands = RobotsErrandMachine(runningMax: limits.robotsFetchesMax)
+        errands = RobotsErrandMachine(
+            runningMax: limits.robotsFetchesMax, borrowedMax: limits.robotsBorrowedMax)
         workingSet = WorkingSetMachine(poolSize: limits.poolSize, share: limits.loopShare)
         idleHosts = IdleHostsMachine(bytesMax: idleBytesMax)
     }
@@ -182,6 +184,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
             idleHosts.remove(host)
             if hosts[host].isDropped { workingSet.expedite(host) }
         }
+        // Its robots.txt and its connection are often there already, and would not last.
+        if candidate.isRedirect { workingSet.expedite(host) }
         if let notBefore {
             postpone(id, until: notBefore)
         } else {
@@ -209,9 +213,15 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
                 hosts[host].address.receivePlace()
                 reschedule(host)
             }
-            if let action = nextRobots(at: now) { return action }
+            if let host = lookups.next() { return lookup(host) }
+            if !errands.isBorrowing || ready.first.map({ $0.at > now }) != false,
+                let action = nextRobots(at: now)
+            {
+                return action
+            }
             guard let (host, at) = ready.first, at <= now else {
-                if let host = workingSet.admit(at: now, canFetchRobots: errands.hasRoom) {
+                if !lookups.isBackedUp, let host = workingSet.admit(at: now, canFetchRobots: errands.hasRoom)
+                {
                     reschedule(host)
                     continue
                 }
@@ -319,8 +329,8 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
 
     /// When `next` has something to do; nil when only an event can bring it. Complexity: O(1).
     var readyAt: LoopInstant? {
-        if !served.isEmpty { return LoopInstant(nanoseconds: 0) }
-        var earliest = workingSet.readyAt(canFetchRobots: errands.hasRoom)
+        if !served.isEmpty || lookups.isReady { return LoopInstant(nanoseconds: 0) }
+        var earliest = lookups.isBackedUp ? nil : workingSet.readyAt(canFetchRobots: errands.hasRoom)
         if let page = ready.first?.at { earliest = min(earliest ?? page, page) }
         if let robots = errands.readyAt { earliest = min(earliest ?? robots, robots) }
         return earliest
@@ -371,59 +381,6 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
         }
         hosts[host].robotsKnown(outcome, of: home, freshMs: freshMs, ageMs: ageMs, limits, at: now)
         reschedule(host)
-    }
-
-    // MARK: Addresses
-
-    private enum AddressAnswer {
-        case begins
-        case lookup(FrontierAction)
-        case waits
-    }
-
-    /// Takes a place at the host's address.
-    private mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
-        guard places != nil else { return .begins }
-        let answer = hosts[host].address.begin(for: AddressPlace.Host(lane: lane, host: host), at: latest)
-        if answer == .begins { return .begins }
-        reschedule(host)
-        guard answer == .lookup else {
-            hosts[host].keepRules(at: latest)
-            return .waits
-        }
-        guard let url = hosts[host].anyURL else { preconditionFailure("a host without a URL had its turn") }
-        return .lookup(.lookup(url, host: host))
-    }
-
-    mutating func endAtAddress(_ host: Int) {
-        guard places != nil, let next = hosts[host].address.end() else { return }
-        give(next)
-    }
-
-    private mutating func give(_ next: AddressPlace.Host) {
-        if next.lane == lane { served.append(next.host) } else { servedElsewhere.append(next) }
-    }
-
-    /// A host that waited has a place at its address, which another lane's fetch left.
-    mutating func served(_ host: Int) { served.append(host) }
-
-    /// Hosts of other lanes whose frontiers are to be told by `served`; each is named once.
-    mutating func takeServedElsewhere() -> [AddressPlace.Host] {
-        guard !servedElsewhere.isEmpty else { return [] }
-        defer { servedElsewhere = [] }
-        return servedElsewhere
-    }
-
-    /// A host was looked up, or answered from `address`.
-    mutating func found(_ host: Int, at address: InternetAddress?) {
-        guard let places else { return }
-        let wasHeld = hosts[host].address.isHeld
-        if hosts[host].address.isErrand {
-            hosts[host].address.isErrand = false
-            errands.ended()
-        }
-        hosts[host].address.found(at: address, in: places, now: latest)
-        if wasHeld { reschedule(host) }
     }
 
     // MARK: The end of a budget

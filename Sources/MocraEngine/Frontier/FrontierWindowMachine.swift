@@ -242,6 +242,11 @@ struct FrontierWindowMachine: Sendable {
         return warm(host).map { [$0] } ?? []
     }
 
+    /// As `expedite`, for the host of a redirect's target, if there is memory for it.
+    mutating func expediteIfRoom(_ host: UInt64) -> [Reading] {
+        warmCount < hostsMax && !isCrowded ? expedite(host) : []
+    }
+
     /// A host's visit is over, and these URLs of it were dropped from memory. Not while `isReading`.
     mutating func unload(_ host: UInt64, _ keys: [FrontierKey]) {
         guard var window = windows[host] else { return }

@@ -37,15 +37,14 @@ struct HostAddress: Sendable {
     private(set) var turnAt: LoopInstant?
 
     /// Nil if it is not known, or the host is reached through a proxy.
-    var value: InternetAddress? {
-        if case .known(let place) = knowledge { place.address } else { nil }
-    }
+    var value: InternetAddress? { place?.address }
+
+    var place: AddressPlace? { if case .known(let place) = knowledge { place } else { nil } }
+
+    var isLookingUp: Bool { if case .lookupRuns = knowledge { true } else { false } }
 
     /// Whether only an event can bring a fetch.
-    var isHeld: Bool {
-        if case .lookupRuns = knowledge { return true }
-        return isWaiting
-    }
+    var isHeld: Bool { isLookingUp || isWaiting }
 
     /// Whether the address counts the host, or will call it.
     var isInUse: Bool { isHeld || hasPlace || running > 0 }
@@ -105,6 +104,9 @@ struct HostAddress: Sendable {
         turnAt = nil
         return place.end()
     }
+
+    /// The next fetch begins with another lookup.
+    mutating func forgetLookup() { if isLookingUp { knowledge = .unknown } }
 
     /// The host was found, or heard, at `address`; nil: nowhere. What runs there already stays counted where
     /// it began, so a host that has moved is believed once nothing of it runs.

@@ -7,6 +7,24 @@ extension HostMachine {
     /// Queued URLs that are looked at for one that may try the host.
     private static var trialsLookedAt: Int { 16 }
 
+    private static var timeoutsMax: UInt8 { 3 }
+
+    /// Gives up a host of a list after several response timeouts in a row.
+    mutating func countTimeout(_ report: HostReport) {
+        guard let count = timeouts else { return }
+        switch report.sign {
+        case .timedOut(var failure), .overloaded(var failure):
+            guard failure.kind.isResponseTimeout else { return }
+            timeouts = (count + 1) % Self.timeoutsMax
+            guard timeouts == 0 else { return }
+            failure.message =
+                "the host was abandoned after \(Self.timeoutsMax) timeouts in a row: \(failure.message)"
+            politeness.abandon(failure, at: report.at)
+        case .answered: timeouts = 0
+        case .unreachable, .unclear: break
+        }
+    }
+
     /// Puts a URL that was not tried yet, from the far end of an origin's queue, before all others of it,
     /// and gives the origin. Each rest is followed by another origin's.
     ///

@@ -36,6 +36,8 @@ struct HostMachine: Sendable {
     /// Its stored state has not arrived yet, so nothing may be fetched.
     var isLoading = false
     var session = SessionTurn()
+    /// Response timeouts in a row. Nil unless `FrontierLimits.failsHostsEarly` is set.
+    var timeouts: UInt8?
 
     init(
         name: String, politeness: HostPoliteness, budget: HostBudget, guardsTraps: Bool = false
@@ -121,7 +123,7 @@ struct HostMachine: Sendable {
             let answersElsewhere =
                 failure.kind == .connect
                 && origins.indices.contains { $0 != index && origins[$0].robotsMemory.known != nil }
-            if report.isHostAway, !answersElsewhere {
+            if report.isHostAway, !answersElsewhere, timeouts == nil {
                 // Like a page that failed: the others are tried for themselves, or wait until it is back.
                 origins[index].robots = .unknown
                 politeness.heard(report, startedAt: now)

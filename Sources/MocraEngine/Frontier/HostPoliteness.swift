@@ -19,6 +19,7 @@ struct HostPoliteness: Sendable, Equatable {
     private(set) var distanceMs: Int
     /// Nil where the distance does not adapt.
     private var adaptive: AdaptiveDelayMachine?
+    private var rateLimit: RateLimitMachine = RateLimitMachine()
     private var breaker = HostBreakerMachine()
     /// Fetches that run.
     private(set) var active = 0
@@ -152,8 +153,13 @@ struct HostPoliteness: Sendable, Equatable {
         case .answered(let latencyMs):
             breaker.answered(startedAt: startedAt)
             adaptive?.answered(afterMs: latencyMs, asked: askedMs)
+            rateLimit.answered(startedAt: startedAt, at: report.at)
         case .overloaded(let failure):
             breaker.refused(failure, startedAt: startedAt, at: report.at)
+            // A URL that is refused again and again says nothing about the rate.
+            if failure.kind == .http429, isFirst {
+                rateLimit.refused(startedAt: startedAt, at: report.at, askedMs: askedMs)
+            }
             adaptive?.strained(startedAt: startedAt, at: report.at, asked: askedMs)
         case .timedOut(let failure):
             // One that does not answer at all is not asked too often; it rests.
@@ -194,6 +200,10 @@ struct HostPoliteness: Sendable, Equatable {
     private var askedMs: Int { max(orderedMs < 0 ? delayMs : Int(orderedMs), crawlDelayMs) }
 
     private mutating func adapt() {
-        distanceMs = adaptive?.delayMs(asked: askedMs) ?? askedMs
+        guard let adaptive else {
+            distanceMs = askedMs
+            return
+        }
+        distanceMs = max(adaptive.delayMs(asked: askedMs), min(rateLimit.delayMs, adaptive.delayMsMax))
     }
 }

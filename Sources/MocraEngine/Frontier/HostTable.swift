@@ -42,6 +42,7 @@ struct HostTable: Sendable {
                 adaptiveMsMax: limits.adaptsDelay ? limits.crawlDelayMaxMs : nil),
             budget: HostBudget(limits, domain: domains?.budget(ofHost: host)),
             guardsTraps: limits.guardsTraps)
+        if limits.failsHostsEarly { machine.timeouts = 0 }
         if let order = orders[name[...]] { machine.heed(order) }
         if let restartedAt {
             let delayMs = max(limits.delayMs, orders[name[...]]?.delayMs ?? 0)

@@ -21,6 +21,13 @@ struct RobotsTicket: Sendable, Equatable {
     /// The cookies that redirects from the origin of `home` have set, by name, to pass a cookie gate.
     var cookies: [String: String] = [:]
 
+    /// Whether `url` belongs to the origin of `home`.
+    var isAtHome: Bool { url.origin == home.origin }
+    /// The `Cookie` header for `url`.
+    var cookieHeader: String? {
+        cookies.isEmpty || !isAtHome ? nil : cookies.values.sorted().joined(separator: "; ")
+    }
+
     init(origin: String, isRefresh: Bool = false) {
         self.isRefresh = isRefresh
         do {

@@ -16,12 +16,14 @@ struct RobotsErrandMachine: Sendable {
 
     /// Errands that may run at a time.
     let runningMax: Int
+    /// Those of them that may begin only while no page is ready.
+    private let borrowedMax: Int
     private(set) var running = 0
     private var waiting = ReadyHosts()
 
-    init(runningMax: Int) {
+    init(runningMax: Int, borrowedMax: Int = 0) {
         precondition(runningMax > 0, "no robots.txt could ever be fetched")
-        self.runningMax = runningMax
+        (self.runningMax, self.borrowedMax) = (runningMax + borrowedMax, borrowedMax)
     }
 
     // MARK: Events
@@ -48,6 +50,9 @@ struct RobotsErrandMachine: Sendable {
 
     /// Whether another errand may begin.
     var hasRoom: Bool { running < runningMax }
+
+    /// Whether the next errand would take a worker that pages have first call on.
+    var isBorrowing: Bool { running >= runningMax - borrowedMax }
 
     /// The host whose errand goes first at `now`; nil when none may. Complexity: O(1).
     func next(at now: LoopInstant) -> Int? {

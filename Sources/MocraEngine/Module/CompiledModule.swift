@@ -306,6 +306,18 @@ package struct CompiledModule: Sendable {
         return module
     }
 
+    /// Whether its first step is a `ListStep`.
+    var isList: Bool { nodes[0].rules?.reach == .listInput }
+
+    /// The first step's requests for the inputs of a list.
+    func requests(for inputs: [ListInput]) throws -> [Request] {
+        zip(inputs, try taskRules.requests(inputs.map(\.url), nodes[0].key)).map { input, request in
+            var request = request
+            input.attach(to: &request)
+            return request
+        }
+    }
+
     /// Whether a step comes after the one at which the workflow starts.
     func followsStart(_ node: Int) -> Bool { graph.leads(from: taskStep ?? 0, to: node) }
 

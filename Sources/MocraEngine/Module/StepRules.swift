@@ -8,6 +8,12 @@ final class StepRules: Sendable {
         /// Each request carries an item that waits for a file. No pattern applies, redirects are not
         /// deduplicated, and the step hears of refusals as failures.
         case itemFile
+        /// Each request carries an input of a list, which waits for its row. As `itemFile`, and the step also
+        /// hears of the failures that would become dead letters.
+        case listInput
+
+        /// Whether the step must hear how each request ends.
+        var carriesWork: Bool { self == .itemFile || self == .listInput }
     }
 
     let reach: Reach

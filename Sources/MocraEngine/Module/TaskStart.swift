@@ -29,7 +29,7 @@ struct TaskStart: Sendable {
         if task.seeds.isEmpty {
             input = try Self.input(task.input, of: module.nodes[step], module.taskRules)
         } else if task.input == nil {
-            try addSeeds(try Self.urls(task.seeds), module)
+            try addSeeds(task.seeds, module)
         } else {
             throw TaskError("seeds and input cannot be combined: send one of them")
         }
@@ -45,9 +45,6 @@ struct TaskStart: Sendable {
     }
 
     private static func urls(_ seeds: [String]) throws(TaskError) -> [WebURL] {
-        guard seeds.count <= TaskInput.seedsMax else {
-            throw TaskError("found \(seeds.count) seeds, accepted: at most \(TaskInput.seedsMax)")
-        }
         var urls: [WebURL] = []
         for (index, seed) in seeds.enumerated() {
             do {
@@ -59,16 +56,24 @@ struct TaskStart: Sendable {
         return urls
     }
 
-    private mutating func addSeeds(_ urls: [WebURL], _ module: CompiledModule) throws(TaskError) {
+    private mutating func addSeeds(_ seeds: [String], _ module: CompiledModule) throws(TaskError) {
+        guard seeds.count <= TaskInput.seedsMax else {
+            throw TaskError("found \(seeds.count) seeds, accepted: at most \(TaskInput.seedsMax)")
+        }
+        let inputs = module.isList ? seeds.enumerated().map { ListInput($1, line: $0 + 1) } : nil
+        let urls = if let inputs { inputs.map(\.url) } else { try Self.urls(seeds) }
         if let kept = module.taskRules.keptInScope { scope = CrawlScope(seeds: urls + kept) }
         let twins = SeedScope([module])
         for (index, url) in urls.enumerated() where !scope.allows(url.host) && !twins.allows(url, module: 0) {
+            // It gets a row, and no fetch.
+            if inputs?[index].isValid == false { continue }
             throw TaskError(
                 "seeds[\(index)]: the host \(url.host) is outside the module's scope: add it to the module's"
                     + " hosts")
         }
         do {
-            requests = try module.taskRules.requests(urls, module.nodes[step].key)
+            requests =
+                try inputs.map(module.requests) ?? module.taskRules.requests(urls, module.nodes[step].key)
         } catch {
             throw TaskError("step \"\(module.nodes[step].key)\" cannot take the seeds: \(error)")
         }

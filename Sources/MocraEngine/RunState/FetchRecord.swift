@@ -14,6 +14,8 @@ struct FetchRecord: Sendable, Equatable {
     /// What its answer did to the session's cookies.
     var cookies: CookieChanges?
     var isRendered = false
+    /// Whether it failed in a way that a later retry may not meet.
+    var isTransient: Bool = false
 
     init(at: WallClockInstant) {
         self.at = at
@@ -26,11 +28,13 @@ struct FetchRecord: Sendable, Equatable {
         fetchMs = response.fetchMs
         at = response.fetchedAt
         error = ErrorKind(status: response.status)
+        isTransient = error?.isTransient == true
     }
 
     init(_ failure: FetchFailure, fetchMs: Int, at: WallClockInstant) {
         self.at = at
         self.fetchMs = fetchMs
+        isTransient = failure.isTransient
         error = failure.kind
         message = failure.message
     }

@@ -73,6 +73,10 @@ struct QueuedURL: Sendable {
         return found.priority > 0 && found.subject.payload.request.has(.urgent)
     }
 
+    var isRedirect: Bool {
+        if case .found(let found) = source { found.subject.payload.isRedirect } else { false }
+    }
+
     var module: Int {
         switch source {
         case .found(let found): found.subject.payload.moduleIndex

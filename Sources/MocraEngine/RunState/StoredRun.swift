@@ -198,6 +198,27 @@ package final class StoredRun: Sendable {
         }
     }
 
+    /// Whether `retryFailed` has anything to queue.
+    package func hasFailedURLs() throws(StoreError) -> Bool {
+        if try !FailedURLs.keys(in: store, after: nil).isEmpty { return true }
+        return try !letters.transientIDs().isEmpty
+    }
+
+    /// Queues the URLs that failed for a transient reason, dead letters included. Returns their number.
+    package func retryFailed() async throws(StoreError) -> Int {
+        guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }
+        var (count, last): (Int, FrontierKey?) = (0, nil)
+        while case let keys = try FailedURLs.keys(in: store, after: last), !keys.isEmpty {
+            let queued = Box<Int>()
+            try await writer.commit { [frontier] batch throws(StoreError) in
+                queued.value = try FailedURLs(frontier: frontier).requeue(keys, where: { _ in true }, &batch)
+                    .count
+            }
+            (count, last) = (count + (queued.value ?? 0), keys.last)
+        }
+        return count + (try await requeue(try letters.transientIDs())).done.count
+    }
+
     /// Removes dead letters; what failed stays given up.
     package func remove(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange {
         guard let writer else { throw .readOnly(path: store.path, reason: "it was opened read-only") }

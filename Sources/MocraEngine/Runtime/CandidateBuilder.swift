@@ -167,12 +167,13 @@ final class CandidateBuilder: Sendable {
         var candidate = FrontierCandidate(
             url: pending.request.url, identity: identity, depth: depth,
             priority: Self.saturatingSum(pending.request.priority, modules[module].priority),
-            isInScope: isInScope, obeysRobots: politeness.obeysRobots(module),
+            isInScope: isInScope, obeysRobots: politeness.obeysRobots(pending),
             parent: pending.parent, payload: pending)
         // The operator's URL patterns do not apply to a list of pages, such as a sitemap.
         let isList = modules[module].nodes[pending.nodeIndex].bodyBytesMax != nil
         let reach = modules[module].nodes[pending.nodeIndex].rules?.reach ?? .scope
-        candidate.isLink = pending.parent != nil && !isList && reach != .itemFile
+        candidate.isLink = pending.parent != nil && !isList && !reach.carriesWork
+        candidate.isRedirect = pending.isRedirect
         candidate.isUnscoped = reach != .scope
         if let work = pending.request.work, work.traits.contains(.urgent) {
             candidate.priority = RequestOwnership.urgentPriority + Int(work.level)

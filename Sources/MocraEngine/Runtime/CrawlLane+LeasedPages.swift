@@ -23,6 +23,20 @@ extension CrawlLane {
             && (isSeed || filter.isEmpty || filter.allows(url))
     }
 
+    /// Whether the page may become a dead letter. An input of a list gets a row instead.
+    func keepsDeadLetter(_ id: RequestID) -> Bool { policy.keepsDeadLetters && !isListInput(id) }
+
+    func isListInput(_ id: RequestID) -> Bool { stepRules(id)?.reach == .listInput }
+
+    /// Whether the page's origin has a robots.txt that could not be read.
+    func lacksRobots(_ id: RequestID) -> Bool {
+        let entry = frontier.entry(id)
+        if case .known(.disallowAll, _) = frontier.hosts[entry.host].origins[entry.origin].robots {
+            return true
+        }
+        return false
+    }
+
     /// Whether failed inputs were dropped because this page yields them again. They are lost if it fails, so
     /// it then becomes a dead letter whatever the retry policy says.
     func isRefetchForInputs(_ id: RequestID) -> Bool {

@@ -7,6 +7,7 @@ extension CrawlLane {
     func report() -> RunProgress {
         var progress = statistics.progress(frontier, context)
         if !isStopping { progress.nextMs = frontier.readyAt.map { LoopInstant.now().milliseconds(to: $0) } }
+        progress.outage = reachability.outage
         commitPath.report(to: &progress)
         return progress
     }

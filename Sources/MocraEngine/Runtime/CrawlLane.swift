@@ -11,6 +11,7 @@ import MocraFastPath
         /// With the time at which its module's rate limit lets it begin, if there is one.
         case page(RequestID, LoopInstant?)
         indirect case fail(RequestID, FetchFailure, wasTried: Bool)
+        case unfetched(RequestID)
         indirect case robots(RobotsTicket)
         indirect case lookup(WebURL, host: Int)
     }
@@ -39,6 +40,7 @@ import MocraFastPath
     let sessions: SessionInspector
     let renderer: RenderStage
     let subrequests: SubrequestClient
+    let reachability: Reachability
     var robots: RobotsFetcher { RobotsFetcher(context: context) }
     var logins: LoginHandler { LoginHandler(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
@@ -51,6 +53,8 @@ import MocraFastPath
     var blockedHosts = BlockedHostWatch()
     /// How often a page was retried because the site rejected its session or login.
     var authRetries: [RequestID: Int] = [:]
+    /// Leased inputs of a list whose step has failed, and which still need their rows.
+    var failedInputs: [(id: RequestID, failure: FetchFailure)] = []
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -93,6 +97,7 @@ import MocraFastPath
         sessions = SessionInspector(context)
         renderer = RenderStage(context)
         subrequests = SubrequestClient(context)
+        reachability = Reachability(context, lane)
         workers = WorkerPool(
             limit: limits.workersMax, lanes: limits.laneCount, handover: context.part?.node.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
@@ -133,6 +138,7 @@ import MocraFastPath
         commitPath.stop()
         isStopping = true
         fetcher.dismissWaitingPages(on: self)
+        while let input = failedInputs.popLast() { frontier.putBack(input.id) }
         context.coordinator.laneStopped()
     }
 
@@ -164,7 +170,7 @@ import MocraFastPath
         if !isStopping { commitPath.pageHosts(on: self) }
         subrequests.admitWaiters(on: self)
         tellServed()
-        guard !isStopping, !context.isPaused, !renderer.isFull, hasWork() else { return }
+        guard mayStartJobs, hasWork() else { return }
         if let instant = workers.relaxLoadLimit() { hostAlarm.set(at: instant) }
         workers.wake { number in
             Task { await LaneWorker.$number.withValue(number) { await self.work(number) } }
@@ -178,8 +184,12 @@ import MocraFastPath
         for served in frontier.takeServedElsewhere() { send(.served(served.host), to: peers[served.lane]) }
     }
 
+    private var mayStartJobs: Bool {
+        !isStopping && !context.isPaused && !renderer.isFull && !reachability.holdsBack
+    }
+
     private func hasWork() -> Bool {
-        if generator.hasNext { return true }
+        if generator.hasNext || !failedInputs.isEmpty { return true }
         guard let readyAt = frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
@@ -197,6 +207,7 @@ import MocraFastPath
                     if let module { context.errorWatch.gaveThreadBack(module: module) }
                     return
                 }
+                if reachability.needsWatcher { await reachability.waitForRecovery(on: self) }
                 jobsDone &+= 1
                 if jobsDone == 0, !isLedgerRight() {
                     context.coordinator.end(.failed(.ledger(frontier.ledger)))
@@ -221,18 +232,12 @@ import MocraFastPath
         case .page(let id, let turn): await pages.crawl(id, at: turn, on: self)
         case .fail(let id, let failure, let wasTried):
             await failures.giveUp(id, failure, wasTried: wasTried, on: self)
+        case .unfetched(let id): await failures.endUnfetched(id, on: self)
         case .robots(let ticket): await robots.fetch(ticket, on: self)
-        case .lookup(let url, let host): await lookUp(url, host: host)
+        case .lookup(let url, let host):
+            await reachability.lookUp(url, host: host, on: self)
+            pump()
         }
-    }
-
-    @inline(never)
-    private func lookUp(_ url: WebURL, host: Int) async {
-        // A proxy looks it up, or its fetch does.
-        let module = frontier.firstPayload(ofHost: host)?.moduleIndex
-        let isDirect = context.fetchRouter.proxies(of: module) == nil
-        frontier.found(host, at: isDirect ? await lane.address(of: url) : nil)
-        pump()
     }
 
     // MARK: Scheduling
@@ -240,13 +245,14 @@ import MocraFastPath
     /// The next job, which counts as active. Nil if there is none now.
     @inline(never)
     private func nextJob() -> Job? {
-        guard !isStopping, !context.isPaused, !renderer.isFull, workers.isWithinLoadLimit() else {
-            return nil
-        }
+        guard mayStartJobs, workers.isWithinLoadLimit() else { return nil }
         let job = chooseJob()
         if job == nil, !isStopping { commitPath.pageHosts(on: self) }
         tellServed()
-        if job != nil { context.coordinator.began() }
+        if job != nil {
+            context.coordinator.began()
+            reachability.jobStarted()
+        }
         // Not before the last page counts as active, or the run would seem drained.
         if isBudgetUsed { stopRun(.maxPages) }
         return job
@@ -254,6 +260,7 @@ import MocraFastPath
 
     private func chooseJob() -> Job? {
         if let input = generator.next() { return .generate(input) }
+        if let (id, failure) = failedInputs.popLast() { return .fail(id, failure, wasTried: true) }
         while true {
             let now = LoopInstant.now()
             pacedTurn = nil
@@ -263,6 +270,9 @@ import MocraFastPath
                 : frontier.next(at: now)
             if context.politeness.hasModuleRates { commitPath.requestsPostponed(&frontier) }
             switch action {
+            case .fetch(let id) where frontier.entry(id).subject.payload.request.has(.unfetched):
+                frontier.undoFirstStart(id)
+                return .unfetched(id)
             case .fetch(let id):
                 if frontier.entry(id).starts != 1 || takePageBudget(id, at: now) {
                     return .page(id, pacedTurn)
@@ -306,6 +316,7 @@ import MocraFastPath
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
         if context.allowance?.take() == false {
             frontier.undoFirstStart(id)
+            frontier.putBack(id)
             return false
         }
         classifier.errors.began(at: now)

@@ -7,6 +7,7 @@ package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
+    let outages: OutageWatch = OutageWatch()
     let ticker = RunTicker()
     let leases: LeaseFile
     /// Counts queued URLs.
@@ -36,6 +37,21 @@ package final class CrawlRuntime: Sendable {
         let bytes = DiskGuard.freeBytes(of: path)
         if bytes != nil { disk.withLock { $0 = (bytes, now.advanced(byMs: 50)) } }
         return bytes
+    }
+
+    /// The outage that has lasted longest.
+    package var outage: Outage? { outages.current }
+
+    /// Checks the outages that no run waits for any more, so that their end is noticed.
+    package func recheckOutages() async {
+        for failure in outages.unattended(forMs: 5_000) {
+            // A run with these settings has had such loops. If they fail to start now, the next call tries again.
+            guard let settings = failure.loops,
+                let downloader = try? loops.downloader(for: settings, isExclusive: false)
+            else { continue }
+            if let loop = downloader.lanes[0].ringLoop { await outages.recheck(failure, on: loop) }
+            await downloader.shutdown()
+        }
     }
 
     /// Makes later runs read certificates and fetch robots.txt files again.

@@ -33,6 +33,7 @@ final class DurableRun: Sendable {
     /// The lanes' mailboxes, by lane.
     private let lanes = Mutex<[@Sendable (Delivery) -> Void]>([])
     private let transit: Atomic<Int> = Atomic(0)
+    private let isRetrying: Atomic<Bool> = Atomic(false)
     /// Partitions commit in any order, and a sink's position must not pass a row that it has not got.
     private let committedItems: Mutex<ReorderBuffer<ItemBatch>>
 
@@ -329,6 +330,33 @@ final class DurableRun: Sendable {
         // Another thread may have claimed the rest.
         frontier.letters.settled(zip(ids, taken.value ?? []).filter { (try? $1.get()) != nil }.map(\.0))
         return taken.value ?? []
+    }
+
+    /// Queues the stored `FailedURLs` again, and returns their number. 0 while another call is doing that.
+    func retryFailed() async throws(StoreError) -> Int {
+        guard !isRetrying.exchange(true, ordering: .acquiring) else { return 0 }
+        defer { isRetrying.store(false, ordering: .releasing) }
+        var (count, last): (Int, FrontierKey?) = (0, nil)
+        // A URL that fails again meanwhile gets a later sequence, and must not be queued without end.
+        let sequenceMax = await counts().frontierSequence
+        while case let keys = try FailedURLs.keys(in: frontier.store, after: last), !keys.isEmpty {
+            last = keys.last
+            let owners = Dictionary(grouping: keys.filter { $0.sequence <= sequenceMax }) {
+                frontier.layout.lane(ofHostKey: $0.host, count: partitions.all.count)
+            }
+            for (owner, keys) in owners {
+                let queued = Box<[(row: FrontierRow, key: FrontierKey)]>()
+                _ = try await admit(to: owner, on: nil) { frontier, batch throws(StoreError) in
+                    queued.value = try FailedURLs(frontier: frontier)
+                        .requeue(keys, where: frontier.modules.isRegistered, &batch)
+                    return FrontierStore.Admission()
+                } afterFirst: { [self] in
+                    for (row, key) in queued.value ?? [] { deliver(row, key) }
+                }
+                count += queued.value?.count ?? 0
+            }
+        }
+        return count
     }
 
     private func owner(ofLetter id: UUIDv7) -> Int {

@@ -22,7 +22,7 @@ struct FailureHandler: Sendable {
         case .retryLocally(let afterMs):
             retry(id, record, at: now, afterMs: afterMs, after: .machine, on: lane)
         case .fail(_, let isDeadLetter)
-        where lane.policy.keepsDeadLetters && (isDeadLetter || lane.isRefetchForInputs(id)):
+        where lane.keepsDeadLetter(id) && (isDeadLetter || lane.isRefetchForInputs(id)):
             deadLetter(id, record, on: lane)
         case .fail, .skip, .parse, .status, .redirect:
             await passToStep(id, failure, record, on: lane)
@@ -34,14 +34,39 @@ struct FailureHandler: Sendable {
     /// it becomes a dead letter, so that it can be requeued.
     @inline(never)
     func giveUp(_ id: RequestID, _ failure: FetchFailure, wasTried: Bool, on lane: isolated CrawlLane) async {
+        if lane.frontier.entry(id).payload.request.has(.unfetched) { return await endUnfetched(id, on: lane) }
         let record = FetchRecord(failure, fetchMs: 0, at: .now())
         let (isLost, progress) = (failure.kind != .blocked && !wasTried, lane.attempts(id))
         let isLetter =
             isLost || lane.isRefetchForInputs(id) || lane.classifier.isDeadLetter(failure, progress)
-        guard lane.policy.keepsDeadLetters, isLetter else {
+        guard lane.keepsDeadLetter(id), isLetter else {
             return await passToStep(id, failure, record, on: lane)
         }
         deadLetter(id, record, on: lane)
+        lane.pump()
+    }
+
+    /// Ends an invalid input of a list with its row, or starts a failed one again from its own URL.
+    @inline(never)
+    func endUnfetched(_ id: RequestID, on lane: isolated CrawlLane) async {
+        let page = lane.frontier.entry(id).payload
+        var failure = FetchFailure(
+            kind: .config, message: "the module no longer takes the URL", isRetryable: false)
+        if let input = ListInput(page.request) {
+            if !input.isValid {
+                (failure.kind, failure.message) = (.scope, input.problem)
+                lane.statistics.warn(.invalidInput(input))
+            } else if let next = ListInputs.restart(input, of: page, context.modules[page.moduleIndex]) {
+                return await continueInput(id, with: next, FetchRecord(at: .now()), on: lane)
+            }
+        }
+        await callStep(id, failure, FetchRecord(failure, fetchMs: 0, at: .now()), on: lane)
+    }
+
+    private func continueInput(
+        _ id: RequestID, with next: PendingRequest, _ record: FetchRecord, on lane: isolated CrawlLane
+    ) async {
+        await lane.pages.deliver(ParsedPage(id, NodeOutput(), record, redirect: next), on: lane)
         lane.pump()
     }
 
@@ -49,11 +74,21 @@ struct FailureHandler: Sendable {
     private func passToStep(
         _ id: RequestID, _ failure: FetchFailure, _ record: FetchRecord, on lane: isolated CrawlLane
     ) async {
-        if failure.kind == .blocked, lane.stepRules(id)?.reach != .itemFile {
+        if failure.kind == .blocked, lane.stepRules(id)?.reach.carriesWork != true {
             return skip(id, .blocked, on: lane)
         }
         let pending = lane.frontier.entry(id).payload
+        if let next = ListInputs.fallback(for: pending, after: failure) {
+            return await continueInput(id, with: next, record, on: lane)
+        }
         count(id, failure.kind, failure.message, isNoted: pending.isStart, on: lane)
+        await callStep(id, failure, record, on: lane)
+    }
+
+    private func callStep(
+        _ id: RequestID, _ failure: FetchFailure, _ record: FetchRecord, on lane: isolated CrawlLane
+    ) async {
+        let pending = lane.frontier.entry(id).payload
         let node = context.modules[pending.moduleIndex].nodes[pending.nodeIndex]
         let slot = await lane.mark(id)
         lane.deadlines.begin(.failure(id, record, mark: slot))
@@ -67,7 +102,7 @@ struct FailureHandler: Sendable {
             guard lane.endCall() else { return }
             if lane.isClosing { return lane.frontier.putBack(id) }
             if let failure = error as? OutputFailure { return outputFailed(id, failure, on: lane) }
-            stepFailed(id, .parse, "\(error)", record, on: lane)
+            bury(id, .parse, "\(error)", record, on: lane)
         }
         lane.pump()
     }
@@ -120,7 +155,7 @@ struct FailureHandler: Sendable {
         case .login(let id): lane.logins.loginFailed(id, message, on: lane)
         case .failure(let id, let record, _):
             if lane.isClosing { return lane.frontier.putBack(id) }
-            stepFailed(id, .hang, message, record, on: lane)
+            bury(id, .hang, message, record, on: lane)
         case .page(let id, let record, _, _):
             if lane.isClosing { return lane.frontier.putBack(id) }
             let now = LoopInstant.now()
@@ -178,10 +213,10 @@ struct FailureHandler: Sendable {
 
     /// A refusal as a failure, for a step that would otherwise lose an item with it.
     func failure(for reason: SkipReason, of id: RequestID, on lane: isolated CrawlLane) -> FetchFailure? {
-        guard lane.stepRules(id)?.reach == .itemFile else { return nil }
+        guard lane.stepRules(id)?.reach.carriesWork == true else { return nil }
         return FetchFailure(
             kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
-            isRetryable: false)
+            isRetryable: reason == .robots && lane.lacksRobots(id))
     }
 
     /// Dead-letters a page with the error of its record. The commit policy must keep dead letters.
@@ -194,8 +229,19 @@ struct FailureHandler: Sendable {
         lane.commitPath.fail(id, kind, record, on: lane)
     }
 
-    /// Fails a page with an error that names its module and step.
+    /// Fails a page that its step could not handle.
     func stepFailed(
+        _ id: RequestID, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord,
+        on lane: isolated CrawlLane
+    ) {
+        guard lane.isListInput(id) else { return bury(id, kind, reason, record, on: lane) }
+        guard !lane.isStopping else { return lane.frontier.putBack(id) }
+        lane.failedInputs.append((id, FetchFailure(kind: kind, message: reason, isRetryable: false)))
+        lane.pump()
+    }
+
+    /// Fails a page with an error that names its module and step.
+    private func bury(
         _ id: RequestID, _ kind: ErrorKind, _ reason: String, _ record: FetchRecord,
         on lane: isolated CrawlLane
     ) {

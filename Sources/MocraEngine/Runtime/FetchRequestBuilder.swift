@@ -36,13 +36,14 @@ final class FetchRequestBuilder: Sendable {
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
             if Redirects.isBoundToOrigin(name),
                 !coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
+                    || modules[module].isList && !ListInputs.keepsCredentials(pending)
             {
                 continue
             }
             headers.append(field)
         }
         if let field = request.idempotencyField { headers.append(field) }
-        sessions.addCookies(to: &headers, of: pending)
+        if request.url.isSecure || !request.has(.fallback) { sessions.addCookies(to: &headers, of: pending) }
         recrawl?.addValidators(to: &headers, of: pending)
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs

@@ -42,7 +42,8 @@ final class LoginWatch: Sendable {
     init(_ modules: [CompiledModule], hasSession: [Bool], marks: RunMarks) {
         (self.modules, self.marks) = (modules, marks)
         isWatched = zip(modules, hasSession).map { module, hasSession in
-            Self.beginsSignedIn(module) || hasSession && !module.listsPages
+            // An input of a list ends with its row, even if that is a login form.
+            !module.isList && Self.beginsSignedIn(module) || hasSession && !module.listsPages
         }
     }
 

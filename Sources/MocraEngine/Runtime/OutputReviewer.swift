@@ -32,6 +32,8 @@ final class OutputReviewer: Sendable {
             let readsAll = modules[module].media != .unread || hasArchive
             review.reportTruncation(&output, of: response, readsAllTypes: readsAll)
         }
+        // The rest is about links.
+        guard !modules[module].isList else { return }
         let usesCookies = cookies?.isUsed[module] == true
         if !usesCookies { review.removeSessionIDs(&output, of: response) }
         flow.pass(on: response, to: &output, module: module, node: node)
@@ -96,6 +98,7 @@ final class OutputReviewer: Sendable {
         {
             statistics.warn(.cookieGate(next.redirectChain[0]))
         }
+        if modules[module].isList { return ListInputs.continuing(next) }
         if pending.isStart { followSeed(next.redirectChain[0], to: target, on: request.url, module: module) }
         // Failed inputs wait for this page, even if it has moved to a URL that the crawl has seen.
         if pending.fallsBackFor > 0 { next.request.dontFilter = true }

@@ -20,6 +20,9 @@ final class PageProcessor {
         /// The request that takes the page's place.
         var redirect: PendingRequest?
 
+        /// Whether the run's own client sends it, over the resolver and the proxies that the run has.
+        var usesOwnPath: Bool { pending.request.downloader == nil && request.proxy == .asConfigured }
+
         init(_ id: RequestID, _ pending: PendingRequest, _ start: Start, _ request: FetchRequest) {
             (self.id, self.pending, self.start, self.request) = (id, pending, start, request)
         }
@@ -44,6 +47,9 @@ final class PageProcessor {
         case parse
         case handleStatus
     }
+
+    /// Many rate limits count the requests of one second.
+    private static let rateLimitPauseMs: Int = 1_000
 
     private let context: RunContext
     private let archiver: PageArchiver?
@@ -149,11 +155,15 @@ final class PageProcessor {
                 context.modules[attempt.pending.moduleIndex].places?.leave()
                 if let slot { lane.commitPath.clearMark(slot) }
             }
+            if attempt.usesOwnPath {
+                try lane.reachability.checkAddress(
+                    of: attempt.request.url, host: lane.frontier.entry(id).host, on: lane)
+            }
             download = try await lane.fetcher.fetchPage(
                 attempt.request, for: attempt.pending, saver: bodySaver(id, on: lane),
                 requested: departure(of: id, on: lane), on: lane)
         } catch {
-            await fetchFailed(attempt, FetchFailure(error), on: lane)
+            await fetchFailed(attempt, error, on: lane)
             return nil
         }
         return fetched(download, attempt, on: lane)
@@ -167,6 +177,11 @@ final class PageProcessor {
         let (id, now, timing) = (attempt.id, LoopInstant.now(), download.timing)
         let (host, module) = (lane.frontier.entry(id).host, attempt.pending.moduleIndex)
         lane.statistics.inFlight -= 1
+        if attempt.usesOwnPath {
+            lane.reachability.responded(
+                download, attempt.request.url, host: host, module: module, startedAt: attempt.start.at,
+                at: now, on: lane)
+        }
         let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         if download.origin == .cache {
             lane.frontier.spared(id)
@@ -194,14 +209,26 @@ final class PageProcessor {
     }
 
     @inline(never)
-    private func fetchFailed(_ attempt: Attempt, _ failure: FetchFailure, on lane: isolated CrawlLane) async {
-        let (id, pending) = (attempt.id, attempt.pending)
+    private func fetchFailed(_ attempt: Attempt, _ error: FetchError, on lane: isolated CrawlLane) async {
+        let (id, pending, failure) = (attempt.id, attempt.pending, FetchFailure(error))
         _ = lane.logins.releaseSession(pending.request, module: pending.moduleIndex, status: nil, on: lane)
         lane.statistics.inFlight -= 1
         let now = LoopInstant.now()
         let host = lane.frontier.entry(id).host
-        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         if failure.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+        // A request with effects may have arrived, so only its retry policy may send it again.
+        let mayRepeat =
+            pending.request.isSafe || failure.isConnectFailure
+            || [.dns, .proxy, .internal].contains(failure.kind)
+        if attempt.usesOwnPath, mayRepeat,
+            await lane.reachability.isOurFault(
+                error, attempt.request.url, host: host, module: pending.moduleIndex,
+                startedAt: attempt.start.at, on: lane)
+        {
+            lane.frontier.fetchEnded(id, sentAt: now)
+            return lane.frontier.putBack(id, until: Reachability.retryTime())
+        }
+        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
         // The request may have left at any time, so the delay counts from now.
         lane.frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
         notePenalty(host, before: penaltyMs, on: lane)
@@ -242,9 +269,11 @@ final class PageProcessor {
         guard let rules = lane.stepRules(id), let saving = rules.saving,
             rules.savesBeyondScope || lane.isInScope(id)
         else { return nil }
+        let coordinator = context.coordinator
         return BodySaver(
-            saving, keepsBodies: rules.readsSavedBodies || context.archive != nil, context.limits.fetch
-        ) { [coordinator = context.coordinator] in coordinator.end(.failed(.sink($0))) }
+            saving, keepsBodies: rules.readsSavedBodies || context.archive != nil, context.limits.fetch,
+            fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
+            isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
     }
 
     /// Records a host's adaptive delay if it has grown from `penaltyMs`, or has returned to zero.
@@ -303,7 +332,7 @@ final class PageProcessor {
             lane.showTrapGuard(id, response)
             if let warning = filters.read(response) { lane.statistics.warn(warning) }
             return .parse
-        case .status(isDeadLetter: true) where lane.policy.keepsDeadLetters:
+        case .status(isDeadLetter: true) where lane.keepsDeadLetter(id):
             attempt.record.message = "the server returned status \(response.status)"
             lane.failures.deadLetter(id, attempt.record, on: lane)
         case .status:
@@ -322,7 +351,7 @@ final class PageProcessor {
         case .fail(let failure, let isDeadLetter):
             lane.statistics.warn(.tooManyRedirects(response.url, limit: lane.classifier.maxRedirects))
             let failed = FetchRecord(failure, of: attempt.record)
-            if isDeadLetter, lane.policy.keepsDeadLetters {
+            if isDeadLetter, lane.keepsDeadLetter(id) {
                 lane.failures.deadLetter(id, failed, on: lane)
                 return nil
             }
@@ -360,6 +389,11 @@ final class PageProcessor {
         case .status where access == .undecided && lane.policy.keepsDeadLetters:
             step = .status(isDeadLetter: true)
         case .fail(let failure, _) where mustKeep: step = .fail(failure, isDeadLetter: true)
+        case .retry(let afterMs, blocksHost: true)
+        where response.status == 429 && retryAfterMs == nil && progress.retries == 0 && adaptsToRateLimits:
+            // The host's delay adapts, so only the URL needs the whole backoff.
+            lane.hold(response.url, forMs: Self.rateLimitPauseMs, from: now)
+            step = .retry(afterMs: afterMs, blocksHost: false)
         default: break
         }
         step = checkHost(id, step, status: record.status, retryAfterMs: retryAfterMs, at: now, on: lane)
@@ -370,6 +404,12 @@ final class PageProcessor {
             lane.alert(response.url, record.error, "the server returned status \(record.status)")
         }
         return step
+    }
+
+    /// An operator's backoff holds the whole host.
+    private var adaptsToRateLimits: Bool {
+        context.limits.frontier.adaptsDelay
+            && !context.classifier.errors.policy.overrides.contains { $0.backoff != nil }
     }
 
     /// Ends a page that its step must not see: a login form in place of the wanted page, or a probe.
@@ -405,7 +445,7 @@ final class PageProcessor {
         // The host returns 403 for everything.
         let url = lane.frontier.entry(id).url
         lane.statistics.warn(
-            .hostBlocked(url, count: block.pageCount, isPersistent: lane.policy.keepsDeadLetters))
+            .hostBlocked(url, count: block.pageCount, isPersistent: lane.keepsDeadLetter(id)))
         lane.hold(url, forMs: block.pauseMs, from: now)
         lane.deadLetter(block.committedPages)
         return .status(isDeadLetter: true)

@@ -142,7 +142,7 @@ final class RequestGenerator {
         defer { lane.workers.streamingCount -= 1 }
         lane.pump()
         do {
-            while let urls = try await feed.next() {
+            while let requests = try await feed.next() {
                 lane.preconditionIsolated()
                 // The disk is nearly full. Only a closing lane cancels the sleep, and it is stopping then.
                 while context.storage.isPaused, !lane.isStopping {
@@ -153,7 +153,6 @@ final class RequestGenerator {
                     context.coordinator.removeOutstanding(1)
                     return false
                 }
-                let requests = try module.taskRules.requests(urls, module.nodes[0].key)
                 guard await enqueue(requests, of: input, lineages, isLast: false, on: lane) else {
                     return false
                 }

@@ -1,7 +1,8 @@
 import MocraFastPath
 import Synchronization
 
-/// The robots.txt responses that the runs of a process share.
+/// The robots.txt responses that the runs of a process share, by URL. Origins that redirect to one file
+/// share it too.
 ///
 /// One run fetches a file while the others wait. Failures are not shared: the next waiting run fetches the
 /// file itself, under its own retry policy. Each redirect is a fetch of its own, so no run depends on another
@@ -36,26 +37,18 @@ final class RobotsCache: Sendable {
     /// One request on the way to an origin's robots.txt.
     struct Key: Hashable, Sendable {
         fileprivate let scope: Scope
-        fileprivate let home: String
+        fileprivate let url: String
         fileprivate let usesSearchDomains: Bool
-        /// Both are nil in the key of the origin's final response.
-        fileprivate var url: String?
-        fileprivate var redirects: Int?
+        /// The `Cookie` header of the request, if it has one.
+        fileprivate let cookies: String?
 
         init(_ ticket: RobotsTicket, scope: Scope, usesSearchDomains: Bool) {
-            self.scope = scope
-            self.usesSearchDomains = usesSearchDomains
-            (home, url, redirects) = (ticket.home.href, ticket.url.href, ticket.redirects)
+            (self.scope, self.usesSearchDomains) = (scope, usesSearchDomains)
+            (url, cookies) = (ticket.url.href, ticket.cookieHeader)
         }
 
         fileprivate init(_ entry: Entry, scope: Scope) {
-            (self.scope, home, usesSearchDomains) = (scope, entry.home, entry.usesSearchDomains)
-        }
-
-        fileprivate var origin: Key {
-            var key = self
-            (key.url, key.redirects) = (nil, nil)
-            return key
+            (self.scope, url, usesSearchDomains, cookies) = (scope, entry.home, entry.usesSearchDomains, nil)
         }
     }
 
@@ -63,7 +56,7 @@ final class RobotsCache: Sendable {
     enum Response: Sendable {
         /// The origin's rules, and how long the response's headers say that they are fresh.
         case rules(RobotsRules, freshMs: Int?)
-        /// With the cookies for the next request.
+        /// With the cookies for the next request to the same origin.
         case redirect(to: WebURL, cookies: [String: String])
     }
 
@@ -118,7 +111,6 @@ final class RobotsCache: Sendable {
             await withCheckedContinuation { continuation in
                 let result = state.withLock { state -> Lookup? in
                     if Task.isCancelled { return .cancelled }
-                    if let hit = state.hit(key.origin, ttlMs: ttlMs, at: now) { return hit }
                     if let hit = state.hit(key, ttlMs: ttlMs, at: now) { return hit }
                     guard state.fetches[key] != nil else {
                         state.fetches[key] = []
@@ -147,8 +139,7 @@ final class RobotsCache: Sendable {
                 state.fetches[key] = waiters
                 return [successor]
             }
-            let stored = if case .rules = response { key.origin } else { key }
-            state.responses.insert((response, now), for: stored, bytes: Self.bytes(stored, response))
+            state.responses.insert((response, now), for: key, bytes: Self.bytes(key, response))
             return waiters
         }
         for waiter in waiters {
@@ -160,29 +151,34 @@ final class RobotsCache: Sendable {
     func entries(in scope: Scope, bytesMax: Int, where isWanted: (_ home: String) -> Bool) -> [Entry] {
         var (entries, bytes): ([Entry], Int) = ([], 0)
         for (key, value) in state.withLock({ $0.responses.newestFirst }) where key.scope == scope {
-            guard case .rules(let rules, let freshMs) = value.response, isWanted(key.home) else { continue }
+            guard case .rules(let rules, let freshMs) = value.response, key.cookies == nil, isWanted(key.url)
+            else { continue }
             bytes += Self.bytes(key, value.response)
             guard bytes <= bytesMax else { break }
             entries.append(
                 Entry(
-                    home: key.home, usesSearchDomains: key.usesSearchDomains, rules: rules, freshMs: freshMs,
+                    home: key.url, usesSearchDomains: key.usesSearchDomains, rules: rules, freshMs: freshMs,
                     receivedAt: value.receivedAt))
         }
         return entries
     }
 
-    /// Stores a response that another process has fetched, unless this one has a later one.
+    /// Stores an origin's rules that came from another URL or process, unless it has later ones.
     func add(_ entry: Entry, in scope: Scope) {
         let (key, response) = (Key(entry, scope: scope), Response.rules(entry.rules, freshMs: entry.freshMs))
         state.withLock { state in
-            if let own = state.responses.value(for: key), own.receivedAt >= entry.receivedAt { return }
+            if let own = state.responses.value(for: key), case .rules = own.response,
+                own.receivedAt >= entry.receivedAt
+            {
+                return
+            }
             state.responses.insert((response, entry.receivedAt), for: key, bytes: Self.bytes(key, response))
         }
     }
 
     /// The fixed part covers the table entry, and a scope that only this entry retains.
     private static func bytes(_ key: Key, _ response: Response) -> Int {
-        1_024 + key.home.utf8.count + (key.url?.utf8.count ?? 0) + response.bytes
+        1_024 + key.url.utf8.count + (key.cookies?.utf8.count ?? 0) + response.bytes
     }
 
     /// Drops the cached responses. Fetches in flight continue.

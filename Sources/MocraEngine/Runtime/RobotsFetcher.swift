@@ -7,19 +7,18 @@ struct RobotsFetcher: Sendable {
         var rules = RobotsRules.allowAll
         var freshMs: Int?
         var ageMs = 0
+        /// Whether other runs may use them.
+        var isShared: Bool = true
     }
 
     let context: RunContext
 
-    /// Resolves a ticket from the runtime's cache, or else with a request. It holds a robots.txt slot.
+    /// Resolves a ticket from the cache, or else with a request. It holds a robots.txt slot.
     @inline(never)
     func fetch(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async {
-        guard let client = context.politeness.robotsCache else {
-            _ = await request(ticket, on: lane)
-            return
-        }
+        let client = context.politeness.robotsCache
         let key = RobotsCache.Key(
-            ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.home.host))
+            ticket, scope: client.scope, usesSearchDomains: context.coordinator.isSeedHost(ticket.url.host))
         switch await client.cache.lookup(key, ttlMs: context.limits.frontier.robotsTtlMs, at: .now()) {
         case .miss:
             client.cache.finish(key, with: await request(ticket, on: lane), at: .now())
@@ -39,7 +38,12 @@ struct RobotsFetcher: Sendable {
             perform(.readRules, ticket, Found(rules: rules, freshMs: freshMs, ageMs: ageMs), on: lane)
         case .redirect(let url, let cookies):
             var next = ticket
-            (next.url, next.cookies, next.redirects) = (url, cookies, ticket.redirects + 1)
+            if ticket.isAtHome { next.cookies = cookies }
+            (next.url, next.redirects) = (url, ticket.redirects + 1)
+            guard ticket.redirects < OriginRobotsMachine.redirectsMax else {
+                perform(.allowAll, ticket, Found(), on: lane)
+                break
+            }
             lane.send(.ticket(next, notBefore: .now()), to: lane.owner(of: url))
         }
         lane.pump()
@@ -49,10 +53,17 @@ struct RobotsFetcher: Sendable {
     private func request(_ ticket: RobotsTicket, on lane: isolated CrawlLane) async -> RobotsCache.Response? {
         lane.statistics.counters.requests += 1
         lane.statistics.inFlight += 1
+        let (startedAt, host) = (LoopInstant.now(), lane.frontier.hostIndex(of: ticket.url))
         do throws(FetchError) {
-            return received(try await download(ticket, on: lane), ticket, on: lane)
+            try lane.reachability.checkAddress(of: ticket.url, host: host, on: lane)
+            let download = try await download(ticket, on: lane)
+            if lane.shards.otherShard(for: ticket.url) == nil {
+                lane.reachability.responded(
+                    download, ticket.url, host: host, module: nil, startedAt: startedAt, at: .now(), on: lane)
+            }
+            return received(download, ticket, on: lane)
         } catch {
-            failed(error, ticket, on: lane)
+            await failed(error, ticket, startedAt: startedAt, on: lane)
             return nil
         }
     }
@@ -70,7 +81,7 @@ struct RobotsFetcher: Sendable {
             lane.hold(ticket.url, forMs: waitMs, from: .now())
         }
         let step = nextStep(withCookies(ticket, of: download), answer, on: lane)
-        var found = Found(freshMs: freshMs(download))
+        var found = Found(freshMs: freshMs(download), isShared: download.origin == .network)
         if step == .readRules { found.rules = readRules(download) }
         let status = download.status
         warn(of: step, ticket, reason: "status \(status)", on: lane)
@@ -79,20 +90,30 @@ struct RobotsFetcher: Sendable {
         // The response cache does not record which proxy or TLS identity a response came through.
         guard download.origin == .network else { return nil }
         switch step {
+        // The limit on redirects is the ticket's, and says nothing about this URL.
+        case .allowAll where ticket.redirects >= OriginRobotsMachine.redirectsMax: return nil
         case .readRules, .allowAll: return .rules(found.rules, freshMs: found.freshMs)
         case .fetch(let next, _, _) where next.redirects > ticket.redirects:
-            return .redirect(to: next.url, cookies: next.cookies)
+            if ticket.isAtHome { return .redirect(to: next.url, cookies: next.cookies) }
+            // The URL's own origin would need the cookie, which this ticket has not kept.
+            return download.header("set-cookie") == nil ? .redirect(to: next.url, cookies: [:]) : nil
         case .fetch, .disallowAll, .failed: return nil
         }
     }
 
     @inline(never)
-    private func failed(_ error: FetchError, _ ticket: RobotsTicket, on lane: isolated CrawlLane) {
+    private func failed(
+        _ error: FetchError, _ ticket: RobotsTicket, startedAt: LoopInstant, on lane: isolated CrawlLane
+    ) async {
         lane.statistics.inFlight -= 1
-        lane.frontier.robotsFetchEnded(ticket, sentAt: .now())
+        if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+        let (failedAt, host) = (LoopInstant.now(), lane.frontier.hostIndex(of: ticket.url))
+        let isOurs = await lane.reachability.isOurFault(
+            error, ticket.url, host: host, module: nil, startedAt: startedAt, on: lane)
+        lane.frontier.robotsFetchEnded(ticket, sentAt: failedAt)
         // The run is being aborted, and the origin's pages stay queued.
         if error.kind == .cancelled { return }
-        if error.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+        if isOurs { return lane.send(.ticket(ticket, notBefore: Reachability.retryTime()), to: lane) }
         let step = nextStep(ticket, .failed(FetchFailure(error)), on: lane)
         warn(of: step, ticket, reason: error.message, on: lane)
         perform(step, ticket, Found(), on: lane)
@@ -102,9 +123,7 @@ struct RobotsFetcher: Sendable {
     private func nextStep(
         _ ticket: RobotsTicket, _ answer: OriginRobotsMachine.Answer, on lane: isolated CrawlLane
     ) -> OriginRobotsMachine.Step {
-        // The operator's policy overrides are for pages.
-        let policy = ErrorPolicy(requestMaxRetries: lane.classifier.errors.policy.requestMaxRetries)
-        return OriginRobotsMachine(policy: policy).step(ticket, answer, random: lane.random.next())
+        OriginRobotsMachine(policy: context.robotsPolicy).step(ticket, answer, random: lane.random.next())
     }
 
     /// A redirect can lead to a host of another shard.
@@ -146,13 +165,13 @@ struct RobotsFetcher: Sendable {
             let unreachable: [ErrorKind] = [
                 .dns, .connect, .timeoutConnect, .tls, .proxy, .blocked, .config, .internal,
             ]
-            if ticket.url.origin == ticket.home.origin, unreachable.contains(failure.kind) { return }
+            if ticket.isAtHome, unreachable.contains(failure.kind) { return }
         }
         lane.statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
     private func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
-        guard Redirects.statuses.contains(download.status), ticket.url.origin == ticket.home.origin
+        guard Redirects.statuses.contains(download.status), ticket.isAtHome
         else { return ticket }
         var ticket = ticket
         download.forEachHeader { name, value in
@@ -166,10 +185,7 @@ struct RobotsFetcher: Sendable {
     @inline(never)
     private func fetchRequest(_ ticket: RobotsTicket, on lane: isolated CrawlLane) -> FetchRequest {
         var request = fetchRequest(ticket.url, on: lane)
-        if !ticket.cookies.isEmpty, ticket.url.origin == ticket.home.origin {
-            request.headers.append(
-                HeaderField("Cookie", ticket.cookies.values.sorted().joined(separator: "; ")))
-        }
+        if let cookies = ticket.cookieHeader { request.headers.append(HeaderField("Cookie", cookies)) }
         return request
     }
 
@@ -212,9 +228,22 @@ struct RobotsFetcher: Sendable {
             let message = LaneMessage.ticket(next, notBefore: now.advanced(byMs: afterMs))
             return lane.send(message, to: lane.owner(of: next.url))
         }
+        if ticket.redirects > 0, found.isShared, step == .readRules || step == .allowAll {
+            remember(found, of: ticket.home)
+        }
         lane.send(
             .robotsKnown(outcome, home: ticket.home, freshMs: found.freshMs, ageMs: found.ageMs),
             to: lane.owner(of: ticket.home))
+    }
+
+    /// Caches rules under the URL that redirected to them, so that later runs need not follow it.
+    private func remember(_ found: Found, of home: WebURL) {
+        let (client, now) = (context.politeness.robotsCache, LoopInstant.now().nanoseconds)
+        let entry = RobotsCache.Entry(
+            home: home.href, usesSearchDomains: context.coordinator.isSeedHost(home.host), rules: found.rules,
+            freshMs: found.freshMs,
+            receivedAt: LoopInstant(nanoseconds: now - min(now, UInt64(found.ageMs) * 1_000_000)))
+        client.cache.add(entry, in: client.scope)
     }
 
     /// Applies an origin's robots.txt on the lane that owns the origin, and stores its crawl delay.

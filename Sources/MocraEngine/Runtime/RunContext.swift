@@ -27,6 +27,15 @@ final class RunContext: Sendable {
     /// Nil for a run without a cluster lease.
     let fence: RunFence?
 
+    /// That of the shared runtime, if there is one.
+    let outages: OutageWatch
+    /// How long the run waits for the end of an outage. Nil for no limit.
+    let outageMaxMs: Int?
+    /// Nil if the run has not borrowed its loops.
+    let loopSettings: LoopPool.Settings?
+    /// The retry policy for robots.txt. The operator's overrides are for pages.
+    let robotsPolicy: ErrorPolicy
+
     /// The sinks that take items.
     let sinks: [any Sink]
     let routing: SinkRouting
@@ -79,12 +88,14 @@ final class RunContext: Sendable {
         archive = RunArchive(plan.sinks, configuration, isDurable: state != nil)
         let politeness = RunPoliteness(
             configuration, modules, options,
-            robotsCache: archive == nil ? Self.robotsCache(plan, options, loops) : nil,
+            robotsCache: Self.robotsCache(plan, options, archive == nil ? loops : nil),
             restartedAt: state?.hostsLeftAt)
         self.politeness = politeness
+        let listOverrides = ListInputs.defaultOverrides(modules, configuration)
         limits = RunLimits(
             configuration, laneCount: laneCount, part: part,
-            obeysRobots: modules.indices.contains(where: politeness.obeysRobots))
+            obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
+            failsHostsEarly: !listOverrides.isEmpty)
         let itemSinks = RunArchive.others(plan.sinks)
         let storage: RunStorage =
             state.map {
@@ -103,9 +114,13 @@ final class RunContext: Sendable {
         telemetry = RunTelemetry(
             events: events, fieldWatch: FieldWatch(events), selectorWatch: SelectorWatch(marks),
             isMetered: configuration.telemetry.metricsEnabled, tracer: options.tracer)
+        let crawler = configuration.crawler
+        robotsPolicy = ErrorPolicy(requestMaxRetries: crawler.requestMaxRetries, overrides: listOverrides)
         let policy = ErrorPolicy(
-            requestMaxRetries: configuration.crawler.requestMaxRetries,
-            overrides: configuration.policy.overrides)
+            requestMaxRetries: crawler.requestMaxRetries,
+            overrides: listOverrides + configuration.policy.overrides)
+        (outages, loopSettings) = (options.runtime?.outages ?? OutageWatch(), loops?.settings)
+        outageMaxMs = options.runtime == nil && crawler.outageMaxMs > 0 ? crawler.outageMaxMs : nil
         classifier = ResponseClassifier(
             errors: ErrorPolicyMachine(policy, budget: Self.retryBudget), maxRedirects: download.maxRedirects)
         (seed, waitsForDecisions) = (options.seed ?? system.next(), options.waitsForDecisions)
@@ -122,11 +137,16 @@ final class RunContext: Sendable {
         _ = openedRecrawl.storeIfNil(recrawl)
     }
 
-    /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them.
+    /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them. A run
+    /// without one needs a cache only for the files that redirects lead to.
     private static func robotsCache(_ plan: RunPlan, _ options: RunOptions, _ loops: PooledDownloader?)
-        -> RobotsCache.Client?
+        -> RobotsCache.Client
     {
-        guard let cache = options.runtime?.robots, let loops else { return nil }
+        guard let cache = options.runtime?.robots, let loops else {
+            let settings = LoopPool.Settings(plan.configuration.fetchSettings(loops: 1), loops: 1, parsers: 1)
+            return RobotsCache.Client(
+                cache: RobotsCache(bytesMax: 8 << 20), scope: .init(settings, proxyPool: nil))
+        }
         let client = RobotsCache.Client(
             cache: cache, scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil)))
         options.part?.node.robots?.add(to: client)

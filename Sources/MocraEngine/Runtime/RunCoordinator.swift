@@ -34,6 +34,8 @@ final class RunCoordinator: Sendable {
         case maxPages
         case maxBytes
         case errors(ErrorThresholdMachine.Stop)
+        /// It has lasted for longer than the run waits.
+        case outage(Outage)
     }
 
     private struct Gate {

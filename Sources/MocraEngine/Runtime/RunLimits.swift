@@ -15,7 +15,10 @@ final class RunLimits: Sendable {
     let runtimeURLsMax: Int
 
     /// - Parameter part: A shard divides its loop and the memory budget with the node's other shards.
-    init(_ configuration: EngineConfiguration, laneCount: Int, part: RunPart?, obeysRobots: Bool) {
+    init(
+        _ configuration: EngineConfiguration, laneCount: Int, part: RunPart?, obeysRobots: Bool,
+        failsHostsEarly: Bool = false
+    ) {
         let budgetBytes = configuration.frontier.memoryBudgetMb << 20
         let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / (part?.node.sharers ?? 1))
         let loops = part == nil ? laneCount : configuration.loopCount
@@ -31,7 +34,8 @@ final class RunLimits: Sendable {
             delayMs: politeness.delayMs, perHostConcurrency: politeness.perHostConcurrency,
             crawlDelayMaxMs: politeness.crawlDelayMaxMs, adaptsDelay: politeness.adaptive,
             obeysRobots: obeysRobots, robotsTtlMs: politeness.robotsTtlMs,
-            robotsFetchesMax: max(1, workersMax / 4),
+            robotsFetchesMax: max(1, workersMax / 4), robotsBorrowedMax: workersMax / 2,
+            failsHostsEarly: failsHostsEarly,
             robotsTimeoutMs: min(RobotsErrandMachine.timeoutMs, configuration.download.fetch.timeoutMs),
             guardsTraps: limits.trapGuard,
             filter: URLFilter(include: limits.include, exclude: limits.exclude),

@@ -12,8 +12,8 @@ final class RunPoliteness: Sendable {
     let addressLimits: AddressLimitMachine.Limits
     /// Limits them across the runs of the process. Nil without a shared runtime.
     let addressLimiter: AddressLimiter?
-    /// Nil without a shared runtime, and in a run with an archive, which must record robots.txt itself.
-    let robotsCache: RobotsCache.Client?
+    /// The run's own without a shared runtime, and with an archive, which must record robots.txt itself.
+    let robotsCache: RobotsCache.Client
     /// Limits the pages per domain. Nil if there is no limit.
     let domains: DomainBudgets?
     /// Nil if no other run of the process may crawl the same hosts.
@@ -25,7 +25,7 @@ final class RunPoliteness: Sendable {
 
     init(
         _ configuration: EngineConfiguration, _ modules: [CompiledModule], _ options: RunOptions,
-        robotsCache: RobotsCache.Client?, restartedAt: LoopInstant?
+        robotsCache: RobotsCache.Client, restartedAt: LoopInstant?
     ) {
         let politeness = configuration.politeness
         let productToken = RunContext.productToken(of: configuration.download.effectiveUserAgent)
@@ -50,4 +50,8 @@ final class RunPoliteness: Sendable {
 
     /// Whether robots.txt applies to a module's requests.
     func obeysRobots(_ module: Int) -> Bool { pageRobots[module].obeysDirectives }
+
+    func obeysRobots(_ page: PendingRequest) -> Bool {
+        obeysRobots(page.moduleIndex) && !page.request.has(.unfetched)
+    }
 }

@@ -19,8 +19,25 @@ final class SeedFeed {
 
     deinit { thread.stop() }
 
-    /// The next seed URLs. Nil after the last file.
-    func next() async throws(StoreError) -> [WebURL]? {
+    /// The requests for the next seeds. Nil after the last file.
+    ///
+    /// Errors: `StoreError`, or why the module's step cannot take a seed.
+    func next() async throws -> [Request]? {
+        guard module.isList else {
+            let urls = try await next { file, offset throws(StoreError) in
+                try file.read(at: offset, countMax: RequestOutlet.batch)
+            }
+            return try urls.map { try module.taskRules.requests($0, module.nodes[0].key) }
+        }
+        let inputs = try await next { file, offset throws(StoreError) in
+            try file.readInputs(at: offset, countMax: RequestOutlet.batch)
+        }
+        return try inputs.map(module.requests)
+    }
+
+    private func next<Seed: Sendable>(
+        _ read: @escaping @Sendable (SeedFile, _ offset: Int) throws(StoreError) -> ([Seed], Int)
+    ) async throws(StoreError) -> [Seed]? {
         while let file = files.first {
             let start =
                 if let position { position } else {
@@ -29,14 +46,12 @@ final class SeedFeed {
             let result = await withCheckedContinuation { continuation in
                 thread.post {
                     continuation.resume(
-                        returning: Result { () throws(StoreError) in
-                            try file.read(at: start.offset, countMax: RequestOutlet.batch)
-                        })
+                        returning: Result { () throws(StoreError) in try read(file, start.offset) })
                 }
             }
-            let batch = try result.get()
-            position = SeedCheckpoint(offset: batch.end, count: start.count + batch.urls.count)
-            if !batch.urls.isEmpty { return batch.urls }
+            let (seeds, end) = try result.get()
+            position = SeedCheckpoint(offset: end, count: start.count + seeds.count)
+            if !seeds.isEmpty { return seeds }
             (files, position) = (files.dropFirst(), nil)
         }
         return nil

@@ -42,13 +42,16 @@ public enum ProgressLine {
             let (free, needed) = (HumanText.bytes(pause.freeBytes), HumanText.bytes(pause.neededBytes))
             parts.append("paused: disk has \(free) free, needs \(needed)")
         }
+        if let outage = progress.outage { parts.append("paused: \(outage.cause)") }
         parts += [
             "\(HumanText.count(counters.pages)) pages",
             "\(HumanText.decimal(rate(progress, previous)))/s",
             "\(HumanText.count(progress.ledger.queued)) queued",
         ]
         // Else a crawl that waits for a retry, or for a host with a long delay, looks like one that hangs.
-        if progress.inFlight == 0, progress.pause == nil, let nextMs = progress.nextMs, nextMs >= nextMsMin {
+        if progress.inFlight == 0, progress.pause == nil, progress.outage == nil,
+            let nextMs = progress.nextMs, nextMs >= nextMsMin
+        {
             let seconds = (nextMs + 999) / 1_000
             let wait = seconds < 60 ? "\(seconds) s" : HumanText.duration(ms: seconds * 1_000)
             let reason = progress.trouble.map { " (\(HumanText.printable($0)))" } ?? ""

@@ -126,6 +126,8 @@ public struct RunProgress: Sendable, Equatable {
     public var inFlight = 0
     /// Set while fetching is paused because the disk is nearly full.
     public var pause: IntakePause?
+    /// Set while fetching is paused for our own resolver, network or proxy.
+    package var outage: Outage?
     /// In how long the next queued URL may be fetched; nil when only an event can bring a fetch.
     /// Units: milliseconds.
     public var nextMs: Int?
@@ -188,6 +190,7 @@ public struct RunProgress: Sendable, Equatable {
         outOfScope.add(other.outOfScope)
         nextMs = [nextMs, other.nextMs].compactMap(\.self).min()
         trouble = trouble ?? other.trouble
+        outage = outage ?? other.outage
         hosts += other.hosts
         longestHostMs = max(longestHostMs, other.longestHostMs)
         slowestHosts = Self.slowest(slowestHosts + other.slowestHosts)

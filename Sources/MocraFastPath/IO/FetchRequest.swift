@@ -88,6 +88,8 @@ public struct FetchRequest: Sendable {
 
     /// Only finds out where it would go.
     var isLookup = false
+    /// Set for a test of our own side of the network.
+    var check: FetchCheck?
     /// Asks for another protocol: after status 101 body and content are that protocol's.
     var upgrades = false
 

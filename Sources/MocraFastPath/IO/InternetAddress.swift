@@ -20,7 +20,7 @@ public struct InternetAddress: Hashable, Sendable {
     }
 
     /// Whether `AddressPolicy.publicOnly` allows it.
-    var isPublic: Bool {
+    package var isPublic: Bool {
         var (address, text) = (mocra_address(), description)
         return text.withUTF8 { bytes in
             unsafe mocra_address_parse(bytes.baseAddress, bytes.count, &address)

@@ -89,6 +89,9 @@ public final class ProxyPool: Sendable {
         return Turn(number: next.number, proxy: next.proxy)
     }
 
+    /// All its current proxies, including the paused ones.
+    package var proxies: [FetchProxy] { state.withLock { $0.machine.proxies } }
+
     private func wantsRefill() -> Bool {
         let now = LoopInstant.now()
         return state.withLock { state in

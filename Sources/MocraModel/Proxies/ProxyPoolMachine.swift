@@ -145,6 +145,9 @@ struct ProxyPoolMachine: Sendable {
 
     // MARK: Queries
 
+    /// Those that rest too.
+    var proxies: [FetchProxy] { members.values.filter { !$0.isGone }.map(\.proxy) }
+
     /// The share of proxies that do not rest; 0 without any.
     func wellShare(at now: LoopInstant) -> Double {
         let listed = members.values.filter { !$0.isGone }

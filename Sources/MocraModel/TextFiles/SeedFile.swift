@@ -1,7 +1,7 @@
 import Glibc
 package import MocraFastPath
 
-/// A crawl's own copy of a large seed list: one serialized URL per line.
+/// A crawl's own copy of a large seed list: one serialized URL per line, or one encoded `ListInput`.
 ///
 /// The copy never changes, so a byte offset in it stays valid when the user's list is edited or was a pipe.
 ///
@@ -57,13 +57,18 @@ package final class SeedFile: Sendable {
         try forEachLine { line throws(StoreError) in body(try url(line)) }
     }
 
-    /// As `forEach`, for at most `record.count` unparsed lines.
+    /// As `forEach`, for at most `record.count` unparsed URLs.
     package func forEachLine(_ body: (Span<UInt8>) throws(StoreError) -> Void) throws(StoreError) {
         var hasher = ContentHasher()
         var (offset, count) = (0, 0)
         while true {
             let block = try block(at: offset)
-            let (lines, length) = try Self.split(block.span, countMax: record.count - count, body)
+            let (lines, length) = try Self.split(block.span, countMax: record.count - count) {
+                line throws(StoreError) in
+                var end = 0
+                while end < line.count, line[end] != 0x09 { end += 1 }
+                try body(line.extracting(first: end))
+            }
             hasher.update(block.span.extracting(first: length))
             (offset, count) = (offset + length, count + lines)
             guard lines == 0 else { continue }
@@ -74,13 +79,28 @@ package final class SeedFile: Sendable {
 
     /// The URLs from a byte offset on, and the offset after them. Empty at the end of the file.
     package func read(at offset: Int, countMax: Int) throws(StoreError) -> (urls: [WebURL], end: Int) {
+        try read(at: offset, countMax: countMax) { line throws(StoreError) in try url(line) }
+    }
+
+    /// As `read`, for a file of inputs.
+    package func readInputs(at offset: Int, countMax: Int) throws(StoreError) -> ([ListInput], end: Int) {
+        try read(at: offset, countMax: countMax) { line throws(StoreError) in
+            let text = unsafe line.withUnsafeBufferPointer { unsafe String(decoding: $0, as: UTF8.self) }
+            guard let input = ListInput(encoded: text) else { throw damaged }
+            return input
+        }
+    }
+
+    private func read<Row>(at offset: Int, countMax: Int, _ parse: (Span<UInt8>) throws(StoreError) -> Row)
+        throws(StoreError) -> ([Row], Int)
+    {
         let block = try block(at: offset)
-        var urls: [WebURL] = []
+        var rows: [Row] = []
         let (_, length) = try Self.split(block.span, countMax: countMax) { line throws(StoreError) in
-            urls.append(try url(line))
+            rows.append(try parse(line))
         }
         guard length > 0 || offset == record.byteCount else { throw damaged }
-        return (urls, offset + length)
+        return (rows, offset + length)
     }
 
     package func url(_ line: Span<UInt8>) throws(StoreError) -> WebURL {

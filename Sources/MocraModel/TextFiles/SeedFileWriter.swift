@@ -30,11 +30,15 @@ package final class SeedFileWriter {
         unsafe unlink(file.temporaryPath)
     }
 
-    package func append(_ url: WebURL) throws(StoreError) {
-        buffer.append(contentsOf: url.href.utf8)
+    package func append(_ url: WebURL) throws(StoreError) { try append(line: url.href) }
+
+    package func append(_ input: ListInput) throws(StoreError) { try append(line: input.encoded) }
+
+    private func append(line: String) throws(StoreError) {
+        buffer.append(contentsOf: line.utf8)
         buffer.append(0x0A)
         count += 1
-        byteCount += url.href.utf8.count + 1
+        byteCount += line.utf8.count + 1
         if file != nil, buffer.count >= Self.bufferBytes { try flush() }
     }
 

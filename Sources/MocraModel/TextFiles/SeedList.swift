@@ -17,19 +17,27 @@ package struct SeedList: Sendable {
 
     /// In file order, with duplicates.
     package private(set) var urls: [WebURL] = []
+    /// Every row, including the invalid ones. Empty unless the list was read with `keepsInputs`.
+    package private(set) var inputs: [ListInput] = []
     /// Invalid rows, as `line 3: …`.
     package let problems: [String]
     /// Guesses about the encoding or layout.
     package let warnings: [String]
 
-    package init(path: String) throws(TextFileError) {
-        self.init(try TextFile(path: path, bytesMax: Self.bytesMax))
+    package init(path: String, keepsInputs: Bool = false) throws(TextFileError) {
+        self.init(try TextFile(path: path, bytesMax: Self.bytesMax), keepsInputs: keepsInputs)
     }
 
-    package init(_ file: TextFile) {
+    /// - Parameter keepsInputs: Whether to fill `inputs`, which then has the invalid rows in place of `problems`.
+    package init(_ file: TextFile, keepsInputs: Bool = false) {
         var parser = SeedParser(file.bytes, name: file.path)
         while parser.remainingCount > 0 {
-            if let url = parser.parseRow() { urls.append(url) }
+            if !keepsInputs {
+                if let url = parser.parseRow() { urls.append(url) }
+            } else if let input = parser.parseInput() {
+                inputs.append(input)
+                if input.isValid { urls.append(input.url) }
+            }
         }
         (problems, warnings) = (parser.problems, parser.warnings)
     }
@@ -48,6 +56,16 @@ package struct SeedList: Sendable {
                     + " --header 'Authorization: …' or the module's headers")
         }
         return url
+    }
+
+    /// Parses a cell of a list, which may lack its scheme.
+    static func url(inCell cell: String) throws(InvalidURL) -> WebURL {
+        let hasSpaces = cell.utf8.contains { $0 <= 0x20 }
+        guard !hasSpaces || !["\n", "\t", " http://", " https://"].contains(where: { cell.contains($0) })
+        else {
+            throw InvalidURL(message: "expected a single URL; put each on its own row")
+        }
+        return try url(addingScheme(to: cell) ?? cell)
     }
 
     static func looksLikeURL(_ cell: String) -> Bool {

@@ -54,6 +54,28 @@ struct SeedParser {
         return url
     }
 
+    /// Consumes one row. Nil if it is empty, a comment or a header: an invalid URL is an input too.
+    mutating func parseInput() -> ListInput? {
+        guard let row = rows.popRow(), let column = urlColumn(of: row) else { return nil }
+        if row.line.hasGuessedEncoding { guessedLine = guessedLine ?? row.line.number }
+        let isTable = max(row.cells.count, layout.header.count) > 1
+        return ListInput(
+            column < row.cells.count ? row.cells[column] : "", line: row.line.number,
+            columns: isTable ? otherCells(of: row, except: column) : nil)
+    }
+
+    /// A column without a name of its own goes by its number.
+    private func otherCells(of row: DelimitedRows.Row, except column: Int) -> [(name: String, cell: String)] {
+        var names: Set<String> = []
+        return (0..<max(row.cells.count, layout.header.count)).filter { $0 != column }.map { index in
+            var name = index < layout.header.count ? layout.header[index] : ""
+            while name.isEmpty || !names.insert(name).inserted {
+                name += name.isEmpty ? "\(index + 1)" : "_\(index + 1)"
+            }
+            return (name, index < row.cells.count ? row.cells[index] : "")
+        }
+    }
+
     /// The fast path for a one-line row whose URL cell is printable ASCII. Consumes nothing if the row needs
     /// any other rule or a message.
     private mutating func parseSimpleRow() -> WebURL? {
@@ -100,7 +122,8 @@ struct SeedParser {
         return end < bytes.count && bytes[end] == quote ? (first..<end, end + 1) : nil
     }
 
-    private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
+    /// Where a row has its URL. Nil if it is a header, a comment or a title.
+    private mutating func urlColumn(of row: DelimitedRows.Row) -> Int? {
         let number = row.line.number
         if row.cells == layout.header { return nil }
         if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
@@ -108,16 +131,17 @@ struct SeedParser {
             wideLine = wideLine ?? number
         }
         if number < layout.headerLine, !row.line.text.contains("://") { return nil }
-        var cell = layout.column < row.cells.count ? row.cells[layout.column] : ""
+        let isEmpty = layout.column >= row.cells.count || row.cells[layout.column].isEmpty
+        guard isEmpty, layout.header.isEmpty else { return layout.column }
         // Without a header, indentation or a missing rank can shift a row's URL.
-        if cell.isEmpty, layout.header.isEmpty { cell = row.cells.first(where: SeedList.looksLikeURL) ?? "" }
+        return row.cells.firstIndex(where: SeedList.looksLikeURL) ?? layout.column
+    }
+
+    private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
+        guard let column = urlColumn(of: row) else { return nil }
+        let (cell, number) = (column < row.cells.count ? row.cells[column] : "", row.line.number)
         do throws(SeedList.InvalidURL) {
-            guard !cell.contains("\n"), !cell.contains("\t"), !cell.contains(" http://"),
-                !cell.contains(" https://")
-            else {
-                throw SeedList.InvalidURL(message: "expected a single URL; put each on its own row")
-            }
-            let url = try SeedList.url(SeedList.addingScheme(to: cell) ?? cell)
+            let url = try SeedList.url(inCell: cell)
             if row.line.hasGuessedEncoding, !cell.allSatisfy(\.isASCII) {
                 guessedLine = guessedLine ?? number
             }

@@ -24,13 +24,18 @@ package struct SeedReader {
     package var warnings: [String] { parser.warnings }
 
     /// The next URL in file order, including duplicates. Nil at the end.
-    package mutating func next() throws(TextFileError) -> WebURL? {
+    package mutating func next() throws(TextFileError) -> WebURL? { try next { $0.parseRow() } }
+
+    /// The next row, valid or not. Nil at the end.
+    package mutating func nextInput() throws(TextFileError) -> ListInput? { try next { $0.parseInput() } }
+
+    private mutating func next<Row>(_ parse: (inout SeedParser) -> Row?) throws(TextFileError) -> Row? {
         while true {
             if parser.remainingCount < lookaheadBytes, !text.isAtEnd {
                 parser.append(try text.read(countMin: 2 * lookaheadBytes))
             }
             guard parser.remainingCount > 0 else { return nil }
-            if let url = parser.parseRow() { return url }
+            if let row = parse(&parser) { return row }
         }
     }
 }

@@ -117,6 +117,8 @@ final class NodeHealth: Sendable {
         part(
             "dns", isDegraded: lookups >= Self.lookupsMax,
             "\(lookups) DNS lookups failed since the last response")
+        let outage = office.runtime.outage
+        part("network", isDegraded: outage != nil, outage?.description ?? "")
         part(
             "api", isDegraded: meter.isNearConnectionLimit,
             "three quarters of the API's connections are in use: raise the limit of open files")

@@ -30,6 +30,9 @@ struct ClusterWideRoutes: Sendable {
             }
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
+        case (_, RetryRoutes.pattern):
+            route.handle = refreshing { try await askOwner(local, $0) }
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (_, "/frontier/{host}") where cluster.shards != nil:
             route.handle = local.method == .get ? frontier.host : local.handle
         case (_, "/frontier") where cluster.shards != nil:
@@ -78,7 +81,9 @@ struct ClusterWideRoutes: Sendable {
         guard let run = cluster.control.client.replica.read({ $0.runs[id] }) else {
             return try await route.handle(call)
         }
-        if run.isSharded == true, route.method == .get { return try await askAll(route, call) }
+        if run.isSharded == true, route.method == .get || route.pattern == RetryRoutes.pattern {
+            return try await askAll(route, call)
+        }
         if run.isSharded == true, route.pattern == "/frontier/urls" {
             return try await ShardedFrontierRoutes(cluster: cluster, node: node, route: route).add(call)
         }
@@ -129,7 +134,7 @@ struct ClusterWideRoutes: Sendable {
             replies += try await cluster.peers.ask(route.method, route.pattern, call)
         }
         // The zeros of the other nodes must not hide that one refused to requeue.
-        if route.pattern == "/dlq/requeue",
+        if route.pattern == "/dlq/requeue" || route.pattern == RetryRoutes.pattern,
             let refusal = replies.first(where: { $0.answer?.status == 409 })?.answer
         {
             return refusal

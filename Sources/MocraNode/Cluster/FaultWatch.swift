@@ -37,7 +37,8 @@ final class FaultWatch: Sendable {
         // Without shards, only a broker sink makes runs depend on the broker.
         let isCutOff =
             probe?.isCutOff ?? (office.setup.hasBrokerSink && since?.milliseconds(to: now) ?? 0 > limitMs)
-        let found: ControlNode.Fault? = lacksDisk(before == .disk) ? .disk : isCutOff ? .broker : nil
+        let found: ControlNode.Fault? =
+            lacksDisk(before == .disk) ? .disk : hasLongOutage ? .network : isCutOff ? .broker : nil
         state.withLock { $0.fault = found }
         if let found, found != before {
             office.log.warning("this node \(found.effect): its work moves to nodes without that fault")
@@ -46,9 +47,16 @@ final class FaultWatch: Sendable {
         }
         guard let member = client.raft.status.memberID, client.raft.status.leader != nil else { return }
         let (version, known) = client.replica.read { ($0.commandVersion, $0.nodes[member]) }
-        guard version >= CommandVersion.faults, let known, known.fault != found else { return }
+        let command = ControlCommand.setFault(member: member, fault: found)
+        guard version >= command.version, let known, known.fault != found else { return }
         // The next check tries again.
-        _ = try? await client.send(.setFault(member: member, fault: found))
+        _ = try? await client.send(command)
+    }
+
+    /// A run that moves may have to begin again, so a short outage is cheaper to wait for.
+    private var hasLongOutage: Bool {
+        let limitMs = office.setup.configuration.crawler.outageMaxMs
+        return limitMs > 0 && office.runtime.outage?.durationMs ?? 0 >= limitMs
     }
 
     /// A node needs a tenth more than its reserve to recover, or it would fail again at once.
@@ -64,6 +72,7 @@ extension ControlNode.Fault {
     var effect: String {
         switch self {
         case .broker: "cannot reach the broker"
+        case .network: "cannot reach the web through its resolver, network or proxy"
         case .disk: "cannot write to its disk, or is below store.disk_reserve"
         }
     }

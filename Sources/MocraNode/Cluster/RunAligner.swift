@@ -43,7 +43,7 @@ struct RunAligner {
         guard let granted = manager.grants?.granted.subtracting(manager.grants?.givenUp ?? []),
             !granted.isEmpty,
             let node = replica.read({ $0.nodes[member] }), let fault = node.fault,
-            fault == .disk || manager.setup.hasBrokerSink
+            fault != .broker || manager.setup.hasBrokerSink
         else { return }
         let raft = manager.setup.configuration.raft
         // An operator who has raised the grace period would rather wait than lose a run's progress.

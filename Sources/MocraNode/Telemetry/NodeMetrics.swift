@@ -40,6 +40,7 @@ struct NodeMetrics {
     var sinksUp: [String: Int] = [:]
     var moduleQueues: [ModuleQueue] = []
     var backups: NodeBackups?
+    var outage: Outage?
 
     var text: String {
         var writer = MetricsWriter()
@@ -170,6 +171,10 @@ struct NodeMetrics {
         writer.family("mocra_queue_paused", .gauge, "Runs paused for disk space; 1 if tasks are paused.")
         if let tasks { writer.sample(tasks.isPaused ? 1 : 0, ["queue": "task"]) }
         writer.sample(look.runs.values.count { $0.pause != nil }, ["queue": "frontier"])
+        writer.family("mocra_outage", .gauge, "1 while our own resolver, network or proxy does not work.")
+        for part in Outage.Part.allCases {
+            writer.sample(outage?.part == part ? 1 : 0, ["part": part.rawValue])
+        }
         writer.family("mocra_items_total", .counter, "Items delivered to sinks.")
         for (module, counts) in totals.items.sorted(by: { $0.key < $1.key }) {
             writer.samples(counts) { ["module": module, "sink": $0] }

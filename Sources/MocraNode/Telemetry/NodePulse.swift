@@ -31,6 +31,7 @@ final class NodePulse: Sendable {
         /// What keeps it from fetching, or from its end; nil: nothing does.
         var waitsFor: String? {
             if let pause { return pause.description }
+            if let outage = progress.outage { return outage.description }
             if progress.ledger.queued + progress.ledger.leased == 0 {
                 guard let (name, sink) = sinks.max(by: { $0.1.waitingBytes < $1.1.waitingBytes }),
                     sink.waitingBytes > 0

@@ -62,8 +62,11 @@ package enum RemoteFiles {
     }
 
     /// Reads a seed list from a path or from a store's URL.
-    package static func seedList(at url: String, orPath path: String) throws -> SeedList {
-        guard let file = try open(url, bytesMax: SeedList.bytesMax) else { return try SeedList(path: path) }
-        return SeedList(try TextFile(try file.read(bytesMax: SeedList.bytesMax), name: place(of: url)))
+    package static func seedList(at url: String, orPath path: String, keepsInputs: Bool) throws -> SeedList {
+        guard let file = try open(url, bytesMax: SeedList.bytesMax) else {
+            return try SeedList(path: path, keepsInputs: keepsInputs)
+        }
+        let text = try TextFile(try file.read(bytesMax: SeedList.bytesMax), name: place(of: url))
+        return SeedList(text, keepsInputs: keepsInputs)
     }
 }

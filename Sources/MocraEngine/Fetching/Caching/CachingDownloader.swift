@@ -161,3 +161,7 @@ extension CachingLane: SavingLane {
         try await lookUp(request, cache, saver: saver, requested: requested)
     }
 }
+
+extension CachingLane: NetworkLane {
+    var ringLoop: RingLoop? { (base as? any NetworkLane)?.ringLoop }
+}

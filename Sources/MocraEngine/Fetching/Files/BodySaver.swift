@@ -3,7 +3,8 @@ import Synchronization
 
 /// Fetches a response as a stream, and decides from its headers whether the body goes to a file.
 ///
-/// A file has neither a size limit nor a total timeout; the idle timeout and the minimum rate still apply.
+/// A file has its own size limit, and no total timeout while its run has time. The idle timeout and the
+/// minimum rate still apply.
 /// Any other body is collected within the usual limits.
 final class BodySaver: Sendable {
     private let saving: FileSaving
@@ -12,6 +13,9 @@ final class BodySaver: Sendable {
     /// The defaults for a request without limits of its own.
     private let timeoutMs: Int
     private let bodyBytesMax: Int
+    private let fileBytesMax: Int?
+    /// Whether the run has reached its time limit.
+    private let isOvertime: @Sendable () -> Bool
     /// Ends the run. The fetch then fails as cancelled, which leaves its page queued.
     private let fail: @Sendable (SinkError) -> Void
 
@@ -27,9 +31,10 @@ final class BodySaver: Sendable {
     private static let dayMs = 86_400_000
 
     init(
-        _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration,
-        fail: @escaping @Sendable (SinkError) -> Void
+        _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
+        isOvertime: @escaping @Sendable () -> Bool, fail: @escaping @Sendable (SinkError) -> Void
     ) {
+        (self.fileBytesMax, self.isOvertime) = (fileBytesMax, isOvertime)
         (self.saving, self.keepsBodies, self.fail) = (saving, keepsBodies, fail)
         (timeoutMs, bodyBytesMax) = (limits.timeoutMs, limits.maxResponseSizeBytes)
     }
@@ -90,7 +95,10 @@ final class BodySaver: Sendable {
         {
             progress.isFile.store(true, ordering: .relaxed)
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0
-            try await save(&stream, with: writer, keeping: keptBytes, in: &answer)
+            // The length of a compressed body is not that of the file.
+            if header("content-encoding") == nil { try checkSize(length ?? 0) }
+            let timeoutAt = startedAt.advanced(byMs: request.timeoutMs ?? timeoutMs)
+            try await save(&stream, with: writer, keeping: keptBytes, timeoutAt: timeoutAt, in: &answer)
         } else {
             let mediaLimit = type?.isText == false ? request.mediaBytesMax : nil
             if let mediaLimit { limit = length ?? 0 > mediaLimit ? 0 : mediaLimit }
@@ -117,17 +125,26 @@ final class BodySaver: Sendable {
     }
 
     private func save(
-        _ stream: inout FetchStream, with writer: FileWriter, keeping keptBytes: Int,
+        _ stream: inout FetchStream, with writer: FileWriter, keeping keptBytes: Int, timeoutAt: LoopInstant,
         in answer: inout OwnedAnswer
     ) async throws(FetchError) {
         var head: [UInt8]? = answer.body
+        var written = 0
         answer.body = []
         while answer.savedFile == nil {
             var buffer = head.take() ?? []
             var isOpen = true
             while isOpen, buffer.count < Self.writeBytes {
                 isOpen = try await Self.read(&stream, into: &buffer)
+                try checkSize(written + buffer.count)
+                // The page stays queued.
+                guard !isOpen || LoopInstant.now() < timeoutAt || !isOvertime() else {
+                    throw FetchError(
+                        kind: .cancelled, code: "CANCELLED", message: "the run's time is over",
+                        isRetryable: false)
+                }
             }
+            written += buffer.count
             guard isOpen || !stream.isTruncated() else {
                 throw FetchError(
                     kind: .reset, code: "TRUNCATED",
@@ -148,6 +165,14 @@ final class BodySaver: Sendable {
             }
         }
         answer.isTruncated = keptBytes > 0 && answer.savedFile?.size != answer.body.count
+    }
+
+    private func checkSize(_ bytes: Int) throws(FetchError) {
+        guard let fileBytesMax, bytes > fileBytesMax else { return }
+        throw FetchError(
+            kind: .tooLarge, code: "TOO_LARGE",
+            message: "the file is larger than \(HumanText.bytes(fileBytesMax)) (--save-max-size, or"
+                + " download_config.max_file_size)", isRetryable: false)
     }
 
     /// Appends the next piece. False at the end of the body.

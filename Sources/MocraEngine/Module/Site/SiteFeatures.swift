@@ -3,7 +3,7 @@ import MocraFastPath
 /// The optional work of a site crawl: content, files, assets and link checking.
 package final class SiteFeatures: Sendable {
     let content: SiteContent?
-    private let saving: FileSaving?
+    let saving: FileSaving?
     /// The kinds of embedded files to fetch, from any host.
     private let assets: Set<PageAsset.Kind>
     let links: LinkRecorder?

@@ -46,8 +46,12 @@ struct FrontierPager {
             if rows[index].isMoved {
                 // It may be settled by now.
                 if windows.holds(key) { restore(rows[index], &frontier) }
-            } else if rows[index].isUrgent {
-                if windows.foundUrgent(key) { load(rows[index], &frontier) }
+            } else if rows[index].isUrgent || rows[index].isRedirect {
+                if rows[index].isUrgent ? windows.foundUrgent(key) : windows.found(key) {
+                    load(rows[index], &frontier)
+                } else if rows[index].isRedirect {
+                    query.readings += windows.expediteIfRoom(key.host)
+                }
             } else if let refused, refused.host == key.host, refused < key {
                 continue
             } else {
@@ -155,7 +159,8 @@ struct FrontierPager {
             notBefore = notBefore.map { min($0, LoopInstant.now().advanced(byMs: RetryAfter.waitMsMax)) }
         }
         var candidate = row.candidate
-        candidate.obeysRobots = politeness.obeysRobots(candidate.payload.moduleIndex)
+        candidate.obeysRobots = politeness.obeysRobots(candidate.payload)
+        candidate.isRedirect = candidate.payload.isRedirect
         candidate.sessionUse = ownership.sessionUse(of: candidate.payload)
         frontier.restore(candidate, tries: row.tries, notBefore: notBefore)
         if notBefore != nil, row.tries == RequestTries() { read(windows.waits(row.key), &frontier) }

@@ -19,6 +19,8 @@ final class PageCommit: @unchecked Sendable {
     var known: Int = 0
     /// Another identity of the page, which counts as done from now on unless it is known.
     var alias: URLFingerprint?
+    /// Whether the page is stored for a later retry of failed URLs.
+    var isRetryable: Bool = false
     var routed: RoutedInputs = RoutedInputs()
     /// Set if its host's budget has changed.
     var host: (name: String, row: StoredHost)?
@@ -67,6 +69,9 @@ final class PageCommit: @unchecked Sendable {
             end = .dead
             try DeadLetterWriter(frontier).addLetter(
                 candidate, kind, record, tries: tries, &batch)
+        }
+        if isRetryable {
+            FailedURLs(frontier: frontier).add(candidate, at: place.key, isFiltered: end == .filtered, &batch)
         }
         let log = self.log(end, in: frontier, &batch) ?? frontier.crawlLog.lastRow(of: place)
         try frontier.settle(

@@ -71,7 +71,7 @@ final class PersistentCommitPath: CommitPath {
         }
         followUp(commit.admission, on: lane)
         if entry.repetition != nil { lane.showTrapGuard(id, discovered: commit.admission.discovered) }
-        if let record = commit.record, record.status == 403 {
+        if let record = commit.record, record.status == 403, lane.keepsDeadLetter(id) {
             lane.deadLetter(lane.blockedHosts.committed(entry, record))
         }
         lane.frontier.finish(id)
@@ -88,7 +88,9 @@ final class PersistentCommitPath: CommitPath {
             record?.message = reason.explanation
         }
         context.recrawl?.pageEnded(entry, hasFailed: false)
-        durable.settle(makeCommit(entry, .filtered(reason), record, on: lane))
+        let commit = makeCommit(entry, .filtered(reason), record, on: lane)
+        commit.isRetryable = reason == .robots && lane.lacksRobots(id) && canRetryLater(entry.payload)
+        durable.settle(commit)
         lane.frontier.refuse(id, reason)
         pager.settled(entry.payload, &lane.frontier)
     }
@@ -170,6 +172,7 @@ final class PersistentCommitPath: CommitPath {
         }
         if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
         let commit = makeCommit(entry, .done, page.record, on: lane)
+        commit.isRetryable = page.record.isTransient && page.redirect == nil && canRetryLater(entry.payload)
         commit.items = page.output.items
         commit.items.source = source
         (commit.history, commit.routed, commit.known) = (history, routed, candidates.known)
@@ -184,6 +187,13 @@ final class PersistentCommitPath: CommitPath {
             durable.allowGathering(lane: lane.index)
         }
         return commit
+    }
+
+    /// A recrawl's next pass retries by itself, and a second attempt at an item's file would repeat the item.
+    private func canRetryLater(_ page: PendingRequest) -> Bool {
+        let module = context.modules[page.moduleIndex]
+        return page.isRepeatable && module.changes == nil
+            && module.nodes[page.nodeIndex].rules?.reach != .itemFile
     }
 
     /// What every change to a page carries, including the lane's counters since its last commit.

@@ -63,6 +63,16 @@ struct RunHandle: Sendable {
         return try await durable.requeue(ids) { workflows.begin($0.map { ($0.0, $0.1) }) }
     }
 
+    /// As `StoredRun.retryFailed`.
+    func retryFailed() async throws(StoreError) -> Int? {
+        guard let durable = context.durable, context.coordinator.addOutstandingFromOutside() else {
+            return nil
+        }
+        defer { context.coordinator.removeOutstanding(1) }
+        let letters = try durable.frontier.letters.transientIDs()
+        return try await durable.retryFailed() + (try await requeue(letters)?.done.count ?? 0)
+    }
+
     func removeLetters(_ ids: [UUIDv7]) async throws(StoreError) -> DeadLetterChange? {
         guard let durable = context.durable else { return nil }
         return try await durable.frontier.letters.remove(ids, by: durable.writer)

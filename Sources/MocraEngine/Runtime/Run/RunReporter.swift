@@ -48,6 +48,9 @@ struct RunReporter: Sendable {
         {
             summary.progress.notices.insert(stop.notice(limit, context.modules), at: 0)
         }
+        if summary.outcome == .suspended, case .outage(let outage) = context.coordinator.stopCause {
+            summary.progress.counters.warnings.add(outage.warning)
+        }
         for stop in context.errorWatch.heldStops.reversed() {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
@@ -75,6 +78,7 @@ struct RunReporter: Sendable {
             case .maxBytes: return .limited(.maxBytes)
             case .errors(.task): return .limited(.taskMaxErrors)
             case .errors(.module), .errors(.threads): return .limited(.moduleMaxErrors)
+            case .outage: return .suspended
             case .asked, nil: return .stopped
             }
         case .completed:

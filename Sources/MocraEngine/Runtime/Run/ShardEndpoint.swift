@@ -22,7 +22,7 @@ struct ShardEndpoint: Sendable {
     }
 
     func exportRobots() -> [UInt8]? {
-        context.politeness.robotsCache.flatMap { RobotsHandover.export(from: $0, part.shards) }
+        RobotsHandover.export(from: context.politeness.robotsCache, part.shards)
     }
 
     /// Commits another shard's links. Returns false if the run cannot take them now.

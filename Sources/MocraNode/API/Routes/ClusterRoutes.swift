@@ -39,7 +39,7 @@ struct ClusterRoutes: RouteGroup {
                     .init("runs", .integer(nil)), .init("modules", .map(.integer(nil))),
                     .init("shards", .integer(nil), isRequired: false),
                     .init("command_version", .integer(nil), isRequired: false),
-                    .init("fault", .choice(["broker", "disk"]), isRequired: false),
+                    .init("fault", .choice(["broker", "disk", "network"]), isRequired: false),
                 ]))),
     ])
     private static let leader: APISchema = .object([

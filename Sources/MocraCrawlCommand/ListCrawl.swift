@@ -1,0 +1,40 @@
+// What `--list` cannot be combined with, and the fields of its rows.
+internal import MocraEngine
+
+extension CrawlPlan {
+    /// Refuses the flags that would give an input more or less than one row.
+    func checkList() throws {
+        guard isList == true else { return }
+        guard module == nil else {
+            throw Ending(Ending.wrongUse, "--list: set list = true in the --module file instead")
+        }
+        let conflicts: [(flag: String, isGiven: Bool)] = [
+            ("--depth", depth.map { Int($0) != 0 } ?? false), ("--sitemap", sitemap),
+            ("--follow-rel", followRel != nil), ("--include", include != nil), ("--exclude", exclude != nil),
+            ("--assets", files?.fetchesAssets == true), ("--check-links", checksLinks),
+            ("--changes and --revisit", changes != nil),
+            ("--drop-duplicates", content?.dropsDuplicates == true),
+        ]
+        if let flag = conflicts.first(where: \.isGiven)?.flag {
+            throw Ending(
+                Ending.wrongUse, "--list reads no links and writes one row for each input: omit \(flag)")
+        }
+        if let taken = (select ?? []).map(SiteField.name(in:)).first(where: ListModule.itemFields.contains) {
+            throw Ending(Ending.wrongUse, "--select: --list writes \(taken); choose another name")
+        }
+    }
+
+    /// Refuses to mix a list's inputs with the seeds of an ordinary crawl.
+    func checkResumingList(_ earlier: CrawlPlan) throws {
+        if isList == true, earlier.isList != true {
+            throw Ending(
+                Ending.wrongUse, "the stored crawl is not a list: omit --list, or start again with --fresh")
+        }
+        if earlier.isList == true, isList != true, !starts.isEmpty {
+            throw Ending(Ending.wrongUse, "the stored crawl is a list: add inputs with --from FILE --list")
+        }
+    }
+
+    /// The fields that every item may have.
+    var standardFields: [String] { isList == true ? ListModule.itemFields : SiteModule.itemFields }
+}

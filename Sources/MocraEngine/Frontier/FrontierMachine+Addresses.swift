@@ -1,0 +1,70 @@
+import MocraFastPath
+
+/// A host's way to its IP address: the lookup, and the limit on fetches there.
+extension FrontierMachine {
+    enum AddressAnswer {
+        case begins
+        case lookup(FrontierAction)
+        case waits
+    }
+
+    /// Takes a place at the host's address.
+    mutating func beginAtAddress(_ host: Int) -> AddressAnswer {
+        guard places != nil else { return .begins }
+        let answer = hosts[host].address.begin(for: AddressPlace.Host(lane: lane, host: host), at: latest)
+        if answer == .begins { return .begins }
+        reschedule(host)
+        guard answer == .lookup else {
+            hosts[host].keepRules(at: latest)
+            return .waits
+        }
+        return lookups.begin(host) ? .lookup(lookup(host)) : .waits
+    }
+
+    func lookup(_ host: Int) -> FrontierAction {
+        // A host that only serves another's robots.txt may have lost its ticket to an operator meanwhile.
+        let url = hosts[host].anyURL ?? RobotsTicket(origin: "http://" + hosts[host].name).url
+        return .lookup(url, host: host)
+    }
+
+    mutating func endAtAddress(_ host: Int) {
+        guard places != nil, let next = hosts[host].address.end() else { return }
+        give(next)
+    }
+
+    mutating func give(_ next: AddressPlace.Host) {
+        if next.lane == lane { served.append(next.host) } else { servedElsewhere.append(next) }
+    }
+
+    /// A host that waited has a place at its address, which another lane's fetch left.
+    mutating func served(_ host: Int) { served.append(host) }
+
+    /// Hosts of other lanes whose frontiers are to be told by `served`; each is named once.
+    mutating func takeServedElsewhere() -> [AddressPlace.Host] {
+        guard !servedElsewhere.isEmpty else { return [] }
+        defer { servedElsewhere = [] }
+        return servedElsewhere
+    }
+
+    /// A host was looked up, or answered from `address`.
+    mutating func found(_ host: Int, at address: InternetAddress?) {
+        guard let places else { return }
+        let wasHeld = hosts[host].address.isHeld
+        endLookup(host)
+        hosts[host].address.found(at: address, in: places, now: latest)
+        if wasHeld { reschedule(host) }
+    }
+
+    /// The host's lookup failed through no fault of the host, and is repeated after `instant`.
+    mutating func postponeLookup(_ host: Int, until instant: LoopInstant) {
+        endLookup(host)
+        hosts[host].address.forgetLookup()
+        hosts[host].politeness.block(until: instant)
+        reschedule(host)
+    }
+
+    private mutating func endLookup(_ host: Int) {
+        if hosts[host].address.isLookingUp { lookups.ended() }
+        if exchange(&hosts[host].address.isErrand, with: false) { errands.ended() }
+    }
+}

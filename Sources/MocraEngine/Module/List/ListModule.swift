@@ -1,0 +1,111 @@
+package import MocraFastPath
+
+/// The module behind `mocra crawl --list`: it fetches the inputs of a list, and reads no links.
+package struct ListModule: Module {
+    package static let name: String = "list"
+    /// The standard fields of its rows, in order. Selected fields follow them.
+    package static let itemFields: [String] = ListStep.fieldNames + ["title"]
+    /// The fields that a list's rows have and a site's items lack, as far as their types are fixed.
+    package static let fieldTypes: [DeclaredFieldType] =
+        SiteModule.fieldTypes + [
+            DeclaredFieldType("input", .string), DeclaredFieldType("input_line", .int),
+            DeclaredFieldType("input_attempt", .int),
+        ]
+
+    package let headers: [HeaderField]
+    package let cookies: [Cookie]
+    private let inputs: StreamedSeeds
+    private let page: ListPage
+    private let followsCookies: Bool
+
+    /// - Parameter inputs: Files of `ListInput`s.
+    package init(
+        _ inputs: StreamedSeeds, headers: [HeaderField], fields: [SiteField], features: SiteFeatures?,
+        cookies: [Cookie], followsCookies: Bool
+    ) {
+        (self.inputs, self.headers, self.cookies) = (inputs, headers, cookies)
+        self.followsCookies = followsCookies
+        page = ListPage(fields: fields, features: features)
+    }
+
+    package var options: ModuleOptions {
+        var scope = CrawlScope(seeds: [])
+        scope.seedIndex = inputs.index
+        var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
+        options.media = page.fields.isEmpty && page.features?.content == nil ? .unread : .text
+        (options.listsPages, options.selectedFields) = (true, page.fields.map(\.name))
+        return options
+    }
+
+    package var workflow: Workflow {
+        var node = ErasedNode(page)
+        node.rules = StepRules(saving: page.features?.saving, readsPDFs: page.features?.content != nil)
+        return Workflow(nodes: [ListStep.wrap(node)])
+    }
+
+    package func postProcess(_ context: ModuleContext, _ summary: RunSummary) async throws {
+        await page.features?.close()
+    }
+}
+
+extension ListModule: SeededModule {
+    var taskRules: TaskRules { TaskRules(streamedSeeds: inputs) }
+}
+
+/// Extracts what a page adds to its row.
+private struct ListPage: Node {
+    private struct Extracted: JSONRepresentable {
+        var title: String?
+        var failure: FetchFailure?
+        var fields: [SiteFieldValue] = []
+        var features: SiteFeatures.Fields?
+
+        func writeJSON(to writer: inout JSONWriter) {
+            writer.beginObject()
+            if let failure {
+                writer.field("error", failure.kind.rawValue)
+                writer.field("message", failure.message)
+            }
+            writer.field("title", title)
+            for field in fields { field.write(to: &writer) }
+            features?.write(to: &writer)
+            writer.endObject()
+        }
+    }
+
+    static let key: NodeKey = "page"
+
+    let fields: [SiteField]
+    let features: SiteFeatures?
+
+    func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] { [] }
+
+    func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        var output = NodeOutput()
+        var found = Extracted()
+        let isIndexable = !response.robots.forbidsIndexing(at: response.fetchedAt)
+        found.features = try await features?.fields(of: response, isIndexable: isIndexable, &output)
+        if isIndexable || found.features?.file != nil {
+            extract(from: response, into: &found, context, &output)
+        } else {
+            found.failure = FetchFailure(
+                kind: .robots, message: SkipReason.noindex.explanation, isRetryable: false)
+            output.skip(for: .noindex)
+        }
+        output.emit(found)
+        return output
+    }
+
+    private func extract(
+        from response: borrowing Response, into found: inout Extracted, _ context: ParseContext,
+        _ output: inout NodeOutput
+    ) {
+        (found.title, found.failure) = (response.title, found.features?.content?.failure)
+        guard !fields.isEmpty else { return }
+        for field in fields { found.fields.append(field.value(in: response)) }
+        context.saw(zip(fields, found.fields).map { ("--select \($0.name)", $1.isFound) }, on: response.url)
+        guard let fault = response.takeExtractionFault() else { return }
+        found.failure = FetchFailure(kind: .parse, message: "\(fault)", isRetryable: false)
+        output.warn(.selectorFailed(response.url, reason: "\(fault)"))
+    }
+}

@@ -1,0 +1,118 @@
+import MocraFastPath
+
+/// Tests the path of a failed fetch against the configured resolver or proxy, and against hosts that have
+/// responded recently. It looks names up and opens connections, but sends no request.
+struct PathCheck: Sendable {
+    /// One or two hosts that were reached longer ago than this may simply have gone since.
+    private static let fewWitnessesMsMax: Int = 900_000
+    /// The next host is tried only if the one before has not responded by then.
+    private static let staggerMs: Int = 300
+    private static let proxiesMax: Int = 8
+
+    let failure: OutageWatch.Failure
+    let witnesses: [OutageMachine.Witness]
+    let loop: RingLoop
+
+    func works() async -> Bool {
+        switch failure.path.part {
+        case .resolver: await resolverWorks(asking: witnesses.map(\.url))
+        case .network: await networkWorks()
+        case .proxy: await proxyWorks()
+        }
+    }
+
+    /// A resolver works if it resolves any of these names. It also does if it responds for the root, unless
+    /// it has failed on two of them: one that has lost its upstream servers may still have the root cached.
+    private func resolverWorks(asking urls: [WebURL]) async -> Bool {
+        let targets = [failure.url] + urls
+        let errors = await Self.failures(of: targets.count + 1, staggerMs: 0) { index throws(FetchError) in
+            let isRoot = index == targets.count
+            do throws(FetchError) {
+                try await loop.checkResolver(for: isRoot ? failure.url : targets[index], asksRoot: isRoot)
+            } catch {
+                if error.code != "DNS_NAME" { throw error }
+            }
+            if isRoot, urls.count >= 2 { throw Self.rootResponded }
+        }
+        guard let errors, errors.last?.kind != .internal || errors.last == Self.rootResponded else {
+            // The failed host needs no resolver, or this process lacks something else.
+            return true
+        }
+        return errors.last == Self.rootResponded && errors.dropFirst().count { $0.kind == .dns } < 2
+    }
+
+    private func networkWorks() async -> Bool {
+        // An address needs no resolver, and without TLS the host spends nothing on the check.
+        let urls = witnesses.compactMap { witness -> WebURL? in
+            guard let address = witness.address else { return nil }
+            return try? WebURL(
+                "http://\(address.isIPv4 ? "\(address)" : "[\(address)]"):\(witness.url.effectivePort)/")
+        }
+        let errors = await Self.failures(of: urls.count, staggerMs: Self.staggerMs) {
+            index throws(FetchError) in
+            try await loop.checkConnection(to: urls[index], proxy: .direct)
+        }
+        guard let errors, errors.allSatisfy({ FetchFailure($0).isConnectFailure }) else { return true }
+        if errors.count >= 3 { return false }
+        // A refusal has crossed the network, so it takes the three hosts above to blame a local firewall.
+        if failure.isRefusal || errors.contains(where: { $0.code == "CONNECT_REFUSED" }) { return true }
+        return recentCount > 0 ? false : await resolverWorks(asking: [])
+    }
+
+    private func proxyWorks() async -> Bool {
+        let urls = witnesses.isEmpty ? [failure.url] : witnesses.map(\.url)
+        let proxies: [FetchProxyChoice] =
+            failure.proxyPool?.proxies.shuffled().prefix(Self.proxiesMax).map { .through($0) } ?? [
+                .asConfigured
+            ]
+        guard !proxies.isEmpty else { return true }
+        let errors = await Self.failures(of: max(urls.count, proxies.count), staggerMs: Self.staggerMs) {
+            index throws(FetchError) in
+            try await loop.checkConnection(
+                to: urls[index % urls.count], proxy: proxies[index % proxies.count])
+        }
+        guard let errors, errors.allSatisfy({ $0.kind == .proxy }) else { return true }
+        let isUnreachable = errors.allSatisfy {
+            $0.code == "PROXY_CONNECT" || $0.message.hasSuffix("the proxy is unreachable")
+        }
+        // Otherwise the proxy accepts connections, and may only be reporting hosts that are gone.
+        return !isUnreachable && witnesses.count < 3 && recentCount < 2
+    }
+
+    private var recentCount: Int {
+        let now = LoopInstant.now()
+        return witnesses.count { $0.at.milliseconds(to: now) < Self.fewWitnessesMsMax }
+    }
+
+    /// Stands for a response that does not settle the check.
+    private static let rootResponded: FetchError = FetchError(
+        kind: .internal, code: "ROOT", message: "", isRetryable: false)
+
+    /// Runs attempts side by side, and returns their errors in order. Nil as soon as one has succeeded.
+    private static func failures(
+        of count: Int, staggerMs: Int, _ attempt: @escaping @Sendable (Int) async throws(FetchError) -> Void
+    ) async -> [FetchError]? {
+        await withTaskGroup(of: (index: Int, error: FetchError?).self) { group in
+            for index in 0..<count {
+                group.addTask {
+                    do {
+                        try await Task.sleep(for: .milliseconds(index * staggerMs))
+                        try await attempt(index)
+                        return (index, nil)
+                    } catch {
+                        return (index, error as? FetchError ?? .cancellation)
+                    }
+                }
+            }
+            var errors = [FetchError](repeating: .cancellation, count: count)
+            for await (index, error) in group {
+                guard let error else {
+                    group.cancelAll()
+                    return nil
+                }
+                errors[index] = error
+            }
+            return errors
+        }
+    }
+}

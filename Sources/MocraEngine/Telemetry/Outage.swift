@@ -1,0 +1,31 @@
+/// A failure of this machine's own way to the web. Runs wait for its end, and blame no site.
+package struct Outage: Sendable, Equatable {
+    package enum Part: String, Sendable, CaseIterable {
+        case resolver, network, proxy
+    }
+
+    package var part: Part
+    package var durationMs: Int
+
+    /// Names no address or server, since `/health` shows it to everyone.
+    package var cause: String {
+        switch part {
+        case .resolver: "the DNS resolver does not work"
+        case .network: "the network is unreachable"
+        case .proxy: "the proxy does not work"
+        }
+    }
+
+    /// For the summary of a run that has stopped waiting.
+    var warning: CrawlWarning {
+        CrawlWarning(
+            code: "outage", subject: part.rawValue, severity: .limit,
+            cause:
+                "\(cause) after \(HumanText.duration(ms: durationMs)), so the remaining URLs were not fetched",
+            remedy: "repair it and resume the crawl; crawler.outage_max_secs sets how long to wait")
+    }
+}
+
+extension Outage: CustomStringConvertible {
+    package var description: String { "\(cause): fetching is paused, and resumes by itself" }
+}

@@ -1,0 +1,95 @@
+package import MocraFastPath
+
+/// One row of a list. It travels with its request through redirects, and ends as exactly one item.
+///
+/// ```
+/// URL | line | attempt | 1 for a bare domain, else 0 | problem | text as JSON | other cells as JSON
+/// ```
+/// Tabs separate the parts. Seed files and requests store this form.
+package struct ListInput: Sendable, Equatable {
+    /// The longest row that is fetched. Its stored form, which has the URL twice, fits a seed file's line.
+    package static let bytesMax: Int = 32 << 10
+    /// The URL of an invalid input. It is never fetched, and needs no lookup.
+    private static let invalidURL: Request = "http://0.0.0.0/"
+    private static let metaKey: String = "mocra_input"
+
+    package let url: WebURL
+    /// The row's first line in its file, or its position among a task's seeds. From 1.
+    package let line: Int
+    /// From 1. Each retry of failed URLs adds one.
+    package var attempt: Int = 1
+    /// Whether the input had neither a scheme nor a port, and `url` has `https`.
+    package let isBareDomain: Bool
+    /// Why the input is invalid. Empty if it is valid.
+    package let problem: String
+    /// The input as it was given, as a JSON string.
+    package let textJSON: String
+    /// A JSON object. Empty unless the list is a table.
+    package let columnsJSON: String
+
+    /// - Parameter columns: The other cells of a table's row, with their names.
+    package init(_ text: String, line: Int, columns: [(name: String, cell: String)]? = nil) {
+        var (text, columns) = (text, columns.map(Self.json) ?? "")
+        var parsed = Result { () throws(SeedList.InvalidURL) in try SeedList.url(inCell: text) }
+        let length = max(Self.json(text).utf8.count, (try? parsed.get())?.href.utf8.count ?? 0)
+        if length + columns.utf8.count > Self.bytesMax {
+            parsed = .failure(.init(message: "the row is longer than \(HumanText.bytes(Self.bytesMax))"))
+            (text, columns) = (String(decoding: text.utf8.prefix(2_048), as: UTF8.self), "")
+        }
+        switch parsed {
+        case .success(let valid):
+            (url, problem) = (valid, "")
+            let hasPort = text.utf8.prefix { !"/?#".utf8.contains($0) }.contains(UInt8(ascii: ":"))
+            isBareDomain = valid.isSecure && !hasPort
+        case .failure(let error):
+            (url, problem, isBareDomain) = (Self.invalidURL.url, HumanText.printable(error.message), false)
+            if text.contains("@") { text = Redaction.text(text) }
+        }
+        (self.line, textJSON, columnsJSON) = (line, Self.json(text), columns)
+    }
+
+    /// Nil for a text that `encoded` did not write.
+    package init?(encoded: String) {
+        let parts = encoded.utf8.split(separator: 0x09, omittingEmptySubsequences: false)
+            .map { String(Substring($0)) }
+        guard parts.count == 7, let url = try? WebURL(parts[0]), let line = Int(parts[1]),
+            let attempt = Int(parts[2])
+        else { return nil }
+        (self.url, self.line, self.attempt, isBareDomain) = (url, line, attempt, parts[3] == "1")
+        (problem, textJSON, columnsJSON) = (parts[4], parts[5], parts[6])
+    }
+
+    /// The input of a list's request, or of a redirect that it led to.
+    package init?(_ request: Request) {
+        guard request.has(.listInput), let encoded = request.meta[Self.metaKey] else { return nil }
+        self.init(encoded: encoded)
+    }
+
+    package var encoded: String {
+        [url.href, "\(line)", "\(attempt)", isBareDomain ? "1" : "0", problem, textJSON, columnsJSON]
+            .joined(separator: "\t")
+    }
+
+    package var isValid: Bool { problem.isEmpty }
+
+    /// Makes a request for `url` this input's own, so that it is no duplicate of another input's.
+    package func attach(to request: inout Request) {
+        request.meta[Self.metaKey] = encoded
+        let salt = URLFingerprint(Array("\(line) \(attempt) \(textJSON)".utf8).span).low | 1
+        request.work = RequestWork(salt: salt, isValid ? .listInput : [.listInput, .unfetched])
+    }
+
+    private static func json(_ text: String) -> String {
+        var writer = JSONWriter()
+        writer.string(text)
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+
+    private static func json(_ columns: [(name: String, cell: String)]) -> String {
+        var writer = JSONWriter()
+        writer.beginObject()
+        for (name, cell) in columns { writer.field(name, cell) }
+        writer.endObject()
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+}

@@ -1,0 +1,26 @@
+import Logging
+import MocraEngine
+
+/// Logs when an outage begins and ends, and keeps checking one that no run waits for any more.
+struct OutageLog {
+    let runtime: CrawlRuntime
+    let log: Logger
+
+    /// Runs until the task is cancelled.
+    func follow() async {
+        var last: Outage?
+        while !Task.isCancelled {
+            let outage = runtime.outage
+            if let outage, outage.part != last?.part {
+                log.warning("\(outage)")
+            } else if outage == nil, let last {
+                log.info(
+                    "the \(last.part.rawValue) works again after \(HumanText.duration(ms: last.durationMs))")
+            }
+            last = outage
+            if outage != nil { await runtime.recheckOutages() }
+            // Cancelled, it does not sleep, and the loop ends.
+            try? await Task.sleep(for: .seconds(1))
+        }
+    }
+}

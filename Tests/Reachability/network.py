@@ -1,0 +1,131 @@
+"""A DNS server and a proxy on loopback that tests can break, and the helpers of the content tests."""
+
+import contextlib
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "Content"))
+
+import sites  # noqa: E402
+from harness import Lab, Skip, free_port, main, wait_until  # noqa: E402
+from sites import FAST, Reply, Site, read_items, redirect, run  # noqa: E402
+
+__all__ = ["FAST", "Lab", "Reply", "Site", "Skip", "main", "read_items", "redirect", "run", "wait_until"]
+
+
+class Resolver:
+    """Knows the names in `addresses`. `state` is up, silent, or servfail for all but the root."""
+
+    def __init__(self, lab, addresses, state="up"):
+        self.addresses, self.state, self.failing = addresses, state, set()
+        self.socket = socket.socket(type=socket.SOCK_DGRAM)
+        self.socket.bind(("127.0.0.1", 0))
+        self.server = f"127.0.0.1:{self.socket.getsockname()[1]}"
+        self.flags = ("--set", f"download_config.dns_servers={self.server}")
+        threading.Thread(target=self.serve, daemon=True).start()
+        lab.callback(self.socket.close)
+
+    def serve(self):
+        with contextlib.suppress(OSError):
+            while True:
+                query, peer = self.socket.recvfrom(1500)
+                if self.state != "silent":
+                    self.socket.sendto(self.respond(query), peer)
+
+    def respond(self, query):
+        question = query[12 : query.index(0, 12) + 5]
+        name = "".join(chr(byte) if byte > 32 else "." for byte in question[1:-5])
+        code = 0 if not name or name in self.addresses else 3
+        if name and (self.state == "servfail" or name in self.failing):
+            code = 2
+        found = code == 0 and question[-3] == 1
+        record = struct.pack(">HHHIH", 0xC00C, 1, 1, 300, 4) if found else b""
+        record += socket.inet_aton(self.addresses[name]) if found else b""
+        return query[:2] + struct.pack(">5H", 0x8180 | code, 1, found, 0, 0) + question + record
+
+
+class Proxy:
+    """tinyproxy, on a port that it keeps through restarts."""
+
+    def __init__(self, lab):
+        self.port, self.process, self.config = free_port(), None, lab.directory / "tinyproxy.conf"
+        self.config.write_text(f"Port {self.port}\nListen 127.0.0.1\nLogLevel Critical\n")
+        self.url = f"http://127.0.0.1:{self.port}"
+        lab.callback(self.kill)
+
+    def start(self):
+        self.process = subprocess.Popen(["tinyproxy", "-d", "-c", self.config])
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+class Crawl:
+    """A `mocra crawl` in the background, whose standard error can be read while it runs."""
+
+    def __init__(self, lab, *arguments):
+        self.path = lab.directory / f"stderr-{time.monotonic_ns()}"
+        with self.path.open("w") as errors:
+            command = [lab.binary, "crawl", *map(str, arguments)]
+            self.process = subprocess.Popen(command, cwd=lab.directory, stderr=errors)
+        lab.callback(self.process.wait)
+        lab.callback(self.process.kill)
+
+    def wait_for(self, text):
+        wait_until(repr(text), lambda: text in self.path.read_text() or self.process.poll() is not None)
+        assert text in self.path.read_text(), self.path.read_text()
+
+    def finish(self, code=0):
+        assert self.process.wait(120) == code, self.path.read_text()
+        return self.path.read_text()
+
+
+def named_sites(lab, count, pages=None):
+    """`count` unrelated names on four servers. Returns their addresses, their URLs and the servers."""
+    servers = [Site(lab, pages or {"/": Reply("<title>Home</title>")}, f"127.0.3.{n}") for n in range(1, 5)]
+    homes = {f"site{n}.test": servers[n % 4].server_address for n in range(count)}
+    urls = [f"http://{name}:{port}/" for name, (_, port) in homes.items()]
+    return {name: address for name, (address, _) in homes.items()}, urls, servers
+
+
+def site_on_port(lab, pages, host, port):
+    """A `Site` on a fixed port, such as 80."""
+
+    class Fixed(Site):
+        def server_bind(self):
+            self.server_address = (host, port)
+            super().server_bind()
+
+    try:
+        return Fixed(lab, pages, host)
+    except PermissionError:
+        raise Skip(f"port {port} needs root") from None
+
+
+def record_headers(site):
+    """Returns a list that gets the path and the headers of each request."""
+    seen = []
+
+    class Recording(sites.Handler):
+        def do_GET(self):
+            seen.append((self.path, self.headers))
+            super().do_GET()
+
+    site.RequestHandlerClass = Recording
+    return seen
+
+
+def write_list(lab, lines, name="list.txt"):
+    (lab.directory / name).write_text("".join(f"{line}\n" for line in lines))
+    return name
+
+
+def rows(lab):
+    return read_items(lab.directory / "rows.jsonl")
