@@ -16,8 +16,11 @@ package enum CommandVersion {
     package static let hostLogs: UInt8 = 3
     /// Introduced bound keys in forwarded requests, idempotency keys by account, and erasing runs.
     package static let accounts: UInt8 = 3
+    /// Introduced the account of a run, by which eviction, placement and implied locks separate runs, and the
+    /// summary that replaces a cancelled run's record.
+    package static let isolation: UInt8 = 4
     /// The newest version that this build understands.
-    package static let supported: UInt8 = 3
+    package static let supported: UInt8 = 4
 
     /// The version that a node with these settings reports.
     package static func allowed(by raft: RaftConfiguration) -> UInt8 {

@@ -258,6 +258,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     /// Fixes the module versions, and derives affinity keys and locks from the modules.
     private func withConstraints(_ submitted: ControlRun) -> ControlRun {
         var run = submitted
+        // An older member does not decode these fields.
+        if commandVersion < CommandVersion.isolation { (run.account, run.summary) = (nil, nil) }
         var keys = Set((run.seedDomains ?? []).map { "domain:" + $0 })
         let pinsModules = run.isSharded == true && commandVersion >= CommandVersion.faults
         let candidates = pinsModules ? Array(ShardCandidates(self).nodes.values) : []
@@ -271,7 +273,11 @@ package struct ControlMachine: Codable, Sendable, Equatable {
             if definitions.count == 1, case let definition?? = definitions.first {
                 run.definitions = (run.definitions ?? [:]).merging([name: definition]) { $1 }
             }
-            if module.isLocked { run.quotas["module \(name) (lock)"] = 1 }
+            let lock = "module \(name) (lock)"
+            if module.isLocked { run.quotas[lock] = 1 }
+            if module.locksPerAccount == true, run.account != nil {
+                run.accountQuotas = ((run.accountQuotas ?? []) + [lock]).sorted()
+            }
             // Runs from a module's own seeds visit the same hosts, even if its code computes those seeds.
             if module.hasRateLimit || run.seedDomains == nil { keys.insert("module:" + name) }
             if run.seedDomains == nil { keys.formUnion(module.seedDomains.map { "domain:" + $0 }) }
@@ -309,7 +315,7 @@ package struct ControlMachine: Codable, Sendable, Equatable {
         }
         (run.phase, run.hasStarted, run.record) = (report.phase, report.hasStarted, report.record)
         (run.waitsFor, run.isReopened) = (report.phase == .active ? report.waitsFor : nil, nil)
-        run.removedLetters = nil
+        (run.removedLetters, run.summary) = (nil, nil)
         if report.phase == .ended { run.cancellation = nil }
         if run.cancellation != nil, run.phase != .active { run.phase = .ended }
         run.endedAtMs = run.phase == .ended ? run.endedAtMs ?? nowMs : nil
@@ -353,7 +359,8 @@ package struct ControlMachine: Codable, Sendable, Equatable {
     private mutating func place() {
         var placement = RunPlacementMachine(self)
         guard placement.hasFreeSlot else { return }
-        for var run in runs.open.filter({ $0.phase == .queued }).sorted(by: Self.startsBefore) {
+        let queued = runs.open.filter { $0.phase == .queued }.sorted(by: Self.startsBefore)
+        for var run in placement.takingTurns(queued) {
             guard case .place(let member) = placement.decide(run) else {
                 placement.reserveAffinity(of: run)
                 continue

@@ -7,6 +7,8 @@ package struct ControlNode: Codable, Sendable, Equatable {
         package var definition: String?
         package var cron: String?
         package var isLocked = false
+        /// True if each account has its own lock. Nil before `CommandVersion.isolation`.
+        package var locksPerAccount: Bool?
         package var hasRateLimit = false
         package var seedDomains: [String] = []
 

@@ -29,6 +29,12 @@ package struct ControlRun: Codable, Sendable, Equatable {
     package var quotas: [String: Int] = [:]
     /// The node's `run.json`, which the control state does not interpret.
     package var record: String
+    /// Empty for a run without an account. Nil for one from before `CommandVersion.isolation`.
+    package var account: String?
+    /// The keys of `quotas` that count only the runs of the same account.
+    package var accountQuotas: [String]?
+    /// A shorter record, which replaces `record` if the run is cancelled before its first report.
+    package var summary: String?
 
     /// True if it is spread over the shards. Its owner then only coordinates it.
     package var isSharded: Bool?

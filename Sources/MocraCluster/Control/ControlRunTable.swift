@@ -4,6 +4,12 @@ package struct ControlRunTable: Sendable, Equatable {
     static let endedCountMax = 10_000
     static let endedBytesMax = 64 << 20
 
+    /// The runs that this replica has dropped before their retention time. Not part of the replicated state.
+    package struct Evictions: Sendable {
+        package var count = 0
+        package var lastAccount: String?
+    }
+
     package private(set) var all: [String: ControlRun] = [:]
     /// Runs that have not ended.
     package private(set) var openIDs: Set<String> = []
@@ -12,6 +18,9 @@ package struct ControlRunTable: Sendable, Equatable {
     private var endedBytes = 0
     /// Ordered by end time, then id.
     private var ended: [Ending] = []
+    /// What the ended runs of each account use of the two bounds.
+    private var shares: [String?: (count: Int, bytes: Int)] = [:]
+    package private(set) var evictions = Evictions()
     private var idsByKey: [String: String] = [:]
     /// Runs that changed since `takeChanged`.
     private var changed: Set<String> = []
@@ -19,8 +28,9 @@ package struct ControlRunTable: Sendable, Equatable {
     private struct Ending: Comparable, Sendable {
         let atMs: Int64
         let id: String
+        let account: String?
 
-        init(_ run: ControlRun) { (atMs, id) = (run.endedAtMs ?? 0, run.id) }
+        init(_ run: ControlRun) { (atMs, id, account) = (run.endedAtMs ?? 0, run.id, run.account) }
 
         static func < (left: Self, right: Self) -> Bool { (left.atMs, left.id) < (right.atMs, right.id) }
     }
@@ -35,14 +45,16 @@ package struct ControlRunTable: Sendable, Equatable {
 
     package func id(forKey key: String?) -> String? { key.flatMap { idsByKey[$0] } }
 
-    mutating func put(_ run: ControlRun) {
+    mutating func put(_ new: ControlRun) {
+        var run = new
+        if run.phase == .ended, let summary = run.summary { (run.record, run.summary) = (summary, nil) }
         remove(run.id)
         all[run.id] = run
         if let key = run.idempotencyKey { idsByKey[key] = run.id }
         if run.phase == .ended {
             let ending = Ending(run)
             ended.insert(ending, at: ended.lastIndex { $0 < ending }.map { $0 + 1 } ?? 0)
-            endedBytes += run.record.utf8.count
+            count(run, sign: 1)
         } else {
             openIDs.insert(run.id)
             openBytes += run.record.utf8.count
@@ -50,13 +62,23 @@ package struct ControlRunTable: Sendable, Equatable {
         changed.insert(run.id)
     }
 
-    /// Drops the runs that ended before a time, and the oldest ones beyond the bounds.
+    /// Drops the runs that ended before a time. While a bound is exceeded, it then drops the oldest run of
+    /// the account that uses the most of that bound.
     mutating func trim(endedBeforeMs: Int64) {
-        while let oldest = ended.first,
-            oldest.atMs < endedBeforeMs || ended.count > Self.endedCountMax || endedBytes > Self.endedBytesMax
-        {
-            remove(oldest.id)
+        while let oldest = ended.first, oldest.atMs < endedBeforeMs { remove(oldest.id) }
+        while let victim = nextEviction {
+            remove(victim.id)
+            evictions = Evictions(count: evictions.count + 1, lastAccount: victim.account)
         }
+    }
+
+    /// Among accounts with equal shares, the oldest run decides, so that all members choose the same one.
+    private var nextEviction: Ending? {
+        let isTooLarge = endedBytes > Self.endedBytesMax
+        guard isTooLarge || ended.count > Self.endedCountMax else { return nil }
+        let sizes = shares.mapValues { isTooLarge ? $0.bytes : $0.count }
+        let largest = sizes.values.max()
+        return ended.first { sizes[$0.account] == largest }
     }
 
     /// Drops ended runs. Drops none, and returns false, if one of them has not ended.
@@ -76,11 +98,18 @@ package struct ControlRunTable: Sendable, Equatable {
         if let key = run.idempotencyKey { idsByKey[key] = nil }
         if run.phase == .ended {
             if let index = ended.firstIndex(of: Ending(run)) { ended.remove(at: index) }
-            endedBytes -= run.record.utf8.count
+            count(run, sign: -1)
         } else {
             openIDs.remove(id)
             openBytes -= run.record.utf8.count
         }
+    }
+
+    /// Adds an ended run to the totals, or with a `sign` of -1 subtracts it.
+    private mutating func count(_ run: ControlRun, sign: Int) {
+        let (share, bytes) = (shares[run.account] ?? (0, 0), sign * run.record.utf8.count)
+        endedBytes += bytes
+        shares[run.account] = share.count + sign > 0 ? (share.count + sign, share.bytes + bytes) : nil
     }
 
     package static func == (left: Self, right: Self) -> Bool { left.all == right.all }

@@ -11,7 +11,10 @@ package struct RunPlacementMachine {
     private let paused: Set<String>
     /// Active runs that occupy a slot.
     private var load: [MemberID: Int] = [:]
+    private var activeByAccount: [String?: Int] = [:]
     private var quotasUsed: [String: Int] = [:]
+    /// The part of `quotasUsed` that counts only against one account, by key and account.
+    private var accountQuotasUsed: [String: [String?: Int]] = [:]
     /// The node of each affinity key of an active run.
     private var bound: [String: MemberID] = [:]
     /// Affinity keys that an earlier queued run needs to move to another node.
@@ -33,8 +36,26 @@ package struct RunPlacementMachine {
 
     mutating func record(_ run: ControlRun, on member: MemberID) {
         if run.waitsFor == nil { load[member, default: 0] += 1 }
+        activeByAccount[run.account, default: 0] += 1
         for key in run.quotas.keys { quotasUsed[key, default: 0] += 1 }
+        for key in run.accountQuotas ?? [] {
+            accountQuotasUsed[key, default: [:]][run.account, default: 0] += 1
+        }
         for key in run.affinity { bound[key] = member }
+    }
+
+    /// Reorders runs of equal priority, so that accounts with fewer active runs go first.
+    ///
+    /// - Parameter queued: Sorted by priority, then by age.
+    func takingTurns(_ queued: [ControlRun]) -> [ControlRun] {
+        var counts = activeByAccount
+        let turns = queued.map { run in
+            counts[run.account, default: 0] += 1
+            return counts[run.account, default: 0]
+        }
+        return queued.indices.sorted { left, right in
+            (queued[right].priority, turns[left], left) < (queued[left].priority, turns[right], right)
+        }.map { queued[$0] }
     }
 
     /// Holds back later runs with the same keys if the run's keys are on a node that cannot take it. A steady
@@ -51,7 +72,7 @@ package struct RunPlacementMachine {
         if let scope = ControlMachine.pause(of: run, among: paused) {
             return .wait(reason: "\(scope) is paused")
         }
-        if let key = run.quotas.filter({ quotasUsed[$0.key, default: 0] >= $0.value }).keys.min() {
+        if let key = run.quotas.filter({ use(of: $0.key, against: run) >= $0.value }).keys.min() {
             return .wait(reason: "the limit of concurrent runs for \(key) is reached")
         }
         let capable = capableNodes(for: run)
@@ -75,6 +96,13 @@ package struct RunPlacementMachine {
             reason: required.isEmpty
                 ? "every node is at crawler.task_concurrency"
                 : "it shares a seed domain or a rate limit with runs on a busy or unavailable node")
+    }
+
+    /// A run that holds a key for all accounts, such as one from before an upgrade, counts against every run.
+    private func use(of key: String, against run: ControlRun) -> Int {
+        let all = quotasUsed[key, default: 0]
+        guard run.accountQuotas?.contains(key) == true, let own = accountQuotasUsed[key] else { return all }
+        return all - own.values.reduce(0, +) + own[run.account, default: 0]
     }
 
     private func requiredNodes(for run: ControlRun) -> Set<MemberID> {

@@ -83,8 +83,9 @@ struct DeclaredFiles: Sendable {
             guard context.isCrawling, response.failure != nil || response.redirectTarget == nil else {
                 return NodeOutput()
             }
-            if let file = try await saving.file(of: response) {
-                var output = try output(after: response.request, .success(file))
+            let folder = AccountFolder(of: context.account, in: saving)
+            if let file = try await folder.saving.file(of: response) {
+                var output = try output(after: response.request, .success(folder.listed(file)))
                 if let link = response.redirectChain.first, response.isHTML {
                     output.warn(Self.pageWarning(link))
                 }

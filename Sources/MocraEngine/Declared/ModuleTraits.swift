@@ -4,7 +4,7 @@ import MocraFastPath
 package struct ModuleTraits: Sendable, Equatable {
     private static let domainsMax = 64
 
-    /// `ModuleOptions.lock`, or its runs share a history.
+    /// `ModuleOptions.lock`: one run at a time, whatever its account.
     package var isLocked: Bool
     package var tracksChanges: Bool
     package var hasRateLimit: Bool
@@ -27,7 +27,7 @@ package struct ModuleTraits: Sendable, Equatable {
     package init(_ spider: some Spider) { self.init(SpiderModule(spider: spider)) }
 
     private init(_ parts: ModuleParts) {
-        isLocked = parts.options.lock || parts.options.changes != nil
+        isLocked = parts.options.lock
         tracksChanges = parts.options.changes != nil
         hasRateLimit = parts.options.rateLimit != nil
         renders = parts.workflow.nodes.contains { $0.rendering?.mode ?? .never != .never }
@@ -38,6 +38,9 @@ package struct ModuleTraits: Sendable, Equatable {
         for step in parts.workflow.nodes { stepSinks[step.key.name] = step.sinks }
         (maxQueueDepth, overflowPolicy) = (parts.options.maxQueueDepth, parts.options.overflowPolicy)
     }
+
+    /// Whether each account has one run at a time, because an account's runs share a history.
+    package var locksPerAccount: Bool { tracksChanges && !isLocked }
 
     /// Whether any of its items can go to the sink.
     package func usesSink(_ name: String) -> Bool {

@@ -193,6 +193,12 @@ struct HostPoliteness: Sendable, Equatable {
     /// What configuration or operator, and robots.txt, ask for. Units: milliseconds.
     private var askedMs: Int { max(orderedMs < 0 ? delayMs : Int(orderedMs), crawlDelayMs) }
 
+    /// What `distanceMs` would be with another configured delay. Nil stands for the run's own.
+    func distanceMs(withDelay otherMs: Int?) -> Int {
+        guard let otherMs, orderedMs < 0 else { return distanceMs }
+        return adaptive?.delayMs(asked: max(otherMs, crawlDelayMs)) ?? max(otherMs, crawlDelayMs)
+    }
+
     private mutating func adapt() {
         distanceMs = adaptive?.delayMs(asked: askedMs) ?? askedMs
     }

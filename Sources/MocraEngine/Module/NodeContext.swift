@@ -43,6 +43,8 @@ public struct ParseContext: Sendable {
     var isInScope = true
     /// Whether the step's requests will be fetched, which they are not in a replay or a test of one page.
     var isCrawling = false
+    /// Empty for a run without an account.
+    var account = ""
 
     /// State shared with other runs, and in a cluster with other nodes.
     public var cache: SharedCache { moduleCache.shared }

@@ -56,7 +56,8 @@ extension CrawlLane {
             depth: entry.depth, parent: entry.payload.parent, redirectChain: entry.payload.redirectChain,
             at: moment, fetchMs: fetchMs, moduleCache: context.cache,
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
-            selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true)
+            selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true,
+            account: context.account)
     }
 
     /// Queues a leased page again, as if it had not been chosen.

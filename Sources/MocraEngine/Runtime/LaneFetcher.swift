@@ -163,7 +163,7 @@ final class LaneFetcher {
     @inline(never)
     private func delayMs(of url: WebURL, on lane: isolated CrawlLane) -> Int {
         let index = lane.frontier.hostIndex(of: url)
-        return lane.frontier.hosts[index].politeness.distanceMs
+        return lane.frontier.hosts[index].politeness.distanceMs(withDelay: context.politeness.sharedDelayMs)
     }
 
     /// Fails the fetch as a cancellation, which costs no retry, if the node's lease has expired.

@@ -239,7 +239,7 @@ final class PageProcessor {
     /// Nil if the page's step saves no files.
     @inline(never)
     private func bodySaver(_ id: RequestID, on lane: isolated CrawlLane) -> BodySaver? {
-        guard let rules = lane.stepRules(id), let saving = rules.saving,
+        guard let rules = lane.stepRules(id), let saving = rules.saving(for: context.account),
             rules.savesBeyondScope || lane.isInScope(id)
         else { return nil }
         return BodySaver(

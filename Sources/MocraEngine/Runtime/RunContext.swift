@@ -5,6 +5,8 @@ import Synchronization
 final class RunContext: Sendable {
     let plan: RunPlan
     let run: RunIdentifier
+    /// Empty for a run without an account.
+    let account: String
     let modules: [CompiledModule]
     let steps: StepNumbering
     let coordinator: RunCoordinator
@@ -65,6 +67,7 @@ final class RunContext: Sendable {
         (self.plan, self.modules, self.part) = (plan, modules, part)
         (fetchRouter, routing, cache) = (plan.fetchRouter, plan.routing, plan.cache)
         run = state?.opening.run ?? options.run ?? RunIdentifier(using: &system)
+        account = options.history.account
         steps = StepNumbering(modules, stored: state?.opening.modules)
         // A page counts once it has ended, so those that the last process had only begun are free.
         let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }

@@ -15,6 +15,8 @@ public struct RunOptions: Sendable, Equatable {
     public var waitsForDecisions = false
     /// Set where other runs of the process may crawl the same hosts.
     public var sharedHosts: SharedHosts?
+    /// The delay between this run's requests and other runs', in place of a longer `politeness.delay_ms`.
+    package var sharedDelayMs: Int?
     /// Of a run that begins; nil: a new one.
     package var run: RunIdentifier?
     /// The span that the run is part of; dead letters carry it.

@@ -18,6 +18,8 @@ final class RunPoliteness: Sendable {
     let domains: DomainBudgets?
     /// Nil if no other run of the process may crawl the same hosts.
     let sharedHosts: SharedHostsSeat?
+    /// `RunOptions.sharedDelayMs`.
+    let sharedDelayMs: Int?
     /// Since when no host has had a request, if an earlier process had the run.
     let restartedAt: LoopInstant?
     /// Whether any module has its own rate limit.
@@ -44,6 +46,7 @@ final class RunPoliteness: Sendable {
         self.robotsCache = robotsCache
         domains = configuration.frontier.maxPagesPerDomain.map { DomainBudgets(pagesMax: $0) }
         sharedHosts = options.sharedHosts.map(SharedHostsSeat.init)
+        sharedDelayMs = options.sharedDelayMs
         self.restartedAt = restartedAt
         hasModuleRates = modules.contains { $0.pace != nil }
     }

@@ -95,7 +95,7 @@ final class NodeHealth: Sendable {
     /// How its parts are. Everybody may read it, so it names no path and no server.
     func report() -> Report {
         var components: [String: Component] = [:]
-        if let error = Self.writeFault(office.files.path) {
+        if let error = writeFault {
             components["store"] = Component(status: "down", error: error)
         } else if let error = diskFault {
             components["store"] = Component(status: "degraded", error: error)
@@ -130,6 +130,9 @@ final class NodeHealth: Sendable {
             status: status, version: Engine.version,
             uptimeSeconds: startedAt.milliseconds(to: .now()) / 1_000, components: components)
     }
+
+    /// Why the data directory cannot be written. Nil if it can.
+    private var writeFault: String? { NodeResources.writeFault(at: office.files.path) }
 
     /// Why the disk counts as low. Nil if it does not.
     var diskFault: String? { NodeResources.diskFault(at: office.files.path, office.setup.configuration) }
@@ -193,7 +196,7 @@ final class NodeHealth: Sendable {
         if phase == .warmingUp {
             checks["warmup"]?.attempts = max(warmup.unreached.values.max() ?? 0, tasks?.failedAttempts ?? 0)
         }
-        check("disk") { Self.writeFault(office.files.path) }
+        check("disk") { writeFault }
         if let word = office.gates.all(at: .now())["disk"] {
             checks["disk"]?.status = word.isReady ? "ok" : "failed"
             checks["disk"]?.error = word.isReady ? nil : "operator override: \(word.reason)"
@@ -226,8 +229,7 @@ final class NodeHealth: Sendable {
         else {
             return false
         }
-        return diskFault == nil
-            && Self.writeFault(office.files.path) == nil && office.gates.refusal(of: [], at: .now()) == nil
+        return diskFault == nil && writeFault == nil && office.gates.refusal(of: [], at: .now()) == nil
     }
 
     /// Whether the broker or a sharded run may still bring work to a node that has none.
@@ -277,11 +279,5 @@ final class NodeHealth: Sendable {
                 status: error == nil ? "ok" : "failed", error: error, gates: [module], override: word(name))
         }
         return all
-    }
-
-    /// Why nothing can be written there; nil: it can. Everybody may read it, so it names no path.
-    static func writeFault(_ path: String) -> String? {
-        FileManager.default.isWritableFile(atPath: path)
-            ? nil : "the data directory cannot be written (node.data_dir)"
     }
 }

@@ -15,7 +15,7 @@ struct RouteTable: Sendable {
             SuspensionRoutes(node: node), FrontierRoutes(node: node), SettingsRoutes(node: node),
             DebugRoutes(node: node), ClusterRoutes(node: node), ShardRoutes(node: node),
             CacheRoutes(node: node), ObservationRoutes(node: node), AccountRoutes(node: node),
-            RegionRoutes(node: node),
+            RegionRoutes(node: node), ItemRoutes(node: node),
         ]
         if node.office.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
         return groups.flatMap { $0.routes } + DashboardPage.routes

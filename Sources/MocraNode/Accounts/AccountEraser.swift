@@ -18,11 +18,22 @@ struct AccountEraser: Sendable {
         var taskDeadLetters: Int = 0
     }
 
+    /// What one node has done. An earlier release responds without these members.
+    private struct NodeReport: Codable {
+        /// The runs that it removed, also those that the cluster had evicted.
+        var erased: [String]?
+        /// The directories of evicted runs whose account is unknown.
+        var remaining: [String]?
+    }
+
     static let pattern = "/accounts/{account}"
     /// How long each step waits for runs to stop.
     private static let stopMs: Int = 20_000
     /// Run ids per Raft command.
     private static let batchMax: Int = 1_000
+    /// Directories that an error names.
+    private static let namedMax: Int = 20
+    private static let incompletePrefix = "the account's data is not fully erased: "
 
     let node: NodeContext
     let account: String
@@ -30,21 +41,28 @@ struct AccountEraser: Sendable {
     private var office: RunManager { node.office }
     private var scope: AccountScope { AccountScope(names: [account]) }
 
-    func erase(_ call: APICall) async throws -> Result {
+    func erase(_ call: APICall) async throws -> APIAnswer {
         if let control = node.cluster?.control {
             try control.requireAccountSupport()
             try await control.client.raft.readBarrier()
         }
         guard !call.isFromPeer else {
-            try await eraseOnThisNode(await node.runIndex.runs(in: scope).map(\.id))
-            return Result()
+            return try .json(try await eraseOnThisNode(await node.runIndex.runs(in: scope).map(\.id)))
         }
         let ids = try await cancelRuns()
-        let result = Result(runs: ids.count, taskDeadLetters: try await eraseTaskDeadLetters())
-        try await eraseOnThisNode(ids)
-        if let cluster = node.cluster { try await erase(ids, from: cluster, call) }
-        office.log.info("erased the data of account \(account.debugDescription): \(ids.count) runs")
-        return result
+        let taskDeadLetters = try await eraseTaskDeadLetters()
+        var reports = [try await eraseOnThisNode(ids)]
+        if let cluster = node.cluster { reports += try await erase(ids, from: cluster, call) }
+        let remaining = reports.flatMap { $0.remaining ?? [] }
+        guard remaining.isEmpty else {
+            throw Self.incomplete(
+                "an earlier release did not record the account of \(remaining.count) run directories: "
+                    + remaining.prefix(Self.namedMax).joined(separator: ", "),
+                hint: "delete them or move them out of node.data_dir, and repeat the request")
+        }
+        let count = Set(ids + reports.flatMap { $0.erased ?? [] }).count
+        office.log.info("erased the data of account \(account.debugDescription): \(count) runs")
+        return try .json(Result(runs: count, taskDeadLetters: taskDeadLetters))
     }
 
     /// Returns the ids of all of the account's runs, once they have ended.
@@ -91,15 +109,22 @@ struct AccountEraser: Sendable {
         }
     }
 
-    /// The control state forgets the runs last, because only it knows the account of a sharded run.
-    private func erase(_ ids: [String], from cluster: ClusterMember, _ call: APICall) async throws {
+    /// Returns the other nodes' reports. The control state forgets the runs last, so that a repeated request
+    /// finds them.
+    private func erase(_ ids: [String], from cluster: ClusterMember, _ call: APICall) async throws
+        -> [NodeReport]
+    {
+        var reports: [NodeReport] = []
         for reply in try await cluster.peers.ask(.delete, Self.pattern, call) {
             guard let answer = reply.answer else {
                 throw Self.incomplete("node \(reply.node) is unreachable")
             }
             guard answer.status == 200 else {
-                throw Self.incomplete("node \(reply.node) responded with \(answer.errorCode ?? "an error")")
+                let body = try? JSONDecoder().decode(APIValue.self, from: Data(answer.bytes))
+                let reason = body?["error"]?["message"]?.string?.trimmingPrefix(Self.incompletePrefix)
+                throw Self.incomplete("node \(reply.node): \(reason ?? "status \(answer.status)")")
             }
+            reports.append(try JSONDecoder().decode(NodeReport.self, from: Data(answer.bytes)))
         }
         for start in stride(from: 0, to: ids.count, by: Self.batchMax) {
             let batch = Array(ids[start...].prefix(Self.batchMax))
@@ -107,31 +132,58 @@ struct AccountEraser: Sendable {
                 throw Self.incomplete("a run was resumed in the meantime")
             }
         }
+        return reports
     }
 
-    private func eraseOnThisNode(_ ids: [String]) async throws {
-        let deadline = LoopInstant.now().advanced(byMs: Self.stopMs)
+    private func eraseOnThisNode(_ ids: [String]) async throws -> NodeReport {
+        let report = try await eraseRuns(ids)
+        try await eraseCrawlHistory()
+        try await eraseCaches()
+        office.pulse.forget(account: account)
+        return report
+    }
+
+    /// - Parameter ids: The runs that the cluster knows. This node may also have some that it has evicted.
+    private func eraseRuns(_ ids: [String]) async throws -> NodeReport {
+        let (deadline, files) = (LoopInstant.now().advanced(byMs: Self.stopMs), office.files)
+        let local = await office.read { [account] table in
+            table.runs.values.filter { $0.account == account }.map(\.id)
+        }
         while let busy = await Self.removeRuns(of: account, from: office) {
             try await wait(until: deadline, for: busy)
         }
+        let found: (own: [String], unlabelled: [String])
+        do {
+            found = try RunOwners(files: files).shardedRuns(of: account)
+        } catch {
+            throw Self.incomplete("the directories of sharded runs cannot be read: \(error)")
+        }
+        var sharded = Set(found.own)
         if let shards = node.cluster?.shards {
-            let sharded = Set(ids.filter { shards.has(run: $0) })
+            sharded.formUnion(ids.filter { shards.has(run: $0) })
             while let busy = await shards.engines.first(where: { sharded.contains($0.run) }) {
                 try await wait(until: deadline, for: busy.run)
             }
-            // Each node that wrote items has a directory. The shards drop the rows of forgotten runs.
-            for id in sharded { office.records.remove(id) }
         }
+        // Each node that wrote items has a directory. The shards drop the rows of forgotten runs.
+        for id in sharded { office.records.remove(id) }
         await office.records.flush()
-        try await eraseCrawlHistory()
-        let files = office.files
-        if let left = ids.first(where: { FileManager.default.fileExists(atPath: files.directory(of: $0)) }) {
-            throw Self.incomplete("the directory of run \(left) could not be removed; see the node's log")
+        let erased = sharded.union(ids + local).sorted()
+        for id in erased where FileManager.default.fileExists(atPath: files.directory(of: id)) {
+            throw Self.incomplete("the directory of run \(id) could not be removed; see the node's log")
         }
+        let unknown = found.unlabelled.filter { id in
+            !sharded.contains(id) && node.cluster?.control.client.replica.read { $0.runs[id] } == nil
+        }
+        return NodeReport(
+            erased: erased, remaining: unknown.sorted().map { "runs/\($0) on node \(office.setup.nodeID)" })
+    }
+
+    private func eraseCaches() async throws {
         try await office.cache.erase(account: account)
         guard
             office.setup.configuration.cache.backend != .local
-                || SharedCache.exists(dataDirectory: files.path)
+                || SharedCache.exists(dataDirectory: office.files.path)
         else { return }
         do {
             try await office.sharedCache.erase(account: account)
@@ -164,12 +216,11 @@ struct AccountEraser: Sendable {
             office.table.forget(id, dropped: nil)
             office.records.remove(id)
         }
+        office.table.dropUnusedBreakers()
         return busy
     }
 
-    private static func incomplete(_ reason: String) -> APIFault {
-        APIFault(
-            503, "erase_incomplete", "the account's data is not fully erased: \(reason)",
-            hint: "repeat the request", retryAfterS: 10)
+    private static func incomplete(_ reason: String, hint: String = "repeat the request") -> APIFault {
+        APIFault(503, "erase_incomplete", incompletePrefix + reason, hint: hint, retryAfterS: 10)
     }
 }

@@ -23,13 +23,17 @@ struct AccountRoutes: RouteGroup {
                 text: "Get the totals of an account's retained runs.", answers: (200, Self.account),
                 handle: one),
             APIRoute(
+                method: .get, pattern: "/metrics/accounts", access: .read, scope: .accounts,
+                text: "Get Prometheus metrics by account.", others: [MetricsRoutes.disabled],
+                type: MetricsRoutes.mediaType, handle: metrics),
+            APIRoute(
                 method: .delete, pattern: AccountEraser.pattern, access: .write, scope: .node,
                 text: "Cancel an account's runs, and erase them with its dead letters and cache entries.",
                 others: [(503, "Some data could not be erased yet. Repeat the request.")],
                 answers: (200, AccountEraser.Result.schema),
                 handle: { call in
                     let eraser = AccountEraser(node: node, account: call.place["account"] ?? "")
-                    return try .json(try await eraser.erase(call))
+                    return try await eraser.erase(call)
                 }),
         ]
     }
@@ -38,6 +42,14 @@ struct AccountRoutes: RouteGroup {
         let runs = Dictionary(grouping: await node.runIndex.runs(in: call.caller.accounts), by: \.account)
         let accounts = runs.map { Account(account: $0.key, usage: Usage($0.value)) }
         return try .json(["accounts": accounts.sorted { $0.account < $1.account }])
+    }
+
+    /// Unlike `/metrics`, it needs a key, because it names accounts.
+    private func metrics(_ call: APICall) async throws -> APIAnswer {
+        try MetricsRoutes(node: node).requireMetrics()
+        let scope = call.caller.accounts
+        let runs = await node.runIndex.unfinishedRuns(in: scope)
+        return .text(pulse.last.totals.accounts.text(for: scope, runs), type: MetricsRoutes.mediaType)
     }
 
     private func one(_ call: APICall) async throws -> APIAnswer {

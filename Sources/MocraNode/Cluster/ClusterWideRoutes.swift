@@ -28,6 +28,9 @@ struct ClusterWideRoutes: Sendable {
                 try await cluster.control.cancel(call.place["id"] ?? "")
                 return .done
             }
+        case (.get, ItemRoutes.pattern):
+            route.handle = refreshing { try await askOwner(local, $0) }
+            route.answers.1 = Self.listingUnavailable(local.answers.1)
         case (.get, "/runs/{id}/logs"), (.post, "/suspensions/{id}/resume"), (.post, "/frontier/urls"):
             route.handle = refreshing { try await askOwner(local, $0) }
         case (_, "/frontier/{host}") where cluster.shards != nil:
@@ -84,7 +87,7 @@ struct ClusterWideRoutes: Sendable {
         }
         guard let owner = run.isSharded == true ? homeOwner(of: id) : run.owner else {
             guard route.method == .get else { throw NodeError.state("run \(id) is waiting for a node") }
-            return try .json(["fetches": [String]()])
+            return try .json([route.pattern == ItemRoutes.pattern ? "items" : "fetches": [String]()])
         }
         if owner == cluster.raft.status.memberID { return try await route.handle(call) }
         let reply = try await cluster.peers.ask(route.method, route.pattern, call, of: [owner]).first
@@ -151,6 +154,9 @@ struct ClusterWideRoutes: Sendable {
         if case .array(let fetches)? = merged["fetches"] {
             let sorted = fetches.sorted { $0["at"]?.string ?? "" < $1["at"]?.string ?? "" }
             merged["fetches"] = .array(sorted.suffix(try call.limit()))
+        }
+        if case .array(let items)? = merged["items"] {
+            merged["items"] = .array(items.suffix(try call.limit()))
         }
         if !missing.isEmpty { merged["unavailable"] = .array(missing.map(APIValue.string)) }
         return try .json(merged)

@@ -31,6 +31,8 @@ extension ControlRun {
             quotas["account \(limit.match) (limits.accounts)"] = limit.runsMax
         }
         phase = Phase(record.state)
+        account = record.account
+        summary = record.withoutInput.map { json($0) }
         hasStarted = record.starts > 0
     }
 }
@@ -48,11 +50,25 @@ extension ControlRun.Phase {
 
 extension ControlRun.Report {
     init(_ record: RunRecord, phase: ControlRun.Phase, waitsFor: String?) {
-        self.init(phase: phase, hasStarted: record.starts > 0, waitsFor: waitsFor, record: json(record))
+        // A sharded run can be reopened from this record, and its seeds define its scope.
+        let stored = phase == .ended && record.shards == nil ? record.withoutInput ?? record : record
+        self.init(phase: phase, hasStarted: record.starts > 0, waitsFor: waitsFor, record: json(stored))
     }
 }
 
 extension RunRecord {
+    private static let finishedSeedsMax = 100
+
+    /// The record without a job's request and a task's later seeds, which the cluster does not need once the
+    /// run has ended. Its node retains them. Nil if there is nothing to drop.
+    fileprivate var withoutInput: RunRecord? {
+        guard scrapeJob != nil || task?.seeds.count ?? 0 > Self.finishedSeedsMax else { return nil }
+        var record = self
+        record.scrapeJob?.json = ""
+        if let seeds = task?.seeds { record.task?.seeds = Array(seeds.prefix(Self.finishedSeedsMax)) }
+        return record
+    }
+
     /// The owner's last report, with what the cluster has decided since. Nil if the record does not decode.
     init?(_ run: ControlRun) {
         guard let decoded = try? NodeFiles.decoder.decode(Self.self, from: Data(run.record.utf8)) else {

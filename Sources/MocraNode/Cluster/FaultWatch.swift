@@ -55,7 +55,7 @@ final class FaultWatch: Sendable {
     private func lacksDisk(_ didBefore: Bool) -> Bool {
         let reserve = UInt64(office.setup.configuration.store.diskReserveBytes)
         return DiskGuard.freeBytes(of: office.files.path) ?? .max < reserve + (didBefore ? reserve / 10 : 0)
-            || NodeHealth.writeFault(office.files.path) != nil
+            || NodeResources.writeFault(at: office.files.path) != nil
     }
 }
 

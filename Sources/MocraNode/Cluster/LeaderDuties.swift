@@ -10,6 +10,8 @@ actor LeaderDuties {
     /// How long a new leader waits before it hands over because of its clock. The members' clock offsets are
     /// outdated until each has renewed its lease.
     private static let settleMs = 10_000
+    /// A busy cluster evicts a run for each one that ends.
+    private static let evictionWarningMs = 600_000
 
     private let client: ControlClient
     private let schedules: ClusterSchedules
@@ -18,6 +20,8 @@ actor LeaderDuties {
     private var leadership: (term: UInt64, since: LoopInstant)?
     /// The last renewal seen of each live node, on this node's monotonic clock.
     private var seen: [MemberID: (renewals: UInt64, at: LoopInstant)] = [:]
+    private var evictionsSeen = 0
+    private var warnedAt: LoopInstant?
 
     init(_ client: ControlClient, _ schedules: ClusterSchedules, _ log: Logger, ownVersion: UInt8) {
         self.ownVersion = ownVersion
@@ -34,6 +38,7 @@ actor LeaderDuties {
             leadership = (status.term, .now())
             seen = [:]
         }
+        warnOfEvictions()
         do throws(ClusterError) {
             try await expireLeases(status)
             try await raiseCommandVersion(status)
@@ -47,6 +52,17 @@ actor LeaderDuties {
         } catch {
             log.debug("a leader task will be retried: \(error)")
         }
+    }
+
+    private func warnOfEvictions() {
+        let evictions = client.replica.read(\.runs.evictions)
+        guard warnedAt?.milliseconds(to: .now()) ?? .max >= Self.evictionWarningMs,
+            case let count = evictions.count - exchange(&evictionsSeen, with: evictions.count), count > 0
+        else { return }
+        warnedAt = .now()
+        let owner = evictions.lastAccount.map { ", the last from account \($0.debugDescription)" } ?? ""
+        log.warning(
+            "the cluster holds too many finished runs: evicted \(count) before store.retention.runs\(owner)")
     }
 
     private func raiseCommandVersion(_ status: RaftStatus) async throws(ClusterError) {

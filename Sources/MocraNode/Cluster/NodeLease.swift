@@ -32,7 +32,7 @@ final class NodeLease: Sendable {
     func renewIfDue(acceptsRuns: Bool) async {
         let status = client.raft.status
         guard let member = status.memberID, status.leader != nil else { return }
-        let profile = ControlNode.Profile(office.setup)
+        let profile = ControlNode.Profile(office.setup, version: client.replica.read(\.commandVersion))
         let known = client.replica.read { $0.nodes[member] }
         let sentAt = LoopInstant.now()
         let ageMs = state.withLock { $0.renewedAt?.milliseconds(to: sentAt) }
@@ -64,7 +64,8 @@ final class NodeLease: Sendable {
 }
 
 extension ControlNode.Profile {
-    fileprivate init(_ setup: NodeSetup) {
+    /// - Parameter version: The cluster's command version. Older members would drop newer fields.
+    fileprivate init(_ setup: NodeSetup, version: UInt8) {
         self.init(name: setup.nodeID)
         let configuration = setup.configuration
         capacity = configuration.crawler.taskConcurrency
@@ -73,7 +74,12 @@ extension ControlNode.Profile {
         retentionMs = Int64(configuration.store.runsKeptMs)
         commandVersion = CommandVersion.allowed(by: configuration.raft)
         if configuration.raft.shards > 0 { shards = configuration.raft.shards }
-        for module in setup.modules { modules[module.name] = ControlNode.Module(module) }
+        for module in setup.modules {
+            modules[module.name] = ControlNode.Module(module)
+            if module.traits.locksPerAccount, version >= CommandVersion.isolation {
+                modules[module.name]?.locksPerAccount = true
+            }
+        }
     }
 }
 
@@ -82,7 +88,7 @@ extension ControlNode.Module {
         self.init(version: module.version)
         definition = module.definition
         cron = module.cron
-        isLocked = module.traits.isLocked
+        isLocked = module.traits.isLocked || module.traits.locksPerAccount
         hasRateLimit = module.traits.hasRateLimit
         seedDomains = module.traits.seedDomains
     }

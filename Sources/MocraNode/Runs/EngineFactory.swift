@@ -114,6 +114,8 @@ final class EngineFactory: Sendable {
             !middleware.isEmpty
             || record.modules.contains { modules[$0].map { !$0.isDeclared && !$0.sharesLoops } ?? true }
         options.sharedHosts = hosts
+        // A job's `delay` comes from its caller, so it must not slow other runs down.
+        if record.scrapeJob != nil { options.sharedDelayMs = configuration(of: record).politeness.delayMs }
         options.paces = paces
         options.cache = sharedCache.scoped(to: record.account)
         options.task = record.task

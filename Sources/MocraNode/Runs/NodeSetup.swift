@@ -46,6 +46,7 @@ extension RunTableMachine.Limits {
                 probesMax: configuration.limits.halfOpenProbes),
             accounts: configuration.limits.accounts,
             lockedModules: Set(setup.modules.filter(\.traits.isLocked).map(\.name)),
+            accountLockedModules: Set(setup.modules.filter(\.traits.locksPerAccount).map(\.name)),
             moduleQueues: ModuleQueueLimits(setup.modules))
     }
 }

@@ -6,7 +6,7 @@
 
 import MocraEngine
 
-/// The breaker of one limit group.
+/// The circuit breaker for one account's runs of the same modules.
 ///
 /// So many failures within a window open it. Once its time is over, single runs try; the first that succeeds
 /// closes it, one that fails opens it again.
@@ -25,7 +25,7 @@ struct RunBreakerMachine: Sendable, Equatable {
 
     /// When runs failed, of those that still count. Units: milliseconds since 1970.
     private var failures: [Int64] = []
-    private var openUntil: Int64?
+    private(set) var openUntil: Int64?
     /// Runs that try whether it may close, with their begins. Units: milliseconds since 1970.
     private(set) var probes: [String: Int64] = [:]
 

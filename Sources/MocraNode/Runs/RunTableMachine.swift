@@ -5,7 +5,8 @@ import MocraEngine
 
 /// All runs that a node knows, by their identifiers.
 ///
-/// Complexity: an event costs O(unfinished runs) at most, and O(log) if the first waiting run may start.
+/// Complexity: an event costs O(unfinished runs) at most, and O(log) if one account has runs queued and
+/// the first of them may start.
 struct RunTableMachine: Sendable {
     struct Limits: Sendable, Equatable {
         /// Runs at a time.
@@ -17,6 +18,8 @@ struct RunTableMachine: Sendable {
         var accounts: [AccountLimit] = []
         /// Modules that have at most one run at a time.
         var lockedModules: Set<String> = []
+        /// Modules that have at most one run of each account at a time.
+        var accountLockedModules: Set<String> = []
         var moduleQueues = ModuleQueueLimits()
 
         /// The limit of an account; nil: it has none.
@@ -52,19 +55,39 @@ struct RunTableMachine: Sendable {
     private struct QueueKey: Comparable {
         let priority: Int
         let id: String
+        let account: String
 
-        init(_ record: RunRecord) { (priority, id) = (record.priority, record.id) }
+        init(_ record: RunRecord) { (priority, id, account) = (record.priority, record.id, record.account) }
 
         static func < (left: Self, right: Self) -> Bool {
             (right.priority, left.id) < (left.priority, right.id)
         }
     }
 
-    /// Only `replace` may change a run's state or end time, because it keeps the four indexes below.
+    private struct Lock: Hashable {
+        let module: String
+        /// Nil for a lock that all accounts share.
+        let account: String?
+    }
+
+    /// The runs that share a circuit breaker.
+    private struct Group: Hashable {
+        /// Joined with +.
+        let modules: String
+        let account: String
+
+        init(_ record: RunRecord) {
+            (modules, account) = (record.modules.joined(separator: "+"), record.account)
+        }
+    }
+
+    /// Only `replace` may change a run's state or end time, because it keeps the six indexes below.
     private(set) var runs: [String: RunRecord] = [:]
     /// Sorted.
     private var queue: [QueueKey] = []
     private var running: Set<String> = []
+    private var queuedByAccount: [String: Int] = [:]
+    private var runningByAccount: [String: Int] = [:]
     private var idsByKey: [String: String] = [:]
     /// No run that retention may drop ended before this; nil if there is none.
     private var oldestEnd: String?
@@ -73,8 +96,7 @@ struct RunTableMachine: Sendable {
     private(set) var shedCount = 0
     /// Runs that failed since the process started.
     private(set) var failedCount = 0
-    /// By limit group: the modules of a run, with + between.
-    private(set) var breakers: [String: RunBreakerMachine] = [:]
+    private var groupBreakers: [Group: RunBreakerMachine] = [:]
     /// The last one of them, as it was.
     private var dropped: RunRecord?
     /// Those that were told to rest, whatever has become of the reason since.
@@ -106,6 +128,13 @@ struct RunTableMachine: Sendable {
 
     var runningCount: Int { running.count }
     var waitingCount: Int { queue.count }
+
+    /// By the modules of a run, joined with +. Of several accounts' breakers, the last to open.
+    var breakers: [String: RunBreakerMachine] {
+        Dictionary(groupBreakers.map { ($0.key.modules, $0.value) }) {
+            ($0.openUntil ?? .min) < ($1.openUntil ?? .min) ? $1 : $0
+        }
+    }
 
     /// Whether nothing starts for now, because of an error on this machine.
     func isBackingOff(at now: WallClockInstant) -> Bool { restsUntil.map { now < $0 } ?? false }
@@ -163,12 +192,12 @@ struct RunTableMachine: Sendable {
         restsUntil = nil
         guard runningCount < limits.runningMax, !queue.isEmpty else { return nil }
         let (counts, locked) = (runningByLimit, heldLocks)
-        let first = queue.first { key in
-            guard let record = runs[key.id], locked.isDisjoint(with: record.modules) else { return false }
+        let first = firstInTurn { record in
+            guard locked.isDisjoint(with: locks(of: record)) else { return false }
             return mayBegin(record, at: now, counts) && !isHeldBack(record)
         }
-        guard let first, var next = runs[first.id] else { return nil }
-        breakers[Self.group(next)]?.began(next.id, at: now)
+        guard var next = first else { return nil }
+        groupBreakers[Group(next)]?.began(next.id, at: now)
         (next.state, next.endedAt, next.reason) = (.running, nil, nil)
         next.starts += 1
         if next.startedAt == nil { next.startedAt = now.description }
@@ -176,11 +205,30 @@ struct RunTableMachine: Sendable {
         return next
     }
 
-    /// The locked modules that have a running run.
-    private var heldLocks: Set<String> {
-        guard !limits.lockedModules.isEmpty else { return [] }
-        return limits.lockedModules.intersection(
-            running.flatMap { runs[$0]?.modules ?? [] })
+    /// The first queued run that may start. Within a priority, the account with the fewest running runs wins.
+    private func firstInTurn(where mayStart: (RunRecord) -> Bool) -> RunRecord? {
+        var best: (id: String, priority: Int, load: Int)?
+        for key in queue {
+            if let best, best.load == 0 || key.priority < best.priority { break }
+            let load = runningByAccount[key.account, default: 0]
+            guard load < best?.load ?? .max, let record = runs[key.id], mayStart(record) else { continue }
+            best = (key.id, key.priority, load)
+            if queuedByAccount.count == 1 { break }
+        }
+        return best.flatMap { runs[$0.id] }
+    }
+
+    private func locks(of record: RunRecord) -> [Lock] {
+        record.modules.compactMap { module in
+            if limits.lockedModules.contains(module) { return Lock(module: module, account: nil) }
+            return limits.accountLockedModules.contains(module)
+                ? Lock(module: module, account: record.account) : nil
+        }
+    }
+
+    private var heldLocks: Set<Lock> {
+        guard !limits.lockedModules.isEmpty || !limits.accountLockedModules.isEmpty else { return [] }
+        return Set(running.flatMap { runs[$0].map(locks) ?? [] })
     }
 
     /// How many runs go on under each limit of accounts, by its `match`.
@@ -195,10 +243,10 @@ struct RunTableMachine: Sendable {
 
     /// Why a run does not begin though nobody has paused it; nil: it may, in its turn.
     func holdUp(of record: RunRecord, at now: WallClockInstant) -> String? {
-        if let until = breakers[Self.group(record)]?.letsPassAt(after: now, limits.breaker) {
+        if let until = groupBreakers[Group(record)]?.letsPassAt(after: now, limits.breaker) {
             return "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
         }
-        if let module = heldLocks.intersection(record.modules).min() {
+        if let module = heldLocks.intersection(locks(of: record)).map(\.module).min() {
             return "another run of module \(module) holds its lock"
         }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax,
@@ -211,28 +259,30 @@ struct RunTableMachine: Sendable {
         _ record: RunRecord, at now: WallClockInstant, _ running: [String: Int]
     ) -> Bool {
         guard pause(of: record) == nil, !held.contains(record.id),
-            breakers[Self.group(record)]?.mayBegin(at: now, limits.breaker) ?? true
+            groupBreakers[Group(record)]?.mayBegin(at: now, limits.breaker) ?? true
         else { return false }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax else { return true }
         return running[limit.match, default: 0] < most
     }
 
-    private static func group(_ record: RunRecord) -> String { record.modules.joined(separator: "+") }
-
     /// When a run that waits may begin without any other event; nil: only one can bring that.
     func wakesAt(after now: WallClockInstant) -> WallClockInstant? {
         guard waitingCount > 0 else { return nil }
         if let restsUntil, now < restsUntil { return restsUntil }
-        guard !breakers.isEmpty else { return nil }
-        return waiting.compactMap { breakers[Self.group($0)]?.letsPassAt(after: now, limits.breaker) }
-            .min()
+        guard !groupBreakers.isEmpty else { return nil }
+        return waiting.compactMap { groupBreakers[Group($0)]?.letsPassAt(after: now, limits.breaker) }.min()
     }
 
     /// An operator knows that a module works again.
     mutating func closeBreakers(of module: String) {
-        for group in breakers.keys where group.split(separator: "+").contains(module[...]) {
-            breakers[group] = nil
-        }
+        groupBreakers = groupBreakers.filter { !$0.key.modules.split(separator: "+").contains(module[...]) }
+    }
+
+    /// Forgets the breakers of accounts that have no runs, so that the retained runs bound their number.
+    mutating func dropUnusedBreakers() {
+        guard groupBreakers.keys.contains(where: { !$0.account.isEmpty }) else { return }
+        let accounts = Set(runs.values.map(\.account))
+        groupBreakers = groupBreakers.filter { $0.key.account.isEmpty || accounts.contains($0.key.account) }
     }
 
     /// A run that was asked for before under the same key or id.
@@ -248,9 +298,9 @@ struct RunTableMachine: Sendable {
             case .failed, .outcome(.limited(.taskMaxErrors)), .outcome(.limited(.moduleMaxErrors)): true
             case .outcome, .waits: nil
             }
-        let group = Self.group(record)
-        if hasFailed == true, breakers[group] == nil { breakers[group] = RunBreakerMachine() }
-        breakers[group]?.ended(record.id, hasFailed: hasFailed, at: now, limits.breaker)
+        let group = Group(record)
+        if hasFailed == true, groupBreakers[group] == nil { groupBreakers[group] = RunBreakerMachine() }
+        groupBreakers[group]?.ended(record.id, hasFailed: hasFailed, at: now, limits.breaker)
     }
 
     /// A run has come to an end, or rests. `isStopping`: so does the node, and it goes on with the next one.
@@ -383,6 +433,7 @@ struct RunTableMachine: Sendable {
             if end < limit { old.append(record.id) } else { oldestEnd = min(oldestEnd ?? end, end) }
         }
         for id in old { replace(id, with: nil) }
+        dropUnusedBreakers()
         return old.sorted()
     }
 
@@ -395,15 +446,26 @@ struct RunTableMachine: Sendable {
     private mutating func replace(_ id: String, with record: RunRecord?) {
         if let old = runs.removeValue(forKey: id) {
             if old.state == .queued { queue.remove(at: position(of: QueueKey(old))) }
+            count(old, by: -1)
             running.remove(id)
             if let key = old.scopedKey, idsByKey[key] == id { idsByKey[key] = nil }
         }
         guard let record else { return }
         runs[id] = record
+        count(record, by: 1)
         if record.state == .queued { queue.insert(QueueKey(record), at: position(of: QueueKey(record))) }
         if record.state == .running { running.insert(id) }
         if let key = record.scopedKey { idsByKey[key] = id }
         if let end = Self.droppableEnd(of: record) { oldestEnd = min(oldestEnd ?? end, end) }
+    }
+
+    private mutating func count(_ record: RunRecord, by change: Int) {
+        func add(to counts: inout [String: Int]) {
+            let count = counts[record.account, default: 0] + change
+            counts[record.account] = count > 0 ? count : nil
+        }
+        if record.state == .running { add(to: &runningByAccount) }
+        if record.state == .queued { add(to: &queuedByAccount) }
     }
 
     /// The index of the first key in the queue that is not less than `key`.

@@ -97,7 +97,7 @@ final class DirectScrapes: Sendable {
         } catch .fetcher(let error) {
             throw APIFault(503, "unavailable", error.message, retryAfterS: 10)
         }
-        office.pulse.count(summary.progress, module: ScrapeModule.name)
+        office.pulse.count(summary.progress, module: ScrapeModule.name, account: run.record.account)
         if summary.outcome == .cancelled, office.scrapes.isAborted { throw NodeError.stopping }
         // Only the metrics and the audit log see this status.
         if call.disconnect?.hasHappened == true { throw APIFault(499, "disconnected", "the caller has gone") }

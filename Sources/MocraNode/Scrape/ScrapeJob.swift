@@ -5,8 +5,8 @@ import MocraFastPath
 /// What a run's record keeps of the request that started a crawl or a batch scrape.
 struct ScrapeJob: Codable, Sendable, Equatable {
     let kind: ScrapeRequest.Kind
-    /// The request's body.
-    let json: String
+    /// The request's body. Empty in a cluster's record of a finished job.
+    var json: String
     /// The most documents that the job can have.
     let limit: Int
     /// Those of its URLs, by which a cluster places the run.

@@ -144,8 +144,10 @@ struct ScrapeJobs: Sendable {
             record = await node.office.record(id)
         }
         guard let record, record.scrapeJob?.kind == kind, call.caller.accounts.includes(record.account) else {
+            let early = node.cluster == nil ? "" : ", or earlier if the cluster holds too many finished runs"
             throw APIFault(
-                404, "no_job", "job not found", hint: "finished jobs expire after store.retention.runs")
+                404, "no_job", "job not found",
+                hint: "finished jobs expire after store.retention.runs" + early)
         }
         return record
     }

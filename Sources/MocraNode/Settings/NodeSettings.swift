@@ -142,8 +142,9 @@ final class NodeSettings: Sendable {
         return isAny ? resolve(EngineConfiguration(), subject).disabledBy : nil
     }
 
-    /// The file's configuration with what is set for these runs: account and platform first, then the module,
-    /// and then profiles, those with the most conditions last. The later wins.
+    /// The file's configuration with the entries for these runs. A later one wins: platform, module, profiles
+    /// for all accounts, account, and the account's profiles. A caller chooses its platform and modules, so
+    /// their entries must not lift an account's limits.
     func resolve(_ base: EngineConfiguration, _ subject: Subject) -> Resolution {
         let table = table.withLock { $0 }
         var resolution = Resolution(configuration: base)
@@ -162,15 +163,17 @@ final class NodeSettings: Sendable {
                 }
             }
         }
-        add(.accounts, subject.account)
+        let all = table.entries[Kind.profiles.rawValue] ?? [:]
+        let profiles = Self.profiles(all, for: subject)
         add(.platforms, subject.platform)
         for module in subject.modules { add(.modules, module) }
-        for name in Self.profiles(table.entries[Kind.profiles.rawValue] ?? [:], for: subject) {
-            add(.profiles, name)
-        }
+        for name in profiles where all[name]?.account == nil { add(.profiles, name) }
+        add(.accounts, subject.account)
+        for name in profiles where all[name]?.account != nil { add(.profiles, name) }
         return resolution
     }
 
+    /// The matching profiles, those with the most conditions last.
     private static func profiles(_ all: [String: Entry], for subject: Subject) -> [String] {
         func conditions(_ entry: Entry) -> Int {
             [entry.account, entry.platform, entry.module].count { $0 != nil }

@@ -132,6 +132,7 @@ actor ShardOutputs {
     private func openSinks(of record: RunRecord) async throws -> SharedSinks {
         guard let run = record.identifier else { throw NodeError.noRun(record.id) }
         do throws(StoreError) {
+            try RunOwners(files: office.files).record(record)
             try markUsed(record.id, isClosed: false)
         } catch {
             throw NodeError.store(error)

@@ -13,6 +13,7 @@ final class NodePulse: Sendable {
     /// A run that goes on.
     struct Run: Sendable {
         var modules: String
+        var account: String
         /// Of the sinks that take items; never a path or a URL, which would name the run, or a secret.
         var sinkNames: [String]
         /// Those whose servers take nothing right now.
@@ -150,8 +151,8 @@ final class NodePulse: Sendable {
             state.runs[key] = Watched(
                 engine: engine,
                 run: Run(
-                    modules: record.modules.joined(separator: "+"), sinkNames: engine.itemSinkNames,
-                    deadLetters: deadLetters),
+                    modules: record.modules.joined(separator: "+"), account: record.account,
+                    sinkNames: engine.itemSinkNames, deadLetters: deadLetters),
                 forecast: ForecastMachine(pagesMax: pagesMax, maxTimeMs: nil),
                 counted: isNew ? RunProgress() : state.before[key],
                 lookedAt: .now())
@@ -177,10 +178,13 @@ final class NodePulse: Sendable {
     }
 
     /// Adds a finished in-memory run, which was not watched.
-    func count(_ progress: RunProgress, module: String) {
-        let run = Run(modules: module, sinkNames: [])
+    func count(_ progress: RunProgress, module: String, account: String) {
+        let run = Run(modules: module, account: account, sinkNames: [])
         state.withLock { $0.totals.add(progress, of: run, counted: run.progress) }
     }
+
+    /// Removes an erased account from the metrics.
+    func forget(account: String) { state.withLock { $0.totals.accounts.forget(account) } }
 
     func sink(_ name: String, of run: String, isFailing: Bool) {
         state.withLock { state in

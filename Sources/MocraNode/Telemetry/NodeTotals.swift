@@ -11,6 +11,7 @@ struct NodeTotals: Sendable {
         var turnEvents = TurnHistogram()
     }
 
+    var accounts = AccountMetrics()
     private(set) var pages = 0
     private(set) var retries = 0
     private(set) var errors: [ErrorKind: Int] = [:]
@@ -54,7 +55,10 @@ struct NodeTotals: Sendable {
     ///
     /// - Parameter counted: Where the numbers stood that a run keeps over restarts; nil: that is not known.
     mutating func add(_ now: RunProgress, of run: NodePulse.Run, counted: RunProgress?) {
-        if let counted { addKept(now, since: counted) }
+        if let counted {
+            addKept(now, since: counted)
+            accounts.add(now, since: counted, to: run.account)
+        }
         let before = run.progress
         let failed = now.tallies[.lookupFailure, default: 0] - before.tallies[.lookupFailure, default: 0]
         if failed > 0 { failedLookups = ((failedLookups?.count ?? 0) + failed, .now()) }

@@ -6,7 +6,7 @@ package struct FileSaving: Sendable {
     /// How much of a body tells its type.
     static let headBytes: Int = 8
 
-    package let directory: String
+    package var directory: String
     /// Nil: every type but HTML.
     package var types: FileTypes?
     /// If there are any, the URL must match one.

@@ -13,6 +13,9 @@ struct MetricsRoutes: RouteGroup {
         var samples: [MetricsHistory.Sample]
     }
 
+    static let mediaType = "text/plain; version=0.0.4; charset=utf-8"
+    static let disabled = (404, "telemetry.metrics_enabled is false.")
+
     private static let rangeNames = MetricsHistory.Range.allCases.map(\.rawValue)
     private static let sample: APISchema = .object([
         .init("time_ms", .integer(nil)), .init("pages_per_second", .number),
@@ -29,11 +32,10 @@ struct MetricsRoutes: RouteGroup {
             APIRoute(
                 method: .get, pattern: "/metrics", access: .everybody, scope: .shared,
                 text: "Get Prometheus metrics.",
-                others: [(404, "telemetry.metrics_enabled is false.")],
-                type: "text/plain; version=0.0.4; charset=utf-8",
+                others: [Self.disabled], type: Self.mediaType,
                 handle: { _ in
                     try requireMetrics()
-                    return .text(await self.metrics().text, type: "text/plain; version=0.0.4; charset=utf-8")
+                    return .text(await self.metrics().text, type: Self.mediaType)
                 }),
             historyRoute,
         ]
@@ -46,7 +48,7 @@ struct MetricsRoutes: RouteGroup {
             text: "Get recent throughput, errors, latency and peak queue depth, oldest sample first.",
             parameters: [
                 .init("range", .choice(Self.rangeNames), "Time range (default 5m). A restart clears history.")
-            ], others: [(404, "telemetry.metrics_enabled is false.")], answers: (200, Self.history),
+            ], others: [Self.disabled], answers: (200, Self.history),
             handle: recentHistory)
     }
 
@@ -63,7 +65,7 @@ struct MetricsRoutes: RouteGroup {
         }
     }
 
-    private func requireMetrics() throws(APIFault) {
+    func requireMetrics() throws(APIFault) {
         guard office.setup.configuration.telemetry.metricsEnabled else {
             throw APIFault(404, "metrics", "telemetry.metrics_enabled is false")
         }

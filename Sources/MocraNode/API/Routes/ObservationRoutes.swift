@@ -17,6 +17,7 @@ struct ObservationRoutes: RouteGroup {
     private struct ShownRun: Encodable {
         var id: String
         var modules: String
+        var account: String
         var pages: Int
         var items: Int
         var queued: Int
@@ -26,6 +27,7 @@ struct ObservationRoutes: RouteGroup {
         var trouble: String?
         var waitsFor: String?
         var ledger: RunFigures.Ledger
+        var changes: ChangeCounts?
     }
 
     private struct ShownQueue: Encodable {
@@ -84,6 +86,7 @@ struct ObservationRoutes: RouteGroup {
                     .init("forecast", .string, isRequired: false),
                     .init("trouble", .string, isRequired: false),
                     .init("waits_for", .string, isRequired: false), .init("ledger", counts),
+                    .init("account", .string), .init("changes", counts, isRequired: false),
                 ]))),
         .init(
             "queues",
@@ -240,11 +243,12 @@ struct ObservationRoutes: RouteGroup {
         let waiting = accounts.isBound ? totals.usage.runs["queued"] ?? 0 : await office.counts.waiting
         let runs = look.runs.sorted { $0.key > $1.key }.map { id, run in
             ShownRun(
-                id: id, modules: run.modules, pages: run.progress.counters.pages,
+                id: id, modules: run.modules, account: run.account, pages: run.progress.counters.pages,
                 items: run.progress.counters.items, queued: run.progress.ledger.queued,
                 inFlight: run.progress.inFlight, pagesPerSecond: run.pagesPerSecond, forecast: run.forecast,
-                trouble: run.progress.trouble, waitsFor: run.waitsFor, ledger: RunFigures(run.progress).ledger
-            )
+                trouble: run.progress.trouble, waitsFor: run.waitsFor,
+                ledger: RunFigures(run.progress).ledger,
+                changes: run.progress.changes)
         }
         // Runs may have met at one.
         var hosts: [String: ShownHost] = [:]
