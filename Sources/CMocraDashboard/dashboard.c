@@ -34,6 +34,9 @@ static const unsigned char metrics_js[] = {
 static const unsigned char operations_js[] = {
 #embed "web/operations.js" suffix(, 0)
 };
+static const unsigned char run_js[] = {
+#embed "web/run.js" suffix(, 0)
+};
 
 static const mocra_dashboard_file files[] = {
     {"/", "text/html", index_html},
@@ -46,6 +49,7 @@ static const mocra_dashboard_file files[] = {
     {"/dashboard/format.js", "text/javascript", format_js},
     {"/dashboard/metrics.js", "text/javascript", metrics_js},
     {"/dashboard/operations.js", "text/javascript", operations_js},
+    {"/dashboard/run.js", "text/javascript", run_js},
 };
 
 const mocra_dashboard_file *mocra_dashboard_file_at(size_t index) {

@@ -3,7 +3,8 @@
 import { formatNumber } from './format.js';
 
 /**
- * @typedef {{text: string, style?: string, onClick?: () => void}} StyledCell A button if it has `onClick`.
+ * A styled cell is a button if it has `onClick`, and a link within the page if it has `fragment`.
+ * @typedef {{text: string, style?: string, onClick?: () => void, fragment?: string}} StyledCell
  * @typedef {string | number | StyledCell} Cell
  * @typedef {[key: string, cells: Cell[]]} Row
  */
@@ -46,9 +47,41 @@ function renderCell(element, cell) {
     const button = element.querySelector('button') || element.appendChild(document.createElement('button'));
     button.onclick = cell.onClick;
     setText(button, cell.text);
+  } else if (cell.fragment) {
+    const link = element.querySelector('a') || element.appendChild(document.createElement('a'));
+    link.href = `#${cell.fragment}`;
+    setText(link, cell.text);
   } else {
     setText(element, cell.text);
   }
+}
+
+/**
+ * Fills a description list.
+ * @type {(id: string, entries: [term: string, value: string][]) => void}
+ */
+export function renderList(id, entries) {
+  const list = byId(id);
+  entries.forEach(([term, value], index) => {
+    const entry = list.children[index] || list.appendChild(document.createElement('div'));
+    if (!entry.children.length) entry.append(document.createElement('dt'), document.createElement('dd'));
+    setText(entry.children[0], term);
+    setText(entry.children[1], value);
+  });
+  while (list.children.length > entries.length) list.children[entries.length].remove();
+}
+
+/**
+ * Replaces a table's headings. If they have changed, it also removes the rows.
+ * @type {(id: string, names: string[]) => void}
+ */
+export function setColumns(id, names) {
+  const table = /** @type {HTMLTableElement} */ (byId(id));
+  if (table.dataset.columns === JSON.stringify(names)) return;
+  table.dataset.columns = JSON.stringify(names);
+  table.rows[0].replaceChildren(
+    ...names.map(name => Object.assign(document.createElement('th'), { textContent: name })));
+  table.tBodies[0].replaceChildren();
 }
 
 /**

@@ -4,6 +4,7 @@ import { get, isKeyRejected, post, readEvents, request, setKey } from './api.js'
 import { byId, setBanner } from './dom.js';
 import { refreshMetrics, refreshStatus } from './metrics.js';
 import { action, appendLog, refreshLists, reloadLog, renderEngine } from './operations.js';
+import { lookUpURL, refreshRun, showPage } from './run.js';
 
 const METRICS_INTERVAL_MS = 2000;
 const LISTS_INTERVAL_MS = 5000;
@@ -63,6 +64,7 @@ async function signIn(key) {
   }
   setKey('');
   byId('inside').hidden = true;
+  showPage();
   byId('access').hidden = false;
   byId('key').focus();
 }
@@ -75,6 +77,15 @@ byId('access').onsubmit = event => {
 };
 byId('range').onchange = refreshMetrics;
 byId('requeue').onclick = action(() => post('/dlq/requeue', {}));
+byId('why').onsubmit = event => {
+  event.preventDefault();
+  lookUpURL();
+};
+window.onhashchange = () => {
+  showPage();
+  if (!byId('inside').hidden) refreshRun().catch(error => setBanner('message', error));
+};
 
+showPage();
 poll(refreshStatus, METRICS_INTERVAL_MS);
 poll(refreshMetrics, METRICS_INTERVAL_MS);

@@ -146,6 +146,9 @@ export async function refreshStatus() {
     setText(badge, state);
     badge.className = health.status === 'down' ? 'bad' : state === 'ready' ? 'good' : 'warn';
     setText(byId('version'), `v${health.version}`);
+    const { network = { status: 'up' } } = health.components;
+    byId('network').hidden = network.status === 'up';
+    setText(byId('network'), `Network ${network.status}${network.error ? `: ${network.error}` : ''}`);
   } catch {
     setText(badge, 'unreachable');
     badge.className = 'bad';

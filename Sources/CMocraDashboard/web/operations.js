@@ -4,22 +4,20 @@ import { get, isKeyRejected, post } from './api.js';
 import { refreshCluster } from './cluster.js';
 import { byId, numeric, renderTable, setBanner, setText, wide } from './dom.js';
 import { formatDateTime, formatDuration, formatNumber } from './format.js';
+import { refreshRun, runLink, stateCell, warningCells } from './run.js';
 
 /**
  * The response fields that the panels use. GET /openapi.json has the full schemas.
  * @typedef {import('./dom.js').Row} Row
  * @typedef {Record<string, number>} Counts
  * @typedef {{id: string, modules: string, pages: number, pages_per_second: number, items: number,
- *   queued: number, ledger: Counts, waits_for?: string, trouble?: string, forecast?: string}} ActiveRun
+ *   account: string, changes?: Counts, queued: number, ledger: Counts,
+ *   waits_for?: string, trouble?: string, forecast?: string}} ActiveRun
  * @typedef {{name: string, paused: string[], runs: ActiveRun[], errors: Counts, skipped: Counts,
  *   accounts?: string[],
  *   queues: {name: string, unit: string, depth: number, watermark?: number}[],
  *   slowest_hosts: {host: string, fetches: number, mean_ms: number, max_ms: number}[]}} Engine
- * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
- *   remedy: string}} Warning
- * @typedef {{id: string, modules: string[], state: string, paused?: string, reason?: string,
- *   waits_for?: string, node?: string, dead_letters: number,
- *   figures: {pages: number, items: number, notices: string[], warnings?: Warning[]}}} Run
+ * @typedef {import('./run.js').Run} Run
  * @typedef {{host: string, queued: number, has_more: boolean, delay_ms: number, next_ms: number,
  *   blocked_ms: number, resting: boolean, order?: {dropped_for?: string, blocked_until?: string}}} Host
  * @typedef {{id: string, url?: string, node: string, kind: string, text: string,
@@ -29,8 +27,6 @@ import { formatDateTime, formatDuration, formatNumber } from './format.js';
 
 const ROWS_MAX = 10;
 const LOG_CHARACTERS_MAX = 100000;
-/** @type {Record<string, string>} */
-const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', failed: 'bad' };
 /** @type {Record<string, string>} */
 const LEVEL_COLORS = { warning: 'warn', error: 'bad' };
 
@@ -59,18 +55,28 @@ export const action = perform => async () => {
 /** @type {(text: string, perform: () => unknown) => import('./dom.js').Cell} */
 const button = (text, perform) => ({ ...numeric(text), onClick: action(perform) });
 
+/** @type {(account: string) => import('./dom.js').Cell} */
+const accountCell = account => ({ text: account, style: 'account' });
+
+/** @type {(changes?: Counts) => string} */
+const formatChanges = changes =>
+  (changes ? ['new', 'changed', 'removed'].map(name => `${formatNumber(changes[name])}\u00a0${name}`) : [])
+    .join(', ');
+
 /** @type {(engine: Engine) => void} */
 export function renderEngine(engine) {
   const isPaused = engine.paused.includes('node');
   isBound = Boolean(engine.accounts);
   localRuns = engine.runs.map(({ id }) => id);
   setText(byId('name'), `/ ${engine.name}${engine.accounts ? ` / ${engine.accounts.join(', ')}` : ''}`);
+  setText(byId('scope'), engine.accounts ? `Only ${engine.accounts.join(', ')}` : 'All accounts');
   byId('pause').hidden = isBound;
   if (isBound) byId('cluster').hidden = byId('sharding').hidden = true;
   setText(byId('pause'), isPaused ? 'Resume node' : 'Pause node');
   byId('pause').onclick = action(() => post(`/control/${isPaused ? 'resume' : 'pause'}`, { scope: 'node' }));
   renderTable('runs', engine.runs.map(run => [run.id, [
-    run.modules, run.pages, run.pages_per_second, run.items, run.queued,
+    runLink(run.id, run.modules), accountCell(run.account), run.pages, run.pages_per_second, run.items,
+    formatChanges(run.changes), run.queued,
     wide(run.waits_for || run.trouble || run.forecast || 'running'),
     button('Cancel', () =>
       confirm('Cancel this run? It cannot be resumed.') && post(`/runs/${run.id}/cancel`)),
@@ -79,7 +85,7 @@ export function renderEngine(engine) {
     const parts = [ledger.done, ledger.queued, ledger.leased, ledger.filtered, ledger.dead];
     const rest = parts.reduce((left, part) => left - part, ledger.discovered);
     const balance = rest ? { text: `off by ${rest}`, style: 'bad' } : { text: 'balanced', style: 'good' };
-    return [id, [modules, ledger.discovered, ...parts, balance]];
+    return [id, [runLink(id, modules), ledger.discovered, ...parts, balance]];
   }));
   renderTable('queues', engine.queues.map(({ name, unit, depth, watermark }) => {
     const used = numeric(watermark ? `${Math.round(depth * 100 / watermark)}%` : '–');
@@ -142,29 +148,20 @@ async function refreshDeadLetters() {
   }));
 }
 
-/**
- * A run ID starts with a timestamp, so its end tells runs apart best.
- * @type {(run: Run) => string}
- */
-const runLabel = run =>
-  `${run.modules.join('+')}\u00a0#${run.id.slice(-6)}${run.node ? ` on ${run.node}` : ''}`;
+/** @type {(run: Run) => import('./dom.js').Cell} */
+const linkTo = run => runLink(run.id, run.modules.join('+'), run.node);
 
 /** @type {(run: Run) => Row[]} */
-function warningRows(run) {
-  return (run.figures.warnings || []).map(({ code, subject, count, example, cause, remedy }) => {
-    const text = (subject && `${subject}: `) + cause + (example && `\nExample: ${example}`);
-    return [`${run.id} ${code} ${subject}`, [runLabel(run), wide(text), count, wide(remedy)]];
-  });
-}
+const warningRows = run => (run.figures.warnings || []).map(warning =>
+  [`${run.id} ${warning.code} ${warning.subject}`, [linkTo(run), ...warningCells(warning)]]);
 
 /** @type {(run: Run) => Row} */
 function recentRunRow(run) {
-  const { pages, items, notices, warnings = [] } = run.figures;
-  const state = run.state === 'completed' && warnings.length
-    ? { text: 'completed with warnings', style: 'warn' }
-    : { text: run.paused ? 'paused' : run.state, style: STATE_COLORS[run.state] };
-  const note = wide(run.reason || run.waits_for || notices[0] || '');
-  return [run.id, [runLabel(run), state, pages, items, run.dead_letters, note]];
+  const { pages, items, notices, changes } = run.figures;
+  return [run.id, [
+    linkTo(run), accountCell(run.account), stateCell(run), pages, items, formatChanges(changes),
+    run.dead_letters, wide(run.reason || run.waits_for || notices[0] || ''),
+  ]];
 }
 
 /** @type {() => Promise<void>} */
@@ -216,7 +213,7 @@ async function refreshFrontier() {
  */
 export async function refreshLists() {
   try {
-    await Promise.all([refreshRuns(), refreshDeadLetters(), refreshFrontier()]);
+    await Promise.all([refreshRun(), refreshRuns(), refreshDeadLetters(), refreshFrontier()]);
     setBanner('stale-lists');
   } catch (error) {
     if (isKeyRejected(error)) throw error;

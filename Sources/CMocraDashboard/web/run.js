@@ -1,0 +1,155 @@
+// A run's page, at #runs/ID: its record, warnings, changes, latest items and a lookup of URLs.
+
+import { get, isKeyRejected } from './api.js';
+import { byId, renderList, renderTable, setBanner, setColumns, setText, wide } from './dom.js';
+import { formatCompact, formatDateTime, formatDuration, formatNumber } from './format.js';
+
+/**
+ * The response fields that the dashboard uses. GET /openapi.json has the full schemas.
+ * @typedef {import('./dom.js').Cell} Cell
+ * @typedef {Record<string, number>} Counts
+ * @typedef {{code: string, subject: string, count: number, example: string, cause: string,
+ *   remedy: string}} Warning
+ * @typedef {{id: string, modules: string[], account: string, platform: string, state: string,
+ *   created_at: string, ended_at?: string, paused?: string, reason?: string, waits_for?: string,
+ *   forecast?: string, node?: string, dead_letters: number,
+ *   figures: {duration_ms: number, pages: number, items: number, retries: number, bytes: number,
+ *     errors: Counts, skipped: Counts, ledger: Counts, notices: string[], warnings?: Warning[],
+ *     changes?: Counts}}} Run
+ */
+
+const ITEMS_MAX = 10;
+const COLUMNS_MAX = 8;
+const VALUE_CHARACTERS_MAX = 300;
+/** @type {Record<string, string>} */
+const STATE_COLORS = { completed: 'good', limited: 'warn', suspended: 'warn', failed: 'bad' };
+const CHANGES = {
+  new: 'New', changed: 'Changed', removed: 'Removed', unchanged: 'Unchanged',
+  not_modified: 'Pages not modified', overdue: 'Pages overdue',
+};
+
+/** The run that the address names; empty for the overview. */
+const selectedRun = () => (/^#runs\/([0-9a-f-]+)$/.exec(location.hash) || ['', ''])[1];
+
+/**
+ * A link to a run's page. A run ID starts with a timestamp, so its end tells runs apart best.
+ * @type {(id: string, modules: string, node?: string) => Cell}
+ */
+export const runLink = (id, modules, node) =>
+  ({ text: `${modules}\u00a0#${id.slice(-6)}${node ? ` on ${node}` : ''}`, fragment: `runs/${id}` });
+
+/** @type {(run: Run) => import('./dom.js').StyledCell} */
+export const stateCell = ({ state, paused, figures }) => (state === 'completed' && figures.warnings
+  ? { text: 'completed with warnings', style: 'warn' }
+  : { text: paused ? 'paused' : state, style: STATE_COLORS[state] });
+
+/** @type {(warning: Warning) => Cell[]} */
+export const warningCells = ({ subject, count, example, cause, remedy }) =>
+  [wide((subject && `${subject}: `) + cause + (example && `\nExample: ${example}`)), count, wide(remedy)];
+
+/** @type {(counts: Counts) => string} */
+const formatTotal = counts => formatNumber(Object.values(counts).reduce((total, count) => total + count, 0));
+
+/** @type {(run: Run) => void} */
+function renderRun(run) {
+  const { figures } = run;
+  const { changes, warnings = [] } = figures;
+  const state = stateCell(run);
+  const notes = [run.reason, run.waits_for, run.forecast, ...figures.notices].filter(Boolean);
+  setText(byId('run-title'), `Run of ${run.modules.join('+')}`);
+  setText(byId('run-state'), state.text);
+  byId('run-state').className = state.style || '';
+  setText(byId('run-notes'), notes.join('\n'));
+  byId('run-notes').hidden = !notes.length;
+  renderList('run-facts', Object.entries({
+    ID: run.id, Account: run.account || 'none', Platform: run.platform, Node: run.node || '',
+    Dispatched: formatDateTime(run.created_at), Ended: run.ended_at ? formatDateTime(run.ended_at) : '',
+    Duration: formatDuration(figures.duration_ms),
+  }).filter(([, value]) => value));
+  renderList('run-figures', Object.entries({
+    Pages: formatNumber(figures.pages), Items: formatNumber(figures.items),
+    Bytes: formatCompact(figures.bytes), 'Queued URLs': formatNumber(figures.ledger.queued),
+    'Skipped URLs': formatTotal(figures.skipped), Retries: formatNumber(figures.retries),
+    Errors: formatTotal(figures.errors), 'Dead letters': formatNumber(run.dead_letters),
+  }));
+  byId('run-changes').hidden = !changes;
+  renderList('run-change-counts', Object.entries(CHANGES).map(([name, label]) =>
+    [label, formatNumber(changes ? changes[name] : 0)]));
+  byId('run-incomplete').hidden = !warnings.length;
+  renderTable('run-warnings', warnings.map(warning =>
+    [`${warning.code} ${warning.subject}`, [warning.code, ...warningCells(warning)]]));
+}
+
+/**
+ * An item's fields. An item that is no JSON object has the single field `item`.
+ * @type {(line: string) => Map<string, unknown>}
+ */
+const fieldsOf = line => new Map(line.startsWith('{') ? Object.entries(JSON.parse(line)) : [['item', line]]);
+
+/** @type {(value: unknown) => Cell} */
+function valueCell(value = '') {
+  const text = typeof value === 'string' ? value : JSON.stringify(value);
+  return wide(text.length > VALUE_CHARACTERS_MAX ? `${text.slice(0, VALUE_CHARACTERS_MAX)}…` : text);
+}
+
+/** @type {(lines: string[], run: Run) => void} */
+function renderItems(lines, run) {
+  const items = lines.map(fieldsOf).reverse();
+  const names = [...new Set(items.flatMap(item => [...item.keys()]))];
+  const columns = names.slice(0, COLUMNS_MAX);
+  setColumns('run-items', columns.length ? columns : ['']);
+  renderTable('run-items', items.map((item, index) =>
+    [String(index), columns.map(name => valueCell(item.get(name)))]));
+  let note = names.length > COLUMNS_MAX ? `the first ${COLUMNS_MAX} of ${names.length} fields` : '';
+  if (!items.length && run.figures.items) note = 'only the default sink, items.jsonl, can be shown here';
+  setText(byId('run-items-note'), note);
+}
+
+/**
+ * Updates the run's page, if it is open. Throws only if the API key is rejected.
+ * @type {() => Promise<void>}
+ */
+export async function refreshRun() {
+  const id = selectedRun();
+  if (!id) return;
+  try {
+    /** @type {Run} */
+    const run = await get(`/runs/${id}`);
+    if (id !== selectedRun()) return;
+    renderRun(run);
+    byId('run-details').hidden = false;
+    /** @type {{items: string[]}} */
+    const { items } = await get(`/runs/${id}/items?limit=${ITEMS_MAX}`);
+    if (id !== selectedRun()) return;
+    renderItems(items, run);
+    setBanner('run-message');
+  } catch (error) {
+    if (isKeyRejected(error)) throw error;
+    if (id === selectedRun()) setBanner('run-message', error);
+  }
+}
+
+/**
+ * Shows the page that the address names, without the previous run's data.
+ * @type {() => void}
+ */
+export function showPage() {
+  byId('run').hidden = !selectedRun();
+  byId('overview').hidden = Boolean(selectedRun());
+  byId('run-details').hidden = byId('why-result').hidden = true;
+  setColumns('run-items', []);
+  setBanner('run-message', byId('inside').hidden && new Error('Enter an API key to see this run.'));
+}
+
+/** @type {() => Promise<void>} */
+export async function lookUpURL() {
+  const id = selectedRun();
+  const url = /** @type {HTMLInputElement} */ (byId('why-url')).value;
+  /** @type {Promise<{runs: {texts: string[]}[]}>} */
+  const response = get(`/why?run=${id}&url=${encodeURIComponent(url)}`);
+  const text = await response
+    .then(({ runs }) => runs.flatMap(({ texts }) => texts).join('\n'), error => error.message);
+  if (id !== selectedRun()) return;
+  setText(byId('why-result'), text);
+  byId('why-result').hidden = false;
+}
