@@ -191,7 +191,7 @@ format_tests() {
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py; }
-account_tests() { process_test Accounts/quick.py; }
+account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {

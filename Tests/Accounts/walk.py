@@ -73,6 +73,7 @@ class Victim:
             "GET /runs": Probe("/runs", 200),
             "GET /runs/{id}": Probe(f"/runs/{self.ended}", 404),
             "GET /runs/{id}/logs": Probe(f"/runs/{self.ended}/logs", 404),
+            "GET /runs/{id}/items": Probe(f"/runs/{self.ended}/items", 404),
             "POST /runs/{id}/cancel": Probe(f"/runs/{self.active}/cancel", 404),
             "GET /why": Probe(f"/why?url={page}", 404),
             "GET /modules": Probe(
@@ -104,6 +105,7 @@ class Victim:
             "GET /observability/engine": Probe("/observability/engine", 200, reveals=has_activity),
             "GET /observability/logs": Probe("/observability/logs?limit=1000", 200),
             "GET /events": Probe("/events", 200),
+            "GET /metrics/accounts": Probe("/metrics/accounts", 200),
             "GET /accounts": Probe("/accounts", 200),
             "GET /accounts/{account}": Probe("/accounts/acme", 403, reveals=lambda body: "usage" in body),
             "POST /v2/scrape": Probe("/v2/scrape?account=acme", 403, {"url": url}),
