@@ -18,6 +18,9 @@ package enum CommandVersion {
     package static let accounts: UInt8 = 3
     /// Introduced the fault of a node that cannot reach the web.
     package static let outages: UInt8 = 4
+    /// Introduced the account of a run, by which eviction, placement and implied locks separate runs, and the
+    /// summary that replaces a cancelled run's record.
+    package static let isolation: UInt8 = 4
     /// The newest version that this build understands.
     package static let supported: UInt8 = 4
 
