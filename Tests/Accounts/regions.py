@@ -192,6 +192,24 @@ def test_sinks_and_data_of_another_region_are_refused(lab: Lab) -> None:
     assert "is in region eu, but node.region is not set" in start_error(lab, us)
 
 
+def test_backups_stay_in_the_region_of_their_node(lab: Lab) -> None:
+    eu, us, _ = two_regions(lab)
+    backups = lab.directory / "backups"
+    for node in (eu, us):
+        node.configure({"backup": {"destination": backups, "region": "eu"}})
+    assert "the backup is in region eu, but node.region is us" in start_error(lab, us)
+
+    # Without backup.region, a backup records node.region.
+    for node in (eu, us):
+        node.configure({"backup": None})
+    start(eu).wait_for_run(eu.dispatch("pages", seeds=[lab.origin().url(1)]))
+    eu_file, us_file = (["--config", node.write_config()] for node in (eu, us))
+    lab.mocra("backup", "stream", "--data-dir", eu.data, "--destination", backups, *eu_file)
+    done = lab.mocra("restore", backups, "--data-dir", lab.directory / "restored", *us_file, check=False)
+    assert done.returncode and "belongs to the region eu, not us" in done.stderr, done.stderr
+    lab.mocra("restore", backups, "--data-dir", lab.directory / "restored", *eu_file)
+
+
 def test_a_node_of_another_region_cannot_join(lab: Lab) -> None:
     cluster = Cluster(lab, base_config(lab) | {"node": {"region": "eu"}})
     first = cluster.add()

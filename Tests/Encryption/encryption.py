@@ -197,6 +197,21 @@ def test_conversion_survives_kills_both_ways(lab: Lab) -> None:
     check_run(lab, node.start(), run_id, web)
 
 
+def test_converting_a_copy_leaves_the_raft_directory_alone(lab: Lab) -> None:
+    raft, copy, key = lab.directory / "raft-log", lab.directory / "copy", variables(new_key(lab))
+    [node] = lab.cluster(
+        1, merged(MarkedWeb(lab, hosts=1, pages=1).config(), {"raft": {"data_dir": raft}})
+    ).nodes
+    node.wait_for_run(node.dispatch("pages"))
+    node.stop()
+    shutil.copytree(node.data, copy)
+    enable, before = ["encryption", "enable", "--config", node.directory / "mocra.toml"], contents(raft)
+    run(lab, *enable, "--data-dir", copy, env=key)
+    assert before and contents(raft) == before and not marks_in(copy)
+    run(lab, *enable, "--data-dir", node.data, env=key)
+    check_encrypted(raft)
+
+
 def is_converting(keyring: Path) -> bool:
     try:
         return "conversion" in keyring.read_text()
