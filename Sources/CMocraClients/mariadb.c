@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 // clang-format off
 #define FUNCTIONS(X) \
@@ -135,13 +136,36 @@ static void set_options(const mocra_client *client, MYSQL *server) {
     if (file) library.mysql_options(server, MYSQL_OPT_SSL_CA, file);
 }
 
+// Finds out whether a unique index has the column id and no other. SHOW COLUMNS cannot tell, since it marks
+// every part of a primary key. SHOW INDEX lists the parts of each index in order.
+static mocra_client_status find_id_index(mocra_client *client, bool *found) {
+    enum { SEQ_IN_INDEX = 3, COLUMN_NAME = 4 };
+    const connection *self = client->state;
+    if (!run_on_table(self, "SHOW INDEX FROM", "WHERE Non_unique = 0")) return fail(client);
+    MYSQL_RES *result = library.mysql_store_result(self->server);
+    if (!result) return fail(client);
+    *found = false;
+    for (MYSQL_ROW row; (row = library.mysql_fetch_row(result));) {
+        bool is_first_part = row[SEQ_IN_INDEX] && !strcmp(row[SEQ_IN_INDEX], "1");
+        if (*found && is_first_part) break;
+        *found = is_first_part && row[COLUMN_NAME] && !strcasecmp(row[COLUMN_NAME], "id");
+    }
+    library.mysql_free_result(result);
+    return CLIENT_OK;
+}
+
 // Looks before it creates, because a user who may insert need not be allowed to create tables.
 static mocra_client_status prepare_table(mocra_client *client) {
     const connection *self = client->state;
-    if (run_on_table(self, "SHOW COLUMNS FROM", "WHERE Field = 'id' AND `Key` IN ('PRI', 'UNI')")) {
-        long long found = -1;
-        if (read_number(client, &found) != CLIENT_OK || found >= 0) return client->status;
-        return mocra_driver_fail(client, CLIENT_REFUSED, "the table needs a column id with a unique key");
+    // The insert reports a conflict on another key by assigning NULL, which only NOT NULL makes an error.
+    if (run_on_table(self, "SHOW COLUMNS FROM", "WHERE Field = 'id' AND `Null` = 'NO'")) {
+        long long column = -1;
+        bool is_unique = false;
+        if (read_number(client, &column) != CLIENT_OK) return client->status;
+        if (column >= 0 && (find_id_index(client, &is_unique) != CLIENT_OK || is_unique))
+            return client->status;
+        return mocra_driver_fail(client, CLIENT_REFUSED,
+                                 "the table needs a column id with a unique key of its own and NOT NULL");
     }
     if (library.mysql_errno(self->server) != ERROR_NO_SUCH_TABLE) return fail(client);
     // A JSON column would reject deep nesting and unpaired surrogates. JSON functions also accept text.

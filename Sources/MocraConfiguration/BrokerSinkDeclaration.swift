@@ -101,7 +101,7 @@ extension BrokerSinkDeclaration {
                     of: "channel_config.\(kind.rawValue).\(name)")
             else { continue }
             guard let text = key.text(of: value), (try? own.set(key.name, text)) != nil else {
-                table.fault(name, value, "found \(key.found(value.found)), accepted: \(key.accepted)")
+                table.fault(name, value, key.refusal(of: value))
                 continue
             }
             _ = key.write(text, to: &merged)

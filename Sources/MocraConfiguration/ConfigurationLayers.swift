@@ -189,8 +189,7 @@ public struct ConfigurationLayers: Sendable {
             case .value(let declaration):
                 let found = declaration.found(entry.value.found)
                 guard let text = declaration.text(of: entry.value) else {
-                    list.add(
-                        key, at: entry.value.place, "found \(found), accepted: \(declaration.accepted)")
+                    list.add(key, at: entry.value.place, declaration.refusal(of: entry.value))
                     continue
                 }
                 do throws(ConfigurationError) {
@@ -404,5 +403,11 @@ extension ConfigurationKey {
         case (.ratio, .number(let number)): "\(number)"
         default: nil
         }
+    }
+
+    /// The error for a value that the key does not take.
+    func refusal(of value: FileValue) -> String {
+        let advice = text(of: value) == nil ? value.quotesAdvice { text(of: $0) != nil } : ""
+        return "found \(found(value.found)), accepted: \(accepted)\(advice)"
     }
 }

@@ -115,6 +115,21 @@ package struct FileValue: Sendable {
         }
     }
 
+    /// The end of an error for a string that would be accepted as a number or Boolean. Otherwise empty.
+    func quotesAdvice(accepts: (FileValue) -> Bool) -> String {
+        guard case .text(let text) = kind, spelling == nil else { return "" }
+        let bare: Kind? =
+            if let number = Int(text) {
+                .integer(number)
+            } else if let number = Double(text), number.isFinite {
+                .number(number)
+            } else {
+                Bool(text).map(Kind.boolean)
+            }
+        guard let bare, accepts(FileValue(kind: bare, place: place)) else { return "" }
+        return "; remove the quotes"
+    }
+
     /// As `found`, but hides a string: one written in place of a table is often a key, DSN or webhook URL.
     var foundForTable: String {
         if case .text = kind { "a string" } else { found }
@@ -211,7 +226,8 @@ package struct TableReader {
         if let result = read(value.decimalKind) ?? value.spelling.flatMap({ read(.text($0)) }) {
             return result
         }
-        fault(key, value, "found \(value.found), accepted: \(accepted)")
+        let advice = value.quotesAdvice { read($0.kind) != nil }
+        fault(key, value, "found \(value.found), accepted: \(accepted)\(advice)")
         return nil
     }
 

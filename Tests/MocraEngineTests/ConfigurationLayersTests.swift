@@ -86,8 +86,9 @@ struct ConfigurationLayersTests {
             "m.toml:1: name: found \"A b\", accepted: 1 to 63 of a-z, 0-9, _ and -",
             "m.toml:3: politeness.delay: no such key; did you mean politeness.delay_ms?",
             "m.toml:4: politeness.robots: found \"maybe\", accepted: \"obey\" or \"ignore\"",
-            "m.toml:5: politeness.adaptive: found \"true\", accepted: true or false",
-            "m.toml:7: frontier.max_depth: found \"5\", accepted: 0 to 1000000, or - for none",
+            "m.toml:5: politeness.adaptive: found \"true\", accepted: true or false; remove the quotes",
+            "m.toml:7: frontier.max_depth: found \"5\", accepted: 0 to 1000000, or - for none; remove the"
+                + " quotes",
             "m.toml:8: frontier.max_pages: found 0, accepted: 1 to 1000000000000, or - for none",
             "m.toml:9: sync: not available in this version: modules share state through [cache]; set"
                 + " cache.backend = \"raft_rocksdb\" in a cluster",

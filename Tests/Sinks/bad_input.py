@@ -234,6 +234,15 @@ def test_destinations(lab: Lab) -> None:
         assert code == 2 and f"{section}.{key}" in text, text
 
 
+def test_quoted_numbers(lab: Lab) -> None:
+    path = lab.directory / "node.toml"
+    for batch, is_advised in (("1000", True), ("0", False), ("many", False)):
+        path.write_text(f'[[sinks]]\ntype = "sqlite"\npath = "a.db"\nbatch = "{batch}"\n')
+        done = lab.mocra("config", "check", path, check=False)
+        text = done.stdout + done.stderr
+        assert f'found "{batch}"' in text and ("100000; remove the quotes" in text) == is_advised, text
+
+
 def test_missing_libraries(lab: Lab) -> None:
     # The loader stops at these empty files, so a binary that linked one of them would not even start.
     names = ["mariadb.so.3", "sqlite3.so.0", "rabbitmq.so.4", "mosquitto.so.1"]
@@ -309,6 +318,16 @@ def test_mariadb(lab: Lab) -> None:
         f"CREATE TABLE latin ({text} CHARSET latin1);"
         f"CREATE TABLE keyed ({text} CHARSET utf8mb4, other INT DEFAULT 1 UNIQUE); SET GLOBAL sql_mode = ''"
     )
+    server.query(
+        "USE crawl; CREATE TABLE nullable (id VARCHAR(99) UNIQUE, item TEXT);"
+        "CREATE TABLE composite (id VARCHAR(99), item TEXT, at INT DEFAULT 1, PRIMARY KEY (id, at));"
+        "CREATE TABLE secondary (n SERIAL, id VARCHAR(99) NOT NULL, item TEXT, UNIQUE (id, n), UNIQUE (id))"
+    )
+    for table in ("nullable", "composite"):
+        fails(lab, flags(server, table), "unique key of its own and NOT NULL")
+    crawl = Crawl(lab, Chain(lab, 1), *flags(server, "secondary"))
+    crawl.finish()
+    crawl.site.check(server.items("secondary"))
     cases = connection_cases(server, "mariadb", "Access denied", "TLS/SSL error")
     cases += [
         (sink(server, "mariadb", "missing", username="reader"), "CREATE command denied"),
@@ -381,6 +400,13 @@ def test_redis(lab: Lab) -> None:
     assert_no_secret(crawl.finish())
     site.check(server.items(AWKWARD_NAME, database=2))
 
+    server.call("ACL", "SETUSER", "default", ">pa:ss")
+    crawl = Crawl(
+        lab, Chain(lab, 2), "-o", server.url("colon"), "--output-secret", private_file(secret, ":pa:ss")
+    )
+    crawl.finish()
+    crawl.site.check(server.items("colon"))
+
     server.call("CONFIG", "SET", "proto-max-bulk-len", "1mb")
     site = refuses_page(lab, flags(server, "large", tls=True), "proto-max-bulk-len", size=1_100_000)
     site.check(server.items("large"), without=[3])
@@ -439,5 +465,6 @@ def test_rabbitmq(lab: Lab) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(allow_abbrev=False)
     parser.add_argument("--full", action="store_true", help="add RabbitMQ, and shutdowns during a hang")
-    tests = [test_destinations, test_missing_libraries, test_sqlite, test_mariadb, test_redis, test_mqtt]
+    tests = [test_destinations, test_quoted_numbers, test_missing_libraries]
+    tests += [test_sqlite, test_mariadb, test_redis, test_mqtt]
     main(tests + ([test_rabbitmq] if "--full" in sys.argv else []), parser)
