@@ -12,10 +12,14 @@ struct JSONBlock: Sendable {
             document = .success(try EmbeddedJSON.document(text, faults: faults))
             literals = []
         } catch {
-            document = .failure(error)
             let bytes = Array(text.utf8)
-            var found: [(document: JSONDocument, end: Int)] = []
-            if mayBeScript { ScriptLiterals.forEach(in: bytes, faults: faults) { found.append(($0, $1)) } }
+            var (found, failure): ([ScriptLiterals.Literal], ExtractionError) = ([], error)
+            do throws(ExtractionError) {
+                if mayBeScript { found = try ScriptLiterals.all(in: bytes, faults: faults) }
+            } catch {
+                failure = error
+            }
+            document = .failure(failure)
             // A text that starts as a literal must be one.
             let isLiteral = bytes.first { !ASCII.isWhitespace($0) }.map { "{[".utf8.contains($0) } ?? false
             let isWhole = found.count == 1 && bytes[found[0].end...].allSatisfy { $0 <= 0x20 || $0 == 0x3B }

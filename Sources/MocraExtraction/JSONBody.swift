@@ -64,8 +64,7 @@ package enum JSONBody {
 
     /// The literal that ends a script such as `callback({…});` or `var data = […]`, if it is the only one.
     private static func padded(_ bytes: [UInt8], _ faults: ExtractionFaults) -> JSONDocument? {
-        var found: [(document: JSONDocument, end: Int)] = []
-        ScriptLiterals.forEach(in: bytes, faults: faults) { if found.count < 2 { found.append(($0, $1)) } }
+        let found = ScriptLiterals.first(2, in: bytes, faults: faults)
         guard let (document, end) = found.first else { return emptyPadded(bytes, faults) }
         let opening = bytes.prefix { !"{[".utf8.contains($0) }
         let isScript = opening.contains { "(=".utf8.contains($0) }

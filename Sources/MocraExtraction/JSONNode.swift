@@ -136,7 +136,7 @@ public struct JSONNode: Sendable, JSONRepresentable {
         }
     }
 
-    /// The value as JSON without white space, so that it fits in a line.
+    /// The value as JSON without white space, so that it fits in a line. Unpaired surrogates become U+FFFD.
     package var json: [UInt8] {
         let isString = kind == .string
         return document.tree.withWritten(number) { written in
@@ -145,15 +145,40 @@ public struct JSONNode: Sendable, JSONRepresentable {
             if isString { json.append(UInt8(ascii: "\"")) }
             var isInString = isString
             var isEscaped = false
+            var hasUnicodeEscapes = false
             for index in written.indices {
                 let byte = written[index]
                 if !isInString, ASCII.isWhitespace(byte) { continue }
                 if !isEscaped, byte == UInt8(ascii: "\"") { isInString.toggle() }
+                if isEscaped, byte == UInt8(ascii: "u") { hasUnicodeEscapes = true }
                 isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
                 json.append(byte)
             }
             if isString { json.append(UInt8(ascii: "\"")) }
+            if hasUnicodeEscapes { Self.replaceUnpairedSurrogates(in: &json) }
             return json
+        }
+    }
+
+    /// RFC 8259 allows their escapes, but DuckDB, pyarrow and jq refuse a whole file that has one.
+    private static func replaceUnpairedSurrogates(in json: inout [UInt8]) {
+        let backslash = UInt8(ascii: "\\")
+        // The JSON is valid, so four hexadecimal digits follow each `\u`.
+        func isHighSurrogate(at index: Int, in json: [UInt8]) -> Bool? {
+            guard json[index] == backslash, json[index + 1] == UInt8(ascii: "u"),
+                json[index + 2] | 0x20 == UInt8(ascii: "d"), json[index + 3] >= UInt8(ascii: "8")
+            else { return nil }
+            return json[index + 3] | 0x20 < UInt8(ascii: "c")
+        }
+        var next = 0
+        while let index = json[next...].firstIndex(of: backslash) {
+            next = index + 2
+            guard let isHigh = isHighSurrogate(at: index, in: json) else { continue }
+            if isHigh, isHighSurrogate(at: index + 6, in: json) == false {
+                next = index + 12
+            } else {
+                json.replaceSubrange(next..<next + 4, with: "fffd".utf8)
+            }
         }
     }
 

@@ -109,13 +109,14 @@ extension Response {
                     )
                 }
             return (wantsFirst ? matches.firstMatch.map { [$0] } ?? [] : Array(matches)).map(PagePart.match)
-        case (.js(let name), .page): return js(name).nodes.map(PagePart.value)
+        case (.js(let name), .page): return js(name, wantsFirst: wantsFirst).nodes.map(PagePart.value)
         case (.js(let name), _):
             var scripts = [part.source]
             if case .element(let node) = part, node.isElement, node.name != "script" {
                 scripts = node.css("script").map(\.writtenText)
             }
-            return JSONSelection(js: name, in: scripts, faults: facts.faults).nodes.map(PagePart.value)
+            return JSONSelection(js: name, in: scripts, wantsFirst: wantsFirst, faults: facts.faults).nodes
+                .map(PagePart.value)
         case (.header(let name), _): return headers(name).map(PagePart.text)
         case (.rel(let type), _): return links(rel: type).map { .text($0.url.href) }
         case (.chain, _): return select(step, in: part, wantsFirst: wantsFirst)

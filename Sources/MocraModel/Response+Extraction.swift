@@ -71,10 +71,14 @@ extension Response {
 
     /// The values that the page's scripts, or a JavaScript response, assign or pass to a name:
     /// `page.js("__STATE__").json("$.items[*].id")`. See `HTMLDocument.js`.
-    public func js(_ name: String) -> JSONSelection {
+    public func js(_ name: String) -> JSONSelection { js(name, wantsFirst: false) }
+
+    func js(_ name: String, wantsFirst: Bool) -> JSONSelection {
         // Servers also label scripts as HTML.
-        if isMarkup, startsWithTag || !css("script").isEmpty { return document.js(name) }
-        return JSONSelection(js: name, in: [text()], faults: facts.faults)
+        if isMarkup, startsWithTag || !css("script").isEmpty {
+            return document.js(name, wantsFirst: wantsFirst)
+        }
+        return JSONSelection(js: name, in: [text()], wantsFirst: wantsFirst, faults: facts.faults)
     }
 
     /// Parses HTML that the response holds as text, such as a JSON string. Its links resolve like the page's.

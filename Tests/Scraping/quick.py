@@ -6,11 +6,12 @@ import unittest
 
 from generated import GeneratedSites
 from lists import Pagination
+from literals import ScriptLiterals
 from logins import Logins
 from reports import Reports
 from searches import Forms, OwnWork
 
-__all__ = ["Forms", "GeneratedSites", "Logins", "OwnWork", "Pagination", "Reports"]
+__all__ = ["Forms", "GeneratedSites", "Logins", "OwnWork", "Pagination", "Reports", "ScriptLiterals"]
 
 if __name__ == "__main__":
     unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
