@@ -5,6 +5,7 @@
 // Readers parse this, and the version is that of the layout. chunk_reader.c reads no other.
 static const char created_by[] = "mocra-parquet version 1.0.0";
 static const char schema_key[] = "mocra.schema";
+static const char declared_schema_key[] = "mocra.declared_schema";
 
 enum { OPTIONAL = 1, REPEATED = 2 };
 enum { CONVERTED_UTF8 = 0, CONVERTED_LIST = 3, CONVERTED_TIMESTAMP_MICROS = 10, CONVERTED_JSON = 19 };
@@ -64,6 +65,13 @@ static void put_columns(thrift_struct *file, const table *table) {
         put_column(file->out, &table->columns[index]);
 }
 
+static void put_pair(buffer *out, const char *key, const buffer *value) {
+    thrift_struct pair = {out, 0};
+    thrift_binary(&pair, 1, slice_of_text(key));
+    thrift_binary(&pair, 2, buffer_slice(value));
+    thrift_end(&pair);
+}
+
 void mocra_parquet_put_footer(const table *table, const group_list *groups, buffer *out) {
     thrift_struct file = {out, 0};
     thrift_i32(&file, 1, 1);
@@ -74,11 +82,10 @@ void mocra_parquet_put_footer(const table *table, const group_list *groups, buff
 
     buffer schema = {0};
     mocra_parquet_put_schema(table, &schema);
-    thrift_list(&file, 5, THRIFT_STRUCT, 1);
-    thrift_struct pair = {out, 0};
-    thrift_binary(&pair, 1, slice_of_text(schema_key));
-    thrift_binary(&pair, 2, buffer_slice(&schema));
-    thrift_end(&pair);
+    bool is_provisional = table->declared_schema.length > 0;
+    thrift_list(&file, 5, THRIFT_STRUCT, 1 + is_provisional);
+    put_pair(out, schema_key, &schema);
+    if (is_provisional) put_pair(out, declared_schema_key, &table->declared_schema);
     buffer_free(&schema);
 
     thrift_binary(&file, 6, slice_of_text(created_by));
@@ -114,10 +121,16 @@ bool mocra_parquet_read_footer(table *table, group_list *groups, slice footer) {
     if (input.failed || !slice_equals(thrift_binary_at(&file, 6), slice_of_text(created_by))) return false;
     reader pairs = {file.values[5], false};
     int type;
-    mocra_thrift_read_list(&pairs, &type);
+    uint64_t pair_count = mocra_thrift_read_list(&pairs, &type);
     thrift_fields pair = mocra_thrift_read_struct(&pairs);
+    if (pair_count > 1) {
+        thrift_fields second = mocra_thrift_read_struct(&pairs);
+        slice declared = thrift_binary_at(&second, 2);
+        if (slice_equals(thrift_binary_at(&second, 1), slice_of_text(declared_schema_key)))
+            buffer_put(&table->declared_schema, declared.data, declared.length);
+    }
     return slice_equals(thrift_binary_at(&pair, 1), slice_of_text(schema_key)) &&
            mocra_parquet_parse_schema(table, thrift_binary_at(&pair, 2)) &&
            read_groups(groups, file.values[4]) && groups_end(groups).rows == thrift_number_at(&file, 3) &&
-           (table->is_decided || groups_count(groups) == 0);
+           (table->is_decided || (groups_count(groups) == 0 && table->declared_schema.length == 0));
 }

@@ -86,18 +86,46 @@ static void count_members(table *table, const mocra_json_tree *tree, tally *tall
     }
 }
 
-void mocra_parquet_infer_schema(table *table, slice lines) {
+bool mocra_parquet_infer_schema(table *table, slice lines) {
+    bool has_only_objects = true;
     tally *tallies = allocated(calloc(table->column_count + COLUMNS_MAX, sizeof(tally)));
     while (lines.length > 0) {
         slice line = take_line(&lines);
         mocra_json_tree tree;
-        if (!mocra_parquet_parse_line(table, &line, &tree)) continue;
-        if (tree.nodes[0].kind == MOCRA_JSON_OBJECT) count_members(table, &tree, tallies);
-        mocra_json_tree_free(&tree);
+        bool is_json = mocra_parquet_parse_line(table, &line, &tree);
+        if (is_json && tree.nodes[0].kind == MOCRA_JSON_OBJECT) {
+            count_members(table, &tree, tallies);
+        } else {
+            has_only_objects = false;
+        }
+        if (is_json) mocra_json_tree_free(&tree);
     }
     for (size_t index = 0; index < table->column_count; index++)
         if (table->columns[index].type == TYPE_UNDECIDED)
             decide_type(&table->columns[index], &tallies[index]);
     free(tallies);
     mocra_parquet_close_schema(table);
+    return has_only_objects;
+}
+
+bool mocra_parquet_reopen_schema(table *decided) {
+    table open = {0};
+    if (!mocra_parquet_parse_schema(&open, buffer_slice(&decided->declared_schema)) || open.is_decided) {
+        mocra_parquet_free_table(&open);
+        return false;
+    }
+    for (size_t index = 0; index + 1 < decided->column_count; index++) {
+        const column *earlier = &decided->columns[index];
+        // The rows no longer name a field that has only nulls.
+        column *column = mocra_parquet_find_column(&open, buffer_slice(&earlier->name));
+        if (column == NULL) column = mocra_parquet_add_column(&open, buffer_slice(&earlier->name));
+        // Times have lost their offsets, so they cannot become the original strings again.
+        if (column != NULL && earlier->type == TYPE_TIME) {
+            column->type = TYPE_TIME;
+            column->is_list = earlier->is_list;
+        }
+    }
+    mocra_parquet_free_table(decided);
+    *decided = open;
+    return true;
 }

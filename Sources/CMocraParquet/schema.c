@@ -121,6 +121,7 @@ void mocra_parquet_free_table(table *table) {
     }
     free(table->columns);
     free(table->slots);
+    buffer_free(&table->declared_schema);
     buffer_free(&table->repaired_line);
     buffer_free(&table->decoded_name);
 }

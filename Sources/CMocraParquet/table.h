@@ -46,6 +46,8 @@ typedef struct table {
     size_t slot_count;
     rest_policy rest;
     bool is_decided;
+    // The schema before inference, if the sample was incomplete. More rows may then change the types.
+    buffer declared_schema;
     uint64_t rows;
     // The size of all levels and values.
     size_t bytes;
@@ -102,8 +104,17 @@ void mocra_parquet_close_schema(table *table);
 
 // inference.c
 
-// Decides the schema from JSON Lines.
-void mocra_parquet_infer_schema(table *table, slice lines);
+// Decides the schema from JSON Lines. Returns whether they are all objects.
+bool mocra_parquet_infer_schema(table *table, slice lines);
+
+// Undoes the inference of a table that has a `declared_schema`, and drops its rows. Returns false, and
+// changes nothing, if that schema is damaged.
+bool mocra_parquet_reopen_schema(table *table);
+
+// lines.c
+
+// Appends the rows as JSON Lines that give the same rows again.
+void mocra_parquet_put_lines(const table *table, buffer *out);
 
 // rows.c
 

@@ -1,6 +1,7 @@
 // Gathers rows into row groups, and does all reading and writing of the file.
 //
 // A checkpoint is: footer length (4 bytes) | footer | buffered rows (8 bytes) | those rows as a row group.
+// While the schema is undecided, no rows are buffered, and the sample follows as JSON Lines.
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -111,21 +112,58 @@ static int load_group(mocra_parquet *writer, slice pages, uint64_t rows) {
     return mocra_parquet_read_group(&writer->table, pages, rows, most) ? 0 : -EBADMSG;
 }
 
+// Replaces the buffered rows with those of one of the file's row groups.
+static int read_group(mocra_parquet *writer, group_mark start, group_mark end) {
+    mocra_parquet_keep_rows(&writer->table, 0);
+    buffer pages = {0};
+    int result = read_at(writer, &pages, end.file_bytes - start.file_bytes, start.file_bytes);
+    if (result == 0) result = load_group(writer, buffer_slice(&pages), end.rows - start.rows);
+    buffer_free(&pages);
+    return result;
+}
+
 static int add_row(mocra_parquet *writer, slice line) {
     int result = writer->table.bytes >= writer->limits.group_bytes ? flush_group(writer) : 0;
     if (result == 0) mocra_parquet_add_row(&writer->table, line);
     return result;
 }
 
+// The sample
+
 static int decide_schema(mocra_parquet *writer) {
-    if (writer->table.is_decided) return 0;
+    table *table = &writer->table;
+    if (table->is_decided) return 0;
     slice lines = buffer_slice(&writer->sample);
-    mocra_parquet_infer_schema(&writer->table, lines);
+    if (lines.length < writer->limits.sample_bytes) mocra_parquet_put_schema(table, &table->declared_schema);
+    // The row of another value looks like that of an object with the field `_item`, so it cannot be undone.
+    if (!mocra_parquet_infer_schema(table, lines)) buffer_free(&table->declared_schema);
     writer->measured_bytes = writer->sample_rows = 0;
     int result = 0;
     while (lines.length > 0 && result == 0) result = add_row(writer, take_line(&lines));
     buffer_free(&writer->sample);
     return result;
+}
+
+// Cuts the sample after `rows` lines, or after its last one.
+static void keep_sample(mocra_parquet *writer, uint64_t rows) {
+    slice rest = buffer_slice(&writer->sample);
+    for (writer->sample_rows = 0; writer->sample_rows < rows && rest.length > 0; writer->sample_rows++)
+        take_line(&rest);
+    writer->sample.length -= rest.length;
+}
+
+// Turns the rows of a file that was finished before its sample was complete into a sample again.
+static int reopen_sample(mocra_parquet *writer) {
+    group_list *groups = &writer->groups;
+    for (size_t index = 0; index < groups_count(groups); index++) {
+        int result = read_group(writer, groups_mark(groups, index), groups_mark(groups, index + 1));
+        if (result != 0) return result;
+        mocra_parquet_put_lines(&writer->table, &writer->sample);
+    }
+    if (!mocra_parquet_reopen_schema(&writer->table)) return -EBADMSG;
+    groups->marks.length = groups->metadata.length = 0;
+    writer->measured_bytes = 0;
+    return 0;
 }
 
 // Opening
@@ -182,24 +220,29 @@ int mocra_parquet_restore(mocra_parquet *writer, const uint8_t *checkpoint, size
     if (input.failed || !mocra_parquet_read_footer(&writer->table, &writer->groups, footer) ||
         groups_end(&writer->groups).file_bytes > size || (rows > 0 && !writer->table.is_decided))
         return -EBADMSG;
-    return load_group(writer, input.rest, rows);
+    if (writer->table.is_decided) return load_group(writer, input.rest, rows);
+    if (input.rest.length > 0 && input.rest.data[input.rest.length - 1] != '\n') return -EBADMSG;
+    buffer_put(&writer->sample, input.rest.data, input.rest.length);
+    keep_sample(writer, UINT64_MAX);
+    return 0;
 }
 
 int mocra_parquet_keep(mocra_parquet *writer, uint64_t rows) {
     if (rows > mocra_parquet_count(writer).rows) return -EINVAL;
-    int result = writer->sample_rows > 0 ? decide_schema(writer) : 0;
+    int result = writer->table.declared_schema.length > 0 ? reopen_sample(writer) : 0;
+    if (result != 0) return result;
+    if (!writer->table.is_decided) {
+        keep_sample(writer, rows);
+        return 0;
+    }
     group_list *groups = &writer->groups;
     size_t count = groups_count(groups);
-    if (result == 0 && count > 0 && rows <= groups_end(groups).rows) {
+    if (count > 0 && rows <= groups_end(groups).rows) {
         while (count > 1 && groups_mark(groups, count - 1).rows >= rows) count--;
         group_mark start = groups_mark(groups, count - 1), end = groups_mark(groups, count);
         groups->marks.length = (count - 1) * sizeof(group_mark);
         groups->metadata.length = start.metadata_bytes;
-        mocra_parquet_keep_rows(&writer->table, 0);
-        buffer pages = {0};
-        result = read_at(writer, &pages, end.file_bytes - start.file_bytes, start.file_bytes);
-        if (result == 0) result = load_group(writer, buffer_slice(&pages), end.rows - start.rows);
-        buffer_free(&pages);
+        result = read_group(writer, start, end);
     }
     if (result == 0) mocra_parquet_keep_rows(&writer->table, rows - groups_end(groups).rows);
     return result;
@@ -243,8 +286,6 @@ int mocra_parquet_finish(mocra_parquet *writer) {
 }
 
 int mocra_parquet_checkpoint(mocra_parquet *writer, mocra_parquet_bytes *checkpoint) {
-    int result = writer->sample_rows > 0 ? decide_schema(writer) : 0;
-    if (result != 0) return result;
     buffer *out = &writer->result, metadata = {0};
     out->length = 0;
     size_t start = buffer_begin_sized(out);
@@ -252,6 +293,7 @@ int mocra_parquet_checkpoint(mocra_parquet *writer, mocra_parquet_bytes *checkpo
     buffer_end_sized(out, start);
     buffer_put(out, &writer->table.rows, 8);
     if (writer->table.rows > 0) encode_group(writer, out, &metadata);
+    buffer_put(out, writer->sample.data, writer->sample.length);
     buffer_free(&metadata);
     *checkpoint = (mocra_parquet_bytes){out->data, out->length};
     return 0;

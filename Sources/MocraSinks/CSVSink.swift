@@ -1,4 +1,5 @@
 // Items as a table. Must not know queues or files: ItemWriter and ItemFile have them.
+internal import Synchronization
 
 /// Writes each item as one row of a CSV file (RFC 4180), with the names of the fields as its first row.
 ///
@@ -46,4 +47,8 @@ public final class CSVSink: Sink {
     public func commit() async throws(SinkError) -> UInt64? { try await writer.commit() }
     public func rewind(to position: UInt64) async throws(SinkError) { try writer.file.rewind(to: position) }
     public func close() async throws(SinkError) { try await writer.close() }
+}
+
+extension CSVSink: WarningSource {
+    package var warnings: [CrawlWarning] { writer.file.headerWarning.withLock { $0.map { [$0] } ?? [] } }
 }

@@ -55,6 +55,8 @@ final class ItemFile: Sendable {
     private let options: Options
     private let files: NumberedFiles?
     private let state: Mutex<State>
+    /// Has its own lock, so that a progress report never waits for a write.
+    let headerWarning = Mutex<CrawlWarning?>(nil)
 
     /// Opens the output, as `JSONLinesFile`.
     ///
@@ -281,6 +283,8 @@ final class ItemFile: Sendable {
             }
         }
         state.hasHeader = true
+        let warning = CrawlWarning.similarColumns(state.table?.names ?? [], in: path)
+        headerWarning.withLock { $0 = warning }
     }
 
     private func header(of path: String) -> [String]? {

@@ -15,6 +15,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
+import duckdb
 import parquet_encoder
 import pyarrow.parquet as pq
 from parquet_items import TYPES, Item, check_items, column_types, generate, read_rows
@@ -141,6 +142,46 @@ def test_resume_and_empty_run(lab: Lab) -> None:
         site.pages["/0"].body = "[]"
         run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, *flags)
         assert read_rows([path]) == [] and column_types(path)["id"] == "int64"
+
+
+def test_an_early_stop_or_kill_fixes_no_types(lab: Lab) -> None:
+    items = [{"id": n, "price": 10.5 if n > 9 else 10, "off": 5 if n > 9 else None} for n in range(20)]
+    site = serve_items(lab, items, 5)
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH, "--concurrency", 1, "--max-pages", 1, code=4)
+    assert column_types(lab.directory / "items.parquet")["price"] == TYPES["count"]
+
+    third, killed = site.pages["/10"], threading.Event()
+    site.pages["/10"] = Reply(lambda: [third.body.encode()] if killed.wait(120) else [], third.type)
+    process = start(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 9, "--quiet")
+    spool = lab.directory / "items.parquet.spool"
+    wait_until("the second page's items", lambda: spool.exists() and b'"id":9' in spool.read_bytes())
+    process.kill()
+    process.wait()
+    killed.set()
+    done = run(lab, "crawl", "--resume", ".mocra/api", "--max-pages", 9, "--json")
+    assert not warnings(json.loads(done.stdout)), done.stdout
+    rows = read_rows([lab.directory / "items.parquet"])
+    assert sorted(rows, key=lambda row: row["id"]) == [item | {"_other": None} for item in items], rows
+
+
+def test_half_an_emoji_leaves_json_lines_readable(lab: Lab) -> None:
+    texts = ["a\ud83d", "\ude00a", "\ud83d\ud83d\ude00\ude00", "\\ud83d", "\ud83d\n", "\ud7ff"]
+    site = serve_items(lab, [{"user": {"bio": [text], text: 1}} for text in texts], 10)
+    site.pages["/0"].body = site.pages["/0"].body.replace("ude00", "uDE00")
+    run(lab, "crawl", "--module", "api.toml", *FAST, *BOTH)
+    repaired = [text.encode("utf-16", "surrogatepass").decode("utf-16", "replace") for text in texts]
+    path = lab.directory / "items.jsonl"
+    assert [item["user"] for item in read_items(path)] == [{"bio": [text], text: 1} for text in repaired]
+    assert duckdb.execute("SELECT count(*) FROM read_json(?)", [str(path)]).fetchall() == [(len(texts),)]
+
+
+def test_columns_that_differ_only_in_case(lab: Lab) -> None:
+    serve_items(lab, [{"Name": "a", "name": "b", "size": 1}], 1)
+    crawl = ("crawl", "--module", "api.toml", *FAST, "--no-state", "--json", "-o")
+    for name in ("items.parquet", "items.csv"):
+        [warning] = json.loads(run(lab, *crawl, name).stdout)["warnings"]
+        assert (warning["code"], warning["example"]) == ("similar_columns", "Name and name"), warning
+        assert not json.loads(run(lab, *crawl, name, "--fields", "name,size").stdout)["warnings"]
 
 
 def test_scheduled_runs_append(lab: Lab) -> None:

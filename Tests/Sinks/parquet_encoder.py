@@ -45,6 +45,31 @@ def check_generated_items(convert: Converter) -> None:
         assert convert(rest, kept, 150_000).read_bytes() == whole, kept
 
 
+def check_types_are_inferred_again(convert: Converter) -> None:
+    items = generate(seed=12, count=300)
+    lines = as_lines(items).splitlines(keepends=True)
+    whole = pq.read_table(convert(b"".join(lines)))
+    types = column_types(convert.path)
+    for kept in (0, 1, 3, 40, 299):
+        convert(b"".join(lines[: kept + 1]))
+        path = convert(b"".join(lines[kept:]), kept)
+        assert column_types(path) == types, (kept, column_types(path))
+        assert pq.read_table(path).select(whole.column_names[:-1]) == whole.drop_columns("_other"), kept
+        check_items([path], items)
+
+    # A declared type stays, and so does a time, whose text is lost.
+    first = {"a": 1, "b": None, "c": [], "d": 1, "t": "1969-12-31T23:59:59.25+01:00", "f": 0.1, "nulls": None}
+    later = {"a": 1.5, "b": 2, "c": [True], "d": 1.5, "t": "soon", "f": "x", "new": "x"}
+    convert(as_lines([first]), json.dumps({"fields": {"d": "int"}, "rest": "infer"}))
+    rows = read_rows([convert(as_lines([later] * 2), 1)])
+    assert [row["_other"] for row in rows] == [{"f": 0.1}] + [{"d": 1.5, "t": "soon"}] * 2, rows
+    assert rows[0]["t"].isoformat() == "1969-12-31T22:59:59.250000+00:00" and "nulls" in rows[0], rows
+
+    # A complete sample is final.
+    convert(as_lines([{"a": 1}] * 20), INFER, 100)
+    assert read_rows([convert(as_lines([{"a": 1.5}]), 20, 100)])[-1]["_other"] == {"a": 1.5}
+
+
 def check_statistics(path: Path) -> None:
     file, encodings = pq.ParquetFile(path), set()
     assert file.num_row_groups > 5
@@ -116,4 +141,10 @@ def check_foreign_and_damaged_files(convert: Converter) -> None:
         assert convert.path.read_bytes() == other
 
 
-CHECKS = [check_generated_items, check_invalid_text, check_unusual_items, check_foreign_and_damaged_files]
+CHECKS = [
+    check_generated_items,
+    check_types_are_inferred_again,
+    check_invalid_text,
+    check_unusual_items,
+    check_foreign_and_damaged_files,
+]

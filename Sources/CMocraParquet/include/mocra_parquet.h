@@ -60,6 +60,7 @@ int mocra_parquet_restore(mocra_parquet *writer, const uint8_t *checkpoint, size
 
 // Drops all but the first rows, without changing the file. The last row group that remains is buffered again,
 // so later rows extend it. That invalidates earlier checkpoints at the next write or finish.
+// If the file was finished before the sample was complete, the schema becomes undecided again.
 int mocra_parquet_keep(mocra_parquet *writer, uint64_t rows);
 
 // Adds a row for each line. Invalid UTF-8 becomes U+FFFD. A line that is not a JSON object is stored in
@@ -70,7 +71,7 @@ int mocra_parquet_write(mocra_parquet *writer, const uint8_t *lines, size_t leng
 int mocra_parquet_finish(mocra_parquet *writer);
 
 // Returns the metadata and the buffered rows. With the first `file_bytes` of the file, that is the writer's
-// whole state. If there are rows, it decides the schema.
+// whole state.
 int mocra_parquet_checkpoint(mocra_parquet *writer, mocra_parquet_bytes *checkpoint);
 
 mocra_parquet_counts mocra_parquet_count(const mocra_parquet *writer);

@@ -32,6 +32,7 @@ final class ParquetOutput: ItemOutput {
     private let state: Mutex<State>
     /// Has its own lock, so that a progress report never waits for a row group.
     private let misfitTotals: Mutex<(count: Int, column: String)> = Mutex((0, ""))
+    private let nameWarning = Mutex<CrawlWarning?>(nil)
 
     init(path: String, rotateBytes: Int?, appending: Bool, schema: [UInt8]) {
         self.path = path
@@ -46,7 +47,12 @@ final class ParquetOutput: ItemOutput {
     /// Files end at commits, and JSON shrinks severalfold.
     var commitBytes: ClosedRange<Int> { 0...min(4 << 20, (rotateBytes ?? .max) / 4) }
 
-    var misfits: (count: Int, column: String) { misfitTotals.withLock { $0 } }
+    var warnings: [CrawlWarning] {
+        let (count, column) = misfitTotals.withLock { $0 }
+        let mismatch: CrawlWarning? =
+            count > 0 ? .columnMismatch(in: path, count: count, column: column) : nil
+        return [mismatch, nameWarning.withLock { $0 }].compactMap(\.self)
+    }
 
     func write(_ lines: [UInt8]) throws(SinkError) {
         try state.withLock { state throws(SinkError) in
@@ -155,6 +161,8 @@ final class ParquetOutput: ItemOutput {
         countMisfits(state)
         state.earlierMisfits += part.writer.misfits.count
         state.schema = part.writer.schema ?? state.schema
+        let warning = CrawlWarning.similarColumns(ParquetSchema.names(in: state.schema), in: path)
+        nameWarning.withLock { $0 = warning }
         state.number += 1
     }
 

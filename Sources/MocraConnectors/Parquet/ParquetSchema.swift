@@ -22,6 +22,11 @@ enum ParquetSchema {
         return writer.bytes
     }
 
+    /// The names of a schema's columns, without `_other`.
+    static func names(in schema: [UInt8]) -> [String] {
+        (try? JSONDocument(String(decoding: schema, as: UTF8.self)))?.root["fields"]?.names ?? []
+    }
+
     private static func typeName(_ declarations: [DeclaredFieldType]) -> String? {
         guard let first = declarations.first, let scalar = first.scalar,
             declarations.allSatisfy({ $0 == first })

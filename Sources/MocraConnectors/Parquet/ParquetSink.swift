@@ -16,11 +16,7 @@ final class ParquetSink: Sink, WarningSource {
 
     var name: String { "parquet:\(writer.file.place)" }
     var commitBytes: ClosedRange<Int> { writer.file.commitBytes }
-
-    var warnings: [CrawlWarning] {
-        let (count, column) = writer.file.misfits
-        return count > 0 ? [.columnMismatch(in: writer.file.path, count: count, column: column)] : []
-    }
+    var warnings: [CrawlWarning] { writer.file.warnings }
 
     func write(_ items: ItemBatch) async throws(SinkError) { try await writer.write(items) }
     func commit() async throws(SinkError) -> UInt64? { try await writer.commit() }
