@@ -369,6 +369,24 @@ def test_mcp(lab: Lab) -> None:
     assert server.wait(60) == 0 and list(temporary.iterdir()) == []
 
 
+def test_mcp_batches(lab: Lab) -> None:
+    site = Site(lab, {"/": Reply("Tea", "text/plain")})
+    notice = {"jsonrpc": "2.0", "method": "notifications/initialized"}
+    scrape = {"name": "scrape", "arguments": {"url": site.url}}
+    requests = [
+        {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": scrape},
+        {"jsonrpc": "2.0", "id": 2, "method": "ping"},
+    ]
+    lines = "".join(json.dumps(batch) + "\n" for batch in ([], [notice], [*requests, notice, 5]))
+    done = subprocess.run(
+        [lab.binary, "mcp", *FAST], input=lines, capture_output=True, text=True, timeout=120
+    )
+    empty, responses = map(json.loads, done.stdout.splitlines())
+    assert empty["error"]["code"] == -32600 and [response["id"] for response in responses] == [1, 2, None]
+    assert responses[0]["result"]["content"][0]["text"].endswith("Tea"), responses
+    assert (responses[1]["result"], responses[2]["error"]["code"]) == ({}, -32600), responses
+
+
 def test_a_cancelled_mcp_call_cancels_its_crawl(lab: Lab) -> None:
     site, node = Site(lab, {"/": links("/slow"), "/slow": held(lab)[0]}), start_node(lab)
     (keys := lab.directory / "keys").touch(0o600)
