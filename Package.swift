@@ -328,7 +328,9 @@ let package = Package(
             ], path: "Tests/ModuleNode", swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraNodeTests",
-            dependencies: ["MocraNode", "MocraCluster", "MocraBackup", "MocraFastPath", "TestSupport"],
+            dependencies: [
+                "MocraNode", "MocraCluster", "MocraBackup", "MocraConnectors", "MocraFastPath", "TestSupport",
+            ],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(

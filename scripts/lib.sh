@@ -186,7 +186,8 @@ sink_tests() {
     process_test Sinks/contract.py && process_test Sinks/routing.py --only '^(?!.*(sharded|kills))'
 }
 format_tests() {
-    process_test Sinks/parquet.py && process_test Sinks/s3.py && process_test Sinks/bad_input.py
+    process_test Sinks/parquet.py && process_test Sinks/s3.py && process_test Sinks/s3_services.py \
+        && process_test Sinks/bad_input.py
 }
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }

@@ -217,7 +217,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         gateway = self.server.gateway
         if self.command == "PUT" and gateway.stalls:
             gateway.stalls.pop().wait()
-        body = self.rfile.read(length)
+        body = (
+            self.read_slowly(length, gateway.upload_rate) if gateway.upload_rate else self.rfile.read(length)
+        )
         is_live = len(body) == length and gateway.server is self.server
         reply = gateway.serve(Call(self.command, self.path, self.headers, body)) if is_live else None
         if not reply:
@@ -229,6 +231,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header(name, value)
         self.end_headers()
         self.wfile.write(body)
+
+    def read_slowly(self, length: int, rate: int) -> bytes:
+        body = b""
+        while piece := self.rfile.read(min(1 << 16, length - len(body))):
+            body += piece
+            time.sleep(len(piece) / rate)
+        return body
 
     do_GET = do_PUT = do_POST = do_HEAD = do_DELETE = respond  # noqa: N815
 
@@ -255,6 +264,8 @@ class Gateway:
         self.fault: Callable[[Call], Reply | None] | None = None
         # Each makes one PUT wait before its body is read.
         self.stalls: list[threading.Event] = []
+        # Bytes per second at which a request's body is read. 0 means no limit.
+        self.upload_rate = 0
         self.server: Any = None
         lab.callback(self.kill)
         self.start()

@@ -5,12 +5,10 @@ internal import Synchronization
 
 /// Saves files to S3, and downloads seed lists and archives from it.
 final class S3FileStore: RemoteFileStore {
-    /// How long a page waits for its file's upload before the run fails.
-    private static let saveRetryMs = 60_000
     private static let readRetryMs = 10_000
 
     /// By directory URL. They stay open, since nothing marks the last file of a directory.
-    private let writers = Mutex<[String: (location: S3Location, objects: S3Objects)]>([:])
+    private let directories = Mutex<[String: S3FileDirectory]>([:])
 
     func refusal(of url: String) -> String? {
         do throws(AWSError) {
@@ -45,53 +43,21 @@ final class S3FileStore: RemoteFileStore {
 
     // MARK: Saved files
 
-    /// As on a disk, a URL replaces its own object and never another one.
     func save(_ file: FileDescriptor, size: Int, hash: ContentHash, as name: FileName, in directory: String)
         async throws(SinkError) -> SavedFile
     {
         do throws(AWSError) {
-            let (location, objects) = try writer(for: directory)
-            let content = FileSlice(file: file, range: 0..<size, hash: hash)
-            for attempt in 0..<FileName.attemptsMax {
-                var parts = name.directories + [name.alternative(attempt)]
-                let bytesMax = S3Location.keyBytesMax - location.prefix.utf8.count
-                while parts.joined(separator: "/").utf8.count > bytesMax { parts.remove(at: parts.count - 2) }
-                let path = parts.joined(separator: "/")
-                if try await place(content, of: name.source, at: location.prefix + path, objects) {
-                    return SavedFile(
-                        directory: location.place, path: path, size: size, hash: hash, isRenamed: attempt > 0)
-                }
+            let target = try directories.withLock { directories throws(AWSError) in
+                if let known = directories[directory] { return known }
+                let target = try S3FileDirectory(try S3Location(directory))
+                directories[directory] = target
+                return target
             }
-            throw AWSError("all names for a file are taken")
+            let (path, isRenamed) = try await target.save(try await FileSlice.read(file, 0..<size), as: name)
+            return SavedFile(
+                directory: target.location.place, path: path, size: size, hash: hash, isRenamed: isRenamed)
         } catch {
             throw .refused(place: RemoteFiles.place(of: directory), reason: error.message)
-        }
-    }
-
-    /// Returns false if another URL's object has the key.
-    private func place(_ content: FileSlice, of source: String, at key: String, _ objects: S3Objects)
-        async throws(AWSError) -> Bool
-    {
-        // The condition also fails for a retry whose first attempt succeeded, so the key is checked twice.
-        for _ in 0..<2 {
-            let found = try await objects.head(key)
-            if let found, found.metadata["source"] != source { return false }
-            if found?.sha256 == content.hash.description { return true }
-            if try await objects.put(key, content, metadata: ["source": source], replacing: found != nil) {
-                return true
-            }
-        }
-        return false
-    }
-
-    private func writer(for directory: String) throws(AWSError) -> (location: S3Location, objects: S3Objects)
-    {
-        try writers.withLock { writers throws(AWSError) in
-            if let writer = writers[directory] { return writer }
-            let location = try S3Location(directory)
-            let writer = (location, S3Objects(client: try S3Client(location, retryMs: Self.saveRetryMs)))
-            writers[directory] = writer
-            return writer
         }
     }
 

@@ -57,8 +57,16 @@ private struct S3SinkFactory: UploadingSinkFactory {
         if context.isResuming, let directory = context.directory {
             try SpoolDirectory.requireNoAbandonedParts(in: directory, targets: context.uploadTargets)
         }
+        warnOfSimilarColumns(destination, context)
         let uploader = try PartUploader(destination, context)
         return destination.format == .warc ? S3ArchiveSink(uploader, context) : S3ItemSink(uploader, context)
+    }
+
+    private func warnOfSimilarColumns(_ destination: S3Destination, _ context: SinkContext) {
+        guard [.csv, .parquet].contains(destination.format), let names = CSVTable(context.columns).names,
+            let warning = CrawlWarning.similarColumns(names, in: destination.target)
+        else { return }
+        context.onWarning("\(warning.subject): \(warning.cause) (\(warning.example)): \(warning.remedy)")
     }
 
     func checkReadiness(_ check: ReadinessCheck) async -> String? {

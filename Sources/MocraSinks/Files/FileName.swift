@@ -7,6 +7,8 @@ package struct FileName: Sendable {
     package let directories: [String]
     /// Identifies the URL.
     package let source: String
+    /// The `Content-Type` for a store that records one. Nil if it is unknown.
+    package private(set) var mediaType: String?
     private var stem: String
     /// Empty, or an extension with its dot.
     private var suffix: String
@@ -27,6 +29,10 @@ package struct FileName: Sendable {
         {
             suffix = "." + known.extensions[0]
         }
+        if let type, Self.isPlain(type.essence) {
+            let charset = type.charset.flatMap { Self.isPlain($0) ? "; charset=\($0)" : nil }
+            mediaType = type.essence + (charset ?? "")
+        }
     }
 
     /// The name for the content of a gzip file.
@@ -35,6 +41,7 @@ package struct FileName: Sendable {
         if suffix.lowercased() == ".gz" { name.suffix = "" }
         if suffix.lowercased() == ".tgz" { name.suffix = ".tar" }
         if suffix.lowercased() == ".tar.gz" { name.suffix = ".tar" }
+        if mediaType?.contains("gzip") == true { name.mediaType = nil }
         return name
     }
 
@@ -43,12 +50,13 @@ package struct FileName: Sendable {
         self.init(url, name: nil)
         let isReplaced = Self.programs.union([".html", ".htm", ".xhtml", ".md"]).contains(suffix.lowercased())
         (stem, suffix) = (isReplaced ? stem : stem + suffix, ".md")
+        mediaType = "text/markdown; charset=utf-8"
     }
 
     /// The name for a page's screenshot.
     package init(screenshotOf url: WebURL) {
         self.init(markdownOf: url)
-        suffix = ".png"
+        (suffix, mediaType) = (".png", "image/png")
     }
 
     private init(_ url: WebURL, name: String?) {
@@ -82,6 +90,12 @@ package struct FileName: Sendable {
     /// The name to try after so many others were taken.
     package func alternative(_ attempt: Int) -> String {
         attempt == 0 ? last : "\(stem)-\(source.prefix(8))\(attempt > 1 ? "-\(attempt)" : "")\(suffix)"
+    }
+
+    /// Whether a server's text can go into a header without quoting.
+    private static func isPlain(_ text: String) -> Bool {
+        text.utf8.count <= 127
+            && text.utf8.allSatisfy { ASCII.isLetter($0) || ASCII.isDigit($0) || "/+-._".utf8.contains($0) }
     }
 
     private static func safe(_ text: String) -> String {

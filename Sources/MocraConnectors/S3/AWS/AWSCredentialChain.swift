@@ -111,7 +111,7 @@ struct AWSCredentialChain {
     ) async throws(AWSError) -> AWSCredentials {
         let common = ["Version": "2011-06-15", "RoleArn": role, "RoleSessionName": session ?? "mocra"]
         let endpoint =
-            environment.endpoint(of: "STS") ?? AWSEnvironment.standardEndpoint(of: "sts", in: region)
+            try environment.endpoint(of: "STS") ?? AWSEnvironment.standardEndpoint(of: "sts", in: region)
         var request = FetchRequest(
             try AWSEnvironment.url(endpoint, "the STS endpoint"), method: "POST",
             headers: [HeaderField("content-type", "application/x-www-form-urlencoded")],

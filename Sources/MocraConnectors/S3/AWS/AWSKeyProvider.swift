@@ -12,7 +12,7 @@ struct AWSKeyProvider: KeyProvider {
             case context = "EncryptionContext"
         }
 
-        var keyID: String
+        var keyID: String?
         var plain: Data?
         var wrapped: Data?
         /// Keeps other ciphertexts of the same key from passing as a data key.
@@ -37,17 +37,21 @@ struct AWSKeyProvider: KeyProvider {
     private static let attemptsMax = 3
 
     func wrap(_ key: DataKey, _ settings: EncryptionConfiguration) throws(KeyError) -> [UInt8] {
-        try send("Encrypt", Call(keyID: settings.kmsKeyID ?? "", plain: Data(key.bytes)))
+        let name = settings.kmsKeyID ?? ""
+        return try send("Encrypt", Call(keyID: name, plain: Data(key.bytes)), for: name)
     }
 
     func unwrap(_ wrapped: [UInt8], _ settings: EncryptionConfiguration) throws(KeyError) -> [UInt8] {
-        try send("Decrypt", Call(keyID: settings.kmsKeyID ?? "", wrapped: Data(wrapped)))
+        let name = settings.kmsKeyID ?? ""
+        // Manual rotation moves an alias to a new key. Without a KeyId, KMS uses the ciphertext's own key.
+        let isAlias = name.hasPrefix("alias/") || name.hasPrefix("arn:") && name.contains(":alias/")
+        return try send("Decrypt", Call(keyID: isAlias ? nil : name, wrapped: Data(wrapped)), for: name)
     }
 
-    private func send(_ action: String, _ call: Call) throws(KeyError) -> [UInt8] {
+    private func send(_ action: String, _ call: Call, for keyName: String) throws(KeyError) -> [UInt8] {
         do throws(AWSError) {
             let environment = try AWSEnvironment(profile: nil)
-            let arn = call.keyID.split(separator: ":", omittingEmptySubsequences: false)
+            let arn = keyName.split(separator: ":", omittingEmptySubsequences: false)
             guard let region = arn.count > 5 && arn[0] == "arn" ? String(arn[3]) : environment.region,
                 AWSEnvironment.isRegion(region)
             else { throw AWSError("set AWS_REGION, or name the key by its ARN") }
@@ -78,7 +82,7 @@ struct AWSKeyProvider: KeyProvider {
         _ action: String, _ call: Call, _ region: String, _ environment: AWSEnvironment, _ fetcher: Fetcher
     ) async throws(AWSError) -> [UInt8] {
         let endpoint =
-            environment.endpoint(of: "KMS") ?? AWSEnvironment.standardEndpoint(of: "kms", in: region)
+            try environment.endpoint(of: "KMS") ?? AWSEnvironment.standardEndpoint(of: "kms", in: region)
         var request = FetchRequest(
             try AWSEnvironment.url(endpoint, "the KMS endpoint"), method: "POST",
             headers: [

@@ -25,6 +25,8 @@ final class S3Client: Sendable {
     private static let dayMs = 86_400_000
 
     let bucket: String
+    /// Cleared once the server has answered `If-None-Match` with 501 Not Implemented.
+    let supportsConditionalWrites = Atomic(true)
     private let endpoint: WebURL?
     private let usesPathStyle: Bool
     private let isRegionSet: Bool
@@ -50,7 +52,9 @@ final class S3Client: Sendable {
             throw AWSError("the region must be a name such as eu-west-1")
         }
         var endpoint: WebURL?
-        if let text = connection.endpoint ?? environment.endpoint(of: "S3") {
+        var configured = connection.endpoint
+        if configured == nil { configured = try environment.endpoint(of: "S3") }
+        if let text = configured {
             endpoint = try AWSEnvironment.url(text, "the endpoint")
         }
         let style = ["path": true, "virtual": false][environment.profile["s3.addressing_style"] ?? ""]
@@ -92,8 +96,8 @@ final class S3Client: Sendable {
     func sendOnce(_ request: S3Request) async throws(AWSError) -> FetchedResponse {
         let (signed, signer) = try await sign(request)
         let response =
-            if let file = request.file {
-                try await upload(file, with: signed).get()
+            if request.isStreamed {
+                try await upload(request, signed: signed).get()
             } else {
                 try await fetch(signed).get()
             }
@@ -164,7 +168,10 @@ final class S3Client: Sendable {
         let region = state.withLock { $0.region }
         var signed = FetchRequest(
             try url(of: request, in: region), method: request.method, headers: request.headers,
-            body: request.body)
+            body: request.isStreamed ? [] : request.body)
+        if request.method == "PUT", let md5 = request.file?.md5 ?? MD5Hasher.base64(of: request.body) {
+            signed.headers.append(HeaderField("content-md5", md5))
+        }
         let signer = AWSSigner(
             credentials: try await credentials.credentials(region: region), region: region, service: "s3")
         signer.sign(&signed, payload: request.file?.hash ?? ContentHash(bytes: request.body), at: .now())
@@ -180,14 +187,14 @@ final class S3Client: Sendable {
     }
 
     /// Streams a body for as long as the server keeps reading. The fetcher has no timeout for that.
-    private func upload(_ file: FileSlice, with request: FetchRequest) async -> Result<
+    private func upload(_ source: S3Request, signed request: FetchRequest) async -> Result<
         FetchedResponse, AWSError
     > {
         let isRetry = lastError != nil
         let sentAt = SharedInstant()
         var request = request
-        (request.timeoutMs, request.expectsContinue) = (Self.dayMs, file.range.count >= Self.expectBytes)
-        request.content = file.content { [self] in
+        (request.timeoutMs, request.expectsContinue) = (Self.dayMs, source.length >= Self.expectBytes)
+        request.content = source.content { [self] in
             sentAt.value.withLock { $0 = .now() }
             if !isRetry { noteProgress() }
         }

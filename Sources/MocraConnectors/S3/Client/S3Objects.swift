@@ -1,5 +1,6 @@
 internal import MocraConfiguration
 internal import MocraFastPath
+internal import Synchronization
 
 /// Operations on the objects of a bucket, some of which take several requests.
 struct S3Objects: Sendable {
@@ -31,14 +32,32 @@ struct S3Objects: Sendable {
     }
 
     /// Uploads a file. Returns false if the key exists and `replacing` is false.
-    func put(_ key: String, _ content: FileSlice, metadata: [String: String], replacing: Bool = true)
-        async throws(AWSError) -> Bool
-    {
+    ///
+    /// A store without conditional writes is asked for the key first, which leaves a race with other writers.
+    func put(
+        _ key: String, _ content: FileSlice, metadata: [String: String], type: String? = nil,
+        replacing: Bool = true
+    ) async throws(AWSError) -> Bool {
         let headers =
             metadata.map { HeaderField(Self.metadataPrefix + $0.key, $0.value) } + [
                 HeaderField(Self.metadataPrefix + "sha256", content.hash.description),
-                HeaderField("content-type", "application/octet-stream"),
+                HeaderField("content-type", type ?? "application/octet-stream"),
             ]
+        if !replacing, client.supportsConditionalWrites.load(ordering: .relaxed) {
+            do throws(AWSError) {
+                return try await upload(key, content, headers: headers, replacing: false)
+            } catch {
+                guard error.status == 501 else { throw error }
+                client.supportsConditionalWrites.store(false, ordering: .relaxed)
+            }
+        }
+        if !replacing, try await head(key) != nil { return false }
+        return try await upload(key, content, headers: headers, replacing: true)
+    }
+
+    private func upload(_ key: String, _ content: FileSlice, headers: [HeaderField], replacing: Bool)
+        async throws(AWSError) -> Bool
+    {
         let condition = replacing ? [] : [HeaderField("if-none-match", "*")]
         guard content.range.count > Self.multipartBytes else {
             var request = S3Request("PUT", key, headers: headers + condition)
@@ -91,6 +110,14 @@ struct S3Objects: Sendable {
                 throw AWSError("the server's list of objects is incomplete")
             }
         }
+    }
+
+    /// Whether any key begins with `prefix`. False if the bucket may not be listed.
+    func hasKeys(below prefix: String) async throws(AWSError) -> Bool {
+        var request = S3Request("GET", "", query: ["list-type": "2", "max-keys": "1", "prefix": prefix])
+        request.expected = [403]
+        let response = try await client.send(request)
+        return response.status == 200 && XMLText(response.body).text("Key") != nil
     }
 
     // MARK: Multipart uploads

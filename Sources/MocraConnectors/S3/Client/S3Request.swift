@@ -4,6 +4,8 @@ internal import Synchronization
 
 /// One request to a bucket, before it is signed.
 struct S3Request: Sendable {
+    fileprivate static let pieceBytes = 256 << 10
+
     var method: String
     /// Empty for the bucket itself.
     var key: String
@@ -18,44 +20,54 @@ struct S3Request: Sendable {
     init(_ method: String, _ key: String, query: [String: String] = [:], headers: [HeaderField] = []) {
         (self.method, self.key, self.query, self.headers) = (method, key, query, headers)
     }
+
+    var length: Int { file?.range.count ?? body.count }
+
+    /// Whether the body is sent in pieces, so that its progress is known.
+    var isStreamed: Bool { file != nil || body.count > Self.pieceBytes }
+
+    /// A request body that streams the file or the bytes, and calls `onPiece` as it does.
+    func content(onPiece: @escaping @Sendable () -> Void) -> FetchContent {
+        let position = Atomic(0)
+        return FetchContent(length: length) {
+            let offset = position.add(Self.pieceBytes, ordering: .relaxed).oldValue
+            guard offset < length else { return nil }
+            onPiece()
+            let count = min(Self.pieceBytes, length - offset)
+            guard let slice = file else { return Array(body[offset..<offset + count]) }
+            let piece = try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
+                try slice.file.read(from: slice.range.lowerBound + offset, bytesMax: count)
+            }
+            return piece.isEmpty ? nil : piece
+        }
+    }
 }
 
-/// A range of a file with its checksum. It is read from the disk again for each attempt to send it.
+/// A range of a file with its checksums. It is read from the disk again for each attempt to send it.
 struct FileSlice: Sendable {
-    private static let pieceBytes = 256 << 10
-
     let file: FileDescriptor
     let range: Range<Int>
     let hash: ContentHash
+    /// In Base64.
+    let md5: String?
 
-    /// Reads the range to compute its checksum.
+    /// Reads the range to compute its checksums.
     static func read(_ file: FileDescriptor, _ range: Range<Int>) async throws(AWSError) -> FileSlice {
+        let pieceBytes = S3Request.pieceBytes
         do throws(FileDescriptor.Failure) {
             return try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
                 var hasher = ContentHasher()
+                var md5 = MD5Hasher()
                 for offset in stride(from: range.lowerBound, to: range.upperBound, by: pieceBytes) {
                     let piece = try file.read(
                         from: offset, bytesMax: min(pieceBytes, range.upperBound - offset))
                     hasher.update(piece.span)
+                    md5.update(piece)
                 }
-                return FileSlice(file: file, range: range, hash: hasher.finish())
+                return FileSlice(file: file, range: range, hash: hasher.finish(), md5: md5.finish())
             }
         } catch {
             throw AWSError("cannot read the file to upload: \(error.reason)")
-        }
-    }
-
-    /// A request body that streams the range, and calls `onPiece` as it does.
-    func content(onPiece: @escaping @Sendable () -> Void) -> FetchContent {
-        let position = Atomic(range.lowerBound)
-        return FetchContent(length: range.count) {
-            let offset = position.add(Self.pieceBytes, ordering: .relaxed).oldValue
-            guard offset < range.upperBound else { return nil }
-            onPiece()
-            let piece = try await BlockingPool.disk.run { () throws(FileDescriptor.Failure) in
-                try file.read(from: offset, bytesMax: min(Self.pieceBytes, range.upperBound - offset))
-            }
-            return piece.isEmpty ? nil : piece
         }
     }
 }

@@ -1,0 +1,16 @@
+import Testing
+
+@testable import MocraConnectors
+
+@Suite struct AWSEndpointTests {
+    /// The domains are those of botocore's partitions.json.
+    @Test(arguments: [
+        ("eu-west-1", "amazonaws.com"), ("us-gov-west-1", "amazonaws.com"),
+        ("cn-north-1", "amazonaws.com.cn"),
+        ("eusc-de-east-1", "amazonaws.eu"), ("us-iso-east-1", "c2s.ic.gov"),
+        ("us-isob-east-1", "sc2s.sgov.gov"),
+    ])
+    func `each partition has its own domain`(region: String, domain: String) {
+        #expect(AWSEnvironment.standardEndpoint(of: "s3", in: region) == "https://s3.\(region).\(domain)")
+    }
+}
