@@ -3,6 +3,7 @@
 
 #include "markdown_inline.h"
 #include "markdown_lines.h"
+#include "markdown_numbers.h"
 #include "markdown_table.h"
 #include "write_page.h"
 
@@ -11,6 +12,8 @@ typedef struct markdown_writer {
     markdown_lines lines;
     markdown_inline line;
     write_buffer rendered;
+    // The tags of an HTML table that are not written yet.
+    write_buffer tags;
     // The heading or cell being written; 0 if none. Both have one line, so blocks inside them are flattened.
     uint32_t heading;
     uint32_t cell;
@@ -99,6 +102,7 @@ static void add_math(markdown_writer *writer, uint32_t node) {
 // Formulas in the text must not be escaped.
 static void add_text(markdown_writer *writer, uint32_t node) {
     write_span text = text_of(writer->page, node);
+    writer->line.gap |= (writer->page->facts[node].hints & HINT_APART) != 0;
     write_formula formula = {0};
     size_t written = 0;
     while (writer->line.depths[STYLE_CODE] == 0 && mocra_write_find_formula(writer->page, text, &formula)) {
@@ -163,14 +167,19 @@ static void put_cell(void *context, uint32_t cell) {
     end_spent_link(writer);
 }
 
-// Captions come first, as paragraphs.
-static void put_table(markdown_writer *writer, uint32_t table) {
+// Captions come first, as paragraphs. Returns whether the rows are still to be written.
+static bool open_table(markdown_writer *writer, uint32_t table) {
     write_page *page = writer->page;
-    for (uint32_t child = page->nodes[table].first_child; child != 0; child = page->nodes[child].next)
-        if (!(mocra_html_traits[page->nodes[child].element] & MOCRA_HTML_TABLE_PART))
-            walk(page, child, writer, enter, leave);
+    for (uint32_t child = page->nodes[table].first_child; child != 0; child = page->nodes[child].next) {
+        if (page->nodes[child].element != MOCRA_HTML_CAPTION) continue;
+        walk(page, child, writer, enter, leave);
+        page->facts[child].role = ROLE_SKIP;
+    }
     finish_block(writer);
+    if (page->facts[table].hints & HINT_TAGGED)
+        return mocra_markdown_open_tag(page, &writer->lines, &writer->tags, table);
     mocra_markdown_table(page, &writer->lines, table, writer, put_cell);
+    return false;
 }
 
 static void open_container(markdown_writer *writer, uint32_t node) {
@@ -184,8 +193,8 @@ static void open_container(markdown_writer *writer, uint32_t node) {
                                                                : '-',
         .is_active = is_quote,
         .is_fresh = is_quote,
-        .next_number = mocra_write_number(page, node, "start", 1),
     };
+    if (page->nodes[node].element == MOCRA_HTML_OL) mocra_markdown_number_list(page, innermost(writer));
 }
 
 static void open_item(markdown_writer *writer, uint32_t node) {
@@ -193,9 +202,7 @@ static void open_item(markdown_writer *writer, uint32_t node) {
     if (list == NULL || list->marker == '>') return;
     list->is_active = list->is_fresh = true;
     list->task = 0;
-    if (!is_ordered(list)) return;
-    list->number = mocra_write_number(writer->page, node, "value", list->next_number);
-    list->next_number = list->number + (list->number < MARKDOWN_NUMBER_MAX);
+    if (list->numbering != 0) mocra_markdown_number_item(writer->page, list, node);
 }
 
 static bool enter_block(markdown_writer *writer, uint32_t node) {
@@ -222,8 +229,10 @@ static bool enter_block(markdown_writer *writer, uint32_t node) {
         writer->lines.has_rule = true;
         break;
     case ROLE_TABLE:
-        put_table(writer, node);
-        return false;
+        return open_table(writer, node);
+    case ROLE_ROW:
+    case ROLE_CELL:
+        return mocra_markdown_open_tag(writer->page, &writer->lines, &writer->tags, node);
     default:
         break;
     }
@@ -242,11 +251,11 @@ static markdown_style style_of(write_facts facts) {
         return STYLE_STRIKE;
     case ROLE_CODE:
         return STYLE_CODE;
-    // A footnote's link is clear without the tags.
+    // A footnote's link is clear without the tags, unless it touches a number.
     case ROLE_SUPERSCRIPT:
-        return facts.contents & HAS_LINK ? STYLES : STYLE_SUPERSCRIPT;
+        return facts.contents & HAS_LINK && !(facts.hints & HINT_AFTER_DIGIT) ? STYLES : STYLE_SUPERSCRIPT;
     case ROLE_SUBSCRIPT:
-        return facts.contents & HAS_LINK ? STYLES : STYLE_SUBSCRIPT;
+        return facts.contents & HAS_LINK && !(facts.hints & HINT_AFTER_DIGIT) ? STYLES : STYLE_SUBSCRIPT;
     default:
         return STYLES;
     }
@@ -260,6 +269,11 @@ static bool enter(void *context, uint32_t node) {
         return false;
     case ROLE_TEXT:
         add_text(writer, node);
+        return false;
+    case ROLE_ICON:
+        writer->line.gap = true;
+        mocra_markdown_add_text(&writer->line, label_of(writer->page, node));
+        writer->line.gap = true;
         return false;
     case ROLE_IMAGE:
         add_image(writer, node);
@@ -305,6 +319,8 @@ static void leave(void *context, uint32_t node) {
         writer->heading = 0;
     }
     separate(writer);
+    if (facts.hints & HINT_TAGGED && !is_one_line(writer))
+        mocra_markdown_close_tag(writer->page, &writer->lines, &writer->tags, node);
     if (innermost(writer) != NULL && innermost(writer)->node == node) writer->lines.depth--;
 }
 
@@ -315,6 +331,7 @@ void mocra_write_markdown(write_page *page) {
         .lines = {.out = &page->out, .out_bytes_max = page->out_bytes_max},
         .line = {.text = empty, .marks = empty, .destinations = empty, .link = empty},
         .rendered = empty,
+        .tags = empty,
     };
     walk(page, page->options->root, &writer, enter, leave);
     finish_block(&writer);
@@ -323,4 +340,5 @@ void mocra_write_markdown(write_page *page) {
     free(writer.line.destinations.data);
     free(writer.line.link.data);
     free(writer.rendered.data);
+    free(writer.tags.data);
 }

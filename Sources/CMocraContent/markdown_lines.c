@@ -21,11 +21,14 @@ void mocra_markdown_new_line(markdown_lines *lines) {
     put_bytes(lines->out, lines->prefix, lines->prefix_length);
 }
 
-static void put_marker(markdown_lines *lines, markdown_container *container) {
+// `has_text` is true if a paragraph follows directly.
+static void put_marker(markdown_lines *lines, markdown_container *container, bool has_text) {
     size_t start = lines->out->length;
     if (is_ordered(container)) {
         char digits[16];
-        put_bytes(lines->out, digits, (size_t)snprintf(digits, sizeof(digits), "%u", container->number));
+        put_bytes(lines->out, digits,
+                  (size_t)snprintf(digits, sizeof(digits), "%u", (unsigned)container->number));
+        container->written_number = container->number;
     }
     put_byte(lines->out, container->marker);
     put_byte(lines->out, ' ');
@@ -33,6 +36,15 @@ static void put_marker(markdown_lines *lines, markdown_container *container) {
     container->is_fresh = false;
     container->has_written = true;
     add_to_prefix(lines, container);
+    if (container->label[0] == '\0') return;
+    put_string(lines->out, container->label);
+    container->task = 0;
+    if (has_text) {
+        put_byte(lines->out, ' ');
+    } else {
+        put_empty_line(lines);
+        mocra_markdown_new_line(lines);
+    }
 }
 
 // Whether a new item needs no blank line before it: it continues a list, or starts one below its parent's
@@ -54,6 +66,10 @@ void mocra_markdown_start_block(markdown_lines *lines, bool is_paragraph) {
     lines->prefix_length = 0;
     for (; level < count && !active[level]->is_fresh; level++) add_to_prefix(lines, active[level]);
     markdown_container *first = level < count ? active[level] : NULL;
+    // A renderer reads only a list's first number, so a new list starts where the count does not go up by
+    // one.
+    if (first != NULL && is_ordered(first) && first->number != first->written_number + 1)
+        first->has_written = false;
     if (lines->out->length > 0) {
         if (lines->has_rule && (first == NULL || !first->has_written)) {
             put_empty_line(lines);
@@ -70,8 +86,12 @@ void mocra_markdown_start_block(markdown_lines *lines, bool is_paragraph) {
     // Two lists in a row would merge if they had the same marker.
     if (first != NULL && first->marker != '>' && !first->has_written &&
         first->marker == lines->last_markers[level])
-        first->marker = is_ordered(first) ? ')' : '*';
-    for (size_t index = level; index < count; index++) put_marker(lines, active[index]);
+        first->marker = first->marker == '.'   ? ')'
+                        : first->marker == ')' ? '.'
+                        : first->marker == '-' ? '*'
+                                               : '-';
+    for (size_t index = level; index < count; index++)
+        put_marker(lines, active[index], is_paragraph && index + 1 == count);
     // GitHub sees a task only after the first marker of a line.
     if (level + 1 == count && is_paragraph && first->task != 0)
         put_string(lines->out, first->task == 'x' ? "[x] " : "[ ] ");

@@ -20,8 +20,14 @@ typedef struct markdown_container {
     // ' ' or 'x' if the current item is a task, or else 0.
     uint8_t task;
     uint8_t indent;
-    uint32_t number;
-    uint32_t next_number;
+    // Of an `ol` element: its type, or else 0.
+    uint8_t numbering;
+    bool is_reversed;
+    int64_t number;
+    int64_t next_number;
+    int64_t written_number;
+    // What follows the bullet of an item such as "b." or "iv.", for which Markdown has no marker.
+    char label[24];
 } markdown_container;
 
 typedef struct markdown_lines {

@@ -113,6 +113,10 @@ static int author_strength(byte_span name, byte_span value) {
                                                                      : 85;
     if (!span_is(name, "class") && !span_is(name, "id") && !span_is(name, "data-testid")) return 0;
     if (!has_any(value, classes) || span_contains(value, "authori")) return 0;
+    // An identifier with a dot or colon names something in a program.
+    if (span_is(name, "id") &&
+        (span_contains(value, ".") || span_contains(value, ":") || span_contains(value, "writer")))
+        return 0;
     return span_contains(value, "name") ? 105 : 95;
 }
 
@@ -136,6 +140,13 @@ static bool read_element(search *search, uint32_t node) {
     // Classes such as "author-jane" on the page or article itself mark no byline.
     uint8_t element = tree->nodes[node].element;
     if (element == MOCRA_HTML_BODY || element == MOCRA_HTML_ARTICLE || element == MOCRA_HTML_MAIN)
+        return true;
+    // The anchor of a section or of a documented name, such as "StreamWriter", repeats its title.
+    if (!is_date &&
+        (element == MOCRA_HTML_SECTION || element == MOCRA_HTML_DT || select_is_heading(element)) &&
+        author_strength((byte_span){(const uint8_t *)"class", 5}, span_of_attribute(tree, node, "class")) ==
+            0 &&
+        span_of_attribute(tree, node, "itemprop").length == 0)
         return true;
     if (strength > 0 && may_win(search, &search->author, strength)) read_author(search, node, strength);
     if (!is_date || !may_win(search, &search->date, 115)) return true;
@@ -162,6 +173,33 @@ static bool has_year(byte_span text) {
     return false;
 }
 
+// Whether a text goes on from a sentence, as "by" does in "a novel by".
+static bool is_mid_sentence(const mocra_html_tree *tree, uint32_t node) {
+    enum { WORDS_BEFORE_BYTES_MIN = 25, NODES_MAX = 4 };
+    uint8_t parent = tree->nodes[tree->nodes[node].parent].element;
+    if (parent == MOCRA_HTML_CODE || parent == MOCRA_HTML_TT) return true;
+    if (tree->nodes[node].previous == 0) node = tree->nodes[node].parent;
+    if (mocra_html_traits[tree->nodes[node].element] & MOCRA_HTML_SPECIAL) return false;
+    for (unsigned count = 0; count < NODES_MAX && (node = tree->nodes[node].previous) != 0; count++) {
+        const mocra_html_node *item = &tree->nodes[node];
+        if (!item->is_text && mocra_html_traits[item->element] & MOCRA_HTML_SPECIAL) return false;
+        byte_span text =
+            item->is_text ? mocra_metadata_trim(span_of(tree, item->content), " \t\r\n") : (byte_span){0};
+        if (text.length >= WORDS_BEFORE_BYTES_MIN && !has_year(text)) return true;
+    }
+    return false;
+}
+
+// Unmarked text is a name only if it has no sentence's words, as "Jane Doe wrote into a" has.
+static bool reads_as_name(byte_span text) {
+    static const char *const words[] = {" a ",   " the ",  " into ",  " to ", " is ",
+                                        " was ", " that ", " which ", NULL};
+    if (text.length == 0 || has_any(text, words)) return false;
+    size_t start = text.length;
+    while (start > 0 && text.data[start - 1] != ' ') start--;
+    return start == 0 || text.data[start] < 'a' || text.data[start] > 'z';
+}
+
 // `label` is the previous text, which may say what this one is.
 static void read_text(search *search, uint32_t node, byte_span text, byte_span label) {
     static const char *const leads[] = {"by", "written by", "posted by", "author", "作者"};
@@ -178,9 +216,11 @@ static void read_text(search *search, uint32_t node, byte_span text, byte_span l
                       (text.data[size + 1] < 'a' || text.data[size + 1] > 'z');
         if (!(is_led || span_is(label, *lead)) || !may_win(search, &search->author, 100)) continue;
         mocra_metadata_set_node(&search->text, tree, node);
-        try_author(search, 100);
+        if (!is_mid_sentence(tree, node) && mocra_metadata_clean_author(&search->text) &&
+            reads_as_name(metadata_span(&search->text)))
+            try_author(search, 100);
     }
-    if (!has_year(text) || !may_win(search, &search->date, 100)) return;
+    if (!has_year(text) || is_mid_sentence(tree, node) || !may_win(search, &search->date, 100)) return;
     mocra_metadata_set_node(&search->text, tree, node);
     try_date(search, label, text.length > 60 ? 70 : 100);
 }

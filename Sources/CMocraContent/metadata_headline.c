@@ -77,6 +77,34 @@ static unsigned agreement(byte_span heading, const byte_span titles[3]) {
     return best;
 }
 
+static bool is_outside_main(const mocra_html_tree *tree, uint32_t node, bool has_main) {
+    while (node != 0 && tree->nodes[node].element != MOCRA_HTML_MAIN) node = tree->nodes[node].parent;
+    return has_main && node == 0;
+}
+
+// Whether the title is the heading, followed by the name of a manual as in "Timers: Reference Manual".
+static bool starts_title(byte_span heading, byte_span title) {
+    if (title.length <= heading.length || memcmp(title.data, heading.data, heading.length) != 0) return false;
+    byte_span rest = span_from(title, heading.length);
+    return span_starts(rest, ": ") || span_starts(rest, " (");
+}
+
+// The part of a title before its first separator, or all of it.
+static byte_span first_part(byte_span title) {
+    size_t at = title.length > 0;
+    while (at < title.length && separator_at(title, at) == 0) at++;
+    return (byte_span){title.data, at};
+}
+
+// Whether the heading is the last of a title's parts, where sites put their name.
+static bool ends_title(byte_span heading, byte_span title) {
+    for (size_t at = title.length; at-- > 1;) {
+        size_t size = separator_at(title, at);
+        if (size > 0) return metadata_same_words(heading, span_from(title, at + size));
+    }
+    return false;
+}
+
 uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8_t *keep, byte_span host,
                                         metadata_facts *facts) {
     byte_span titles[3] = {
@@ -94,6 +122,9 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
         if (titles[index].length > 0 &&
             (declared.length == 0 || mocra_metadata_names_site(declared, facts, host)))
             declared = titles[index];
+    bool has_main = false, follows_site_name = false;
+    for (uint32_t node = 1; node < tree->count && !has_main; node++)
+        has_main = tree->nodes[node].element == MOCRA_HTML_MAIN;
     metadata_text text;
     uint32_t best = 0;
     unsigned best_score = 0, first_level = 0, lower_levels = 0;
@@ -107,6 +138,13 @@ uint32_t mocra_metadata_choose_headline(const mocra_html_tree *tree, const uint8
         if (heading.length > HEADLINE_BYTES_MAX || mocra_metadata_word_count(heading) == 0) continue;
         unsigned score = agreement(heading, titles);
         if (score < 200 && declared.length > 0 && mocra_metadata_names_site(heading, facts, host)) continue;
+        byte_span title = metadata_span(&facts->values[FACT_TITLE]);
+        if (ends_title(heading, title) && (!keep[node] || is_outside_main(tree, node, has_main))) {
+            follows_site_name = true;
+            continue;
+        }
+        if (keep[node] && follows_site_name && metadata_same_words(heading, first_part(title))) score = 200;
+        if (keep[node] && first_level == 0 && lower_levels == 1 && starts_title(heading, title)) score = 180;
         if (is_first_level)
             score += keep[node] ? 100 : 70;
         else if (score < 180)

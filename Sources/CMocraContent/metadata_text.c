@@ -77,6 +77,15 @@ static bool is_block(const mocra_html_node *node) {
            node->element != MOCRA_HTML_WBR;
 }
 
+// Documentation generators end headings with a link whose text is one sign.
+static bool is_permalink(const mocra_html_tree *tree, const mocra_html_node *item) {
+    if (item->element != MOCRA_HTML_A || item->first_child == 0 || item->first_child != item->last_child)
+        return false;
+    byte_span text = span_of(tree, tree->nodes[item->first_child].content);
+    return span_is(text, "#") || span_is(text, "§") || span_is(text, "\uf0c1") || span_is(text, "&#xf0c1;") ||
+           span_is(text, "&#61633;");
+}
+
 void mocra_metadata_set_node(metadata_text *text, const mocra_html_tree *tree, uint32_t root) {
     metadata_clear(text);
     uint32_t node = root;
@@ -84,9 +93,9 @@ void mocra_metadata_set_node(metadata_text *text, const mocra_html_tree *tree, u
         const mocra_html_node *item = &tree->nodes[node];
         text->has_gap |= is_block(item) || (item->previous != 0 && is_block(&tree->nodes[item->previous]));
         if (item->is_text) mocra_metadata_append_html(text, span_of(tree, item->content), item->form);
-        bool skips =
-            !item->is_text && node != root &&
-            (mocra_select_is_opaque(tree, node) || (item->element == MOCRA_HTML_BUTTON && text->length > 0));
+        bool skips = !item->is_text && node != root &&
+                     (mocra_select_is_opaque(tree, node) || is_permalink(tree, item) ||
+                      (item->element == MOCRA_HTML_BUTTON && text->length > 0));
         node = skips ? mocra_html_tree_skip(tree, node, root) : mocra_html_tree_next(tree, node, root);
     }
     text->is_cut |= node != 0;

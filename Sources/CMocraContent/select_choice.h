@@ -16,11 +16,24 @@ typedef struct select_box_state {
     // In the site's frame: navigation, banner, sidebar or footer.
     bool is_frame;
     bool is_in_main;
-    // In a box that is nearly all content, with nothing like an insert on the way down.
+    // In a box of running text or nearly all content, with nothing like an insert on the way down.
     bool is_in_body;
-    // In the main landmark of a technical document, whose prose is mostly content.
+    // In the main part of a manual, where all is content but navigation.
     bool is_in_document;
-    // These describe the descendants.
+    // A question or tab name, or the collapsed part that it opens.
+    bool is_disclosure;
+    bool is_in_disclosure_control;
+    // A row of tab names.
+    bool has_tabs;
+    // In a hidden box that no such control opens.
+    bool is_concealed;
+    // The paragraphs of prose directly in it.
+    uint32_t paragraphs;
+    uint32_t chosen_paragraphs;
+    // These describe the descendants. The sizes are of unlinked running text, and of code and tables of data.
+    uint32_t text_size;
+    uint32_t data_size;
+    bool has_frame;
     bool has_table;
     bool has_header_cell;
     uint32_t cells;
@@ -55,11 +68,39 @@ static inline bool select_is_chosen(const select_choice *choice, uint32_t block)
     return block < choice->outline->block_count && choice->chosen[block];
 }
 
+// A data table or a plain list. Those that lay out a page or its posts have much in each cell or item.
+static inline bool select_is_unit(const select_box *box, const select_box_state *state) {
+    const select_totals *totals = &box->totals;
+    if (totals->blocks < 2 || state->has_table) return false;
+    if (box->element == MOCRA_HTML_UL || box->element == MOCRA_HTML_OL)
+        return totals->blocks <= state->items + state->items / 2;
+    if (box->element != MOCRA_HTML_TABLE) return false;
+    if (state->has_header_cell) return totals->blocks / 3 <= state->cells;
+    return state->cells >= 4 && totals->blocks <= state->cells + state->cells / 4 &&
+           totals->size / state->cells < 150;
+}
+
+// These two fill in the states: what describes a box's descendants, and then the disclosures.
+void mocra_select_measure(select_choice *choice);
+void mocra_select_find_disclosures(select_choice *choice);
+
+// Whether a box holds mostly running text, code or tables, and nothing that marks a widget or teaser.
+bool mocra_select_is_authored(const select_choice *choice, uint32_t box);
+
+// Whether a box is marked as a note, a warning or the like.
+bool mocra_select_is_notice(const select_choice *choice, uint32_t box);
+
+// Adds the price and the specifications to a product's description.
+void mocra_select_complete_product(select_choice *choice);
+
+// Finds the body around the chosen blocks, and adds what is in it.
+void mocra_select_keep_body(select_choice *choice);
+
 // Chooses blocks by their probabilities, which it smooths in place, and marks their nodes in a zeroed `keep`.
 // Returns 0 or -ENOMEM.
 int mocra_select_choose(const select_layout *layout, float *probabilities, uint8_t *keep);
 
-// Fills gaps in running text, makes tables and lists whole and adds headings.
+// Drops copies, makes tables and lists whole and adds headings.
 void mocra_select_complete(select_choice *choice);
 
 // Marks the chosen blocks' nodes, the images among them and their ancestors. Returns 0 or -ENOMEM.

@@ -18,14 +18,14 @@ static int blend_alike(select_choice *choice) {
         masses[blocks[block].first_alike] += probabilities[block] * (float)outline->blocks[block].text.size;
     for (uint32_t block = 0; block < outline->block_count; block++) {
         uint32_t first = blocks[block].first_alike;
-        probabilities[block] += (masses[first] / (float)blocks[first].alike_size - probabilities[block]) / 4;
+        probabilities[block] += (masses[first] / (float)blocks[first].alike_size - probabilities[block]) / 3;
     }
     free(masses);
     return 0;
 }
 
 // A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold is a
-// little lower, because losing content is worse than keeping some clutter.
+// little higher, because the rules add the rest of a body.
 static void choose_likely(select_choice *choice) {
     const select_outline *outline = choice->outline;
     float sizes[UINT8_MAX + 1] = {0}, masses[UINT8_MAX + 1] = {0}, page_mass = 0;
@@ -42,15 +42,24 @@ static void choose_likely(select_choice *choice) {
         if (mass > half_best * (size + page_mass)) half_best = mass / (size + page_mass);
     }
     for (uint32_t block = 0; block < outline->block_count; block++)
-        choice->chosen[block] = choice->probabilities[block] > 0.93f * half_best;
+        choice->chosen[block] = choice->probabilities[block] > 1.05f * half_best;
 }
 
-static bool is_frame(const select_choice *choice, const select_box *box, bool is_in_main) {
+static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_main) {
+    const select_box *box = &choice->outline->boxes[index];
     const select_totals *totals = &box->totals;
     uint64_t tags = box->hints & MOCRA_FRAME_TAGS, names = box->hints & MOCRA_FRAME_NAMES;
     // Documentation marks notes and footnotes as asides.
     if (is_in_main && (box->hints & MOCRA_HINT(TECHNICAL)) != 0) tags &= ~MOCRA_HINT(ASIDE);
-    if (!is_in_main) names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
+    const uint8_t *strengths = select_strengths(choice->layout, index);
+    if (choice->states[index].is_disclosure) tags &= ~MOCRA_HINT(CONTROL);
+    if (strengths[HINT_QUOTE] != 0) tags &= ~MOCRA_HINT(FOOTER);
+    // In the page's own part, a class name is not enough.
+    if (choice->outline->is_manual) names &= ~(MOCRA_HINT(ADVERT) | MOCRA_HINT(SHARE));
+    bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
+    if (is_inside && mocra_select_is_authored(choice, index)) names = 0;
+    if (!is_in_main && (!choice->outline->is_manual || box->first_block == 0))
+        names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
     // A class name on a box with the headline or most of the prose describes the layout.
     bool is_wrapper = (select_box_has(box, choice->layout->headline) && totals->link_size < totals->size) ||
                       totals->prose_size > choice->outline->boxes[0].totals.prose_size / 2 + 200;
@@ -63,7 +72,7 @@ static void find_frame(select_choice *choice) {
         select_box_state *state = &choice->states[index], *parent = &choice->states[box->parent];
         bool is_main = (box->hints & MOCRA_HINT(MAIN)) != 0;
         state->is_in_main = is_main || parent->is_in_main;
-        state->is_frame = !is_main && (parent->is_frame || is_frame(choice, box, parent->is_in_main));
+        state->is_frame = !is_main && (parent->is_frame || is_frame(choice, index, parent->is_in_main));
     }
 }
 
@@ -79,7 +88,7 @@ static bool is_placeholder(const select_choice *choice, const select_block *bloc
 static bool is_candidate(const select_choice *choice, const select_block *block, bool has_main) {
     const select_box_state *state = &choice->states[block->box];
     return !state->is_frame && state->is_in_main == has_main && !is_placeholder(choice, block) &&
-           select_strengths(choice->layout, block->box)[HINT_HIDDEN] == 0;
+           !state->is_concealed;
 }
 
 // The model knows pages of some size and with prose. On a small page, on an index of links, and where the
@@ -124,8 +133,12 @@ int mocra_select_choose(const select_layout *layout, float *probabilities, uint8
     int result = is_allocated ? blend_alike(&choice) : -ENOMEM;
     if (result == 0) {
         choose_likely(&choice);
+        mocra_select_measure(&choice);
+        mocra_select_find_disclosures(&choice);
         find_frame(&choice);
         choose_on_plain_page(&choice);
+        mocra_select_keep_body(&choice);
+        mocra_select_complete_product(&choice);
         mocra_select_complete(&choice);
         result = mocra_select_mark(&choice, keep);
     }

@@ -1,6 +1,8 @@
 // See select_element.h.
 #include "select_element.h"
 
+#include "inline_style.h"
+
 static const uint64_t tag_hints[MOCRA_HTML_ELEMENTS_END] = {
     [MOCRA_HTML_NAV] = MOCRA_HINT(NAV),           [MOCRA_HTML_ASIDE] = MOCRA_HINT(ASIDE),
     [MOCRA_HTML_FOOTER] = MOCRA_HINT(FOOTER),     [MOCRA_HTML_HEADER] = MOCRA_HINT(HEADER),
@@ -25,7 +27,6 @@ bool mocra_select_is_opaque(const mocra_html_tree *tree, uint32_t node) {
     case MOCRA_HTML_TITLE:
     case MOCRA_HTML_SCRIPT:
     case MOCRA_HTML_STYLE:
-    case MOCRA_HTML_TEMPLATE:
     case MOCRA_HTML_SVG:
     case MOCRA_HTML_SELECT:
     case MOCRA_HTML_TEXTAREA:
@@ -33,6 +34,9 @@ bool mocra_select_is_opaque(const mocra_html_tree *tree, uint32_t node) {
     case MOCRA_HTML_NOEMBED:
     case MOCRA_HTML_NOFRAMES:
         return true;
+    case MOCRA_HTML_TEMPLATE:
+        // Browsers show a declarative shadow root.
+        return span_of_attribute(tree, node, "shadowrootmode").length == 0;
     case MOCRA_HTML_OTHER:
         return span_is(name, "video") || span_is(name, "audio") || span_is(name, "canvas") ||
                span_is(name, "datalist");
@@ -74,16 +78,7 @@ static uint64_t role_hints(byte_span role) {
 }
 
 static bool style_hides(byte_span style) {
-    for (size_t at = 0; at < style.length; at++) {
-        if (style.data[at] != ':') continue;
-        byte_span value = span_from(style, at + 1);
-        if (span_starts(value, " ")) value = span_from(value, 1);
-        if (at >= 7 && span_starts(value, "none") && span_starts(span_from(style, at - 7), "display"))
-            return true;
-        if (at >= 10 && span_starts(value, "hidden") && span_starts(span_from(style, at - 10), "visibility"))
-            return true;
-    }
-    return false;
+    return mocra_content_read_style(style.data, style.length) & STYLED_HIDDEN;
 }
 
 static uint64_t cached_hints(select_classifier *classifier, byte_span name) {

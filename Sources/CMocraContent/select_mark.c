@@ -43,6 +43,7 @@ static bool is_amid_content(const marker *marker, uint32_t index, uint32_t previ
     if (chosen_size > 0) return chosen_size >= box->totals.size / 2;
     if (box->totals.blocks > 0 && !is_figure(box)) return false;
     if (box->element == MOCRA_HTML_TD || box->element == MOCRA_HTML_TH) return marker->keep[parent->node];
+    if (parent->element == MOCRA_HTML_TD && box->is_inline) return is_parent_content;
     if (box->is_inline && parent->totals.blocks <= 1 && box->totals.images == 0) return is_parent_content;
     if ((box->hints & DECORATION) != 0) return false;
     if (select_chosen_size(choice, parent) == 0) return is_parent_content;
@@ -79,10 +80,10 @@ static void mark_elements(const marker *marker) {
         const select_box *box = &outline->boxes[++index];
         marker->is_amid_content[index] = is_amid_content(marker, index, previous);
         if (marker->is_amid_content[index] && box->totals.blocks == 0 &&
-            (!box->is_opaque || is_formula(tree, box)))
+            (!box->is_opaque || box->element == MOCRA_HTML_SVG || is_formula(tree, box)))
             keep_with_ancestors(marker, node);
-        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 &&
-            select_chosen_size(marker->choice, box) >= HIDDEN_SIZE_MIN)
+        uint32_t size_min = marker->choice->states[index].is_disclosure ? 1 : HIDDEN_SIZE_MIN;
+        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) >= size_min)
             marker->keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
         node = box->is_opaque ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
     }

@@ -73,6 +73,16 @@ static bool add_text(builder *builder, uint32_t node) {
     return true;
 }
 
+// A button between words opens a definition or a note, and is part of its sentence.
+static bool is_in_sentence(const builder *builder, uint32_t node) {
+    const mocra_html_tree *tree = builder->outline->tree;
+    const mocra_html_node *item = &tree->nodes[node], *next = &tree->nodes[item->next];
+    if (builder->block != NULL && builder->outline->boxes[builder->container].element == MOCRA_HTML_P)
+        return true;
+    byte_span text = span_of(tree, next->content);
+    return next->is_text && !mocra_select_is_blank(text.data, text.length);
+}
+
 static void open_box(builder *builder, uint32_t node) {
     select_outline *outline = builder->outline;
     uint32_t index = outline->box_count++;
@@ -80,6 +90,10 @@ static void open_box(builder *builder, uint32_t node) {
     *box = (select_box){.node = node, .parent = builder->box, .first_block = MOCRA_SELECT_NONE};
     mocra_select_classify(&builder->classifier, outline->tree, box);
     uint8_t element = box->element;
+    if (element == MOCRA_HTML_BUTTON && is_in_sentence(builder, node)) {
+        box->is_inline = true;
+        box->hints &= ~MOCRA_HINT(CONTROL);
+    }
     if (builder->verbatim != 0)
         box->is_inline = true;
     else if (element == MOCRA_HTML_PRE || element == MOCRA_HTML_MATH)

@@ -110,6 +110,8 @@ typedef struct select_outline {
     uint32_t block_count;
     uint32_t title_words;
     bool kinds[PAGE_KIND_COUNT];
+    // A documentation generator wrote it.
+    bool is_manual;
 } select_outline;
 
 // Returns 0, or -ENOMEM with nothing to free.

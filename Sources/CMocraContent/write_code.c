@@ -10,6 +10,8 @@ typedef struct code_pass {
     bool owes_line_feed;
     // Nothing has been written since an element that is one line began.
     bool is_line_empty;
+    // The root is no `pre` element, and its style may collapse white space.
+    bool is_collapsing;
 } code_pass;
 
 static bool is_line(const code_pass *pass, uint32_t node) {
@@ -39,17 +41,30 @@ static void put_code(code_pass *pass, write_span text) {
     code->length = (size_t)(out - code->data);
 }
 
+// White space between lines or the parts of a table only indents the markup.
+static write_span shown_text(const code_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
+    const mocra_html_node *item = &page->nodes[node];
+    if (mocra_html_traits[page->nodes[item->parent].element] & MOCRA_HTML_TABLE_PART) return (write_span){0};
+    write_span text = text_of(page, node);
+    if (!pass->is_collapsing || item->parent != pass->root) return text;
+    bool borders_line = (item->previous != 0 && is_line(pass, item->previous)) ||
+                        (item->next != 0 && is_line(pass, item->next));
+    if (borders_line && span_trim(text).length == 0) return (write_span){0};
+    bool starts_line = item->previous == 0 || page->facts[item->previous].role == ROLE_BREAK;
+    return span_from(text, starts_line && span_starts(text, "\n"));
+}
+
 static bool enter(void *context, uint32_t node) {
     code_pass *pass = context;
     write_page *page = pass->page;
     bool is_display;
     switch (page->facts[node].role) {
     case ROLE_SKIP:
+    case ROLE_ICON:
         return false;
     case ROLE_TEXT:
-        // White space between the parts of a table only indents the markup.
-        if (!(mocra_html_traits[page->nodes[page->nodes[node].parent].element] & MOCRA_HTML_TABLE_PART))
-            put_code(pass, text_of(page, node));
+        put_code(pass, shown_text(pass, node));
         return false;
     case ROLE_MATH:
         put_code(pass, mocra_write_tex(page, node, &is_display));
@@ -76,7 +91,9 @@ static void leave(void *context, uint32_t node) {
 }
 
 write_span mocra_write_code(write_page *page, uint32_t node) {
-    code_pass pass = {.page = page, .root = node};
+    uint8_t element = page->nodes[node].element;
+    bool is_generic = element == MOCRA_HTML_DIV || element == MOCRA_HTML_P || element == MOCRA_HTML_CODE;
+    code_pass pass = {.page = page, .root = node, .is_collapsing = is_generic};
     page->code.length = 0;
     walk(page, node, &pass, enter, leave);
     if (last_byte(&page->code) == '\n') page->code.length--;

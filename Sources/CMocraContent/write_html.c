@@ -38,10 +38,14 @@ static const char *tag_of(const write_page *page, uint32_t node) {
     static const char *const others[] = {"abbr", "cite", "del", "dfn", "ins", "kbd", "mark", "q", "samp"};
     uint8_t element = page->nodes[node].element;
     write_facts facts = page->facts[node];
-    bool holds_place = element == MOCRA_HTML_TD || element == MOCRA_HTML_TH || facts.role == ROLE_ROW;
+    bool holds_place =
+        element == MOCRA_HTML_TD || element == MOCRA_HTML_TH || facts.role >= ROLE_ROW ||
+        (facts.role == ROLE_ITEM && page->nodes[page->nodes[node].parent].element == MOCRA_HTML_OL);
     if (element == MOCRA_HTML_BODY || node == 0 || !(facts.contents & HAS_CONTENT || holds_place))
         return NULL;
     if (allowed[element]) return mocra_html_element_name(element);
+    if (facts.role == ROLE_CELL) return is_header_cell(page, node) ? "th" : "td";
+    if (facts.role >= ROLE_TABLE) return facts.role == ROLE_ROW ? "tr" : "table";
     if (facts.role == ROLE_LIST) return "ul";
     if (facts.role >= ROLE_BLOCK) return has_only_blocks(page, node) ? NULL : "div";
     if (element != MOCRA_HTML_OTHER)
@@ -51,7 +55,7 @@ static const char *tag_of(const write_page *page, uint32_t node) {
     return NULL;
 }
 
-static void put_escaped(write_buffer *out, write_span text, bool is_attribute) {
+void mocra_write_escaped(write_buffer *out, write_span text, bool is_attribute) {
     size_t start = 0;
     for (size_t at = 0; at < text.length; at++) {
         uint8_t byte = text.data[at];
@@ -73,15 +77,16 @@ static void put_attribute(write_buffer *out, const char *name, write_span value)
     put_byte(out, ' ');
     put_string(out, name);
     put_string(out, "=\"");
-    put_escaped(out, value, true);
+    mocra_write_escaped(out, value, true);
     put_byte(out, '"');
 }
 
-static void copy_number(write_page *page, uint32_t node, const char *name) {
+void mocra_write_number_attribute(const write_page *page, write_buffer *out, uint32_t node,
+                                  const char *name) {
     uint32_t number = mocra_write_number(page, node, name, UINT32_MAX);
     if (number == UINT32_MAX) return;
     char digits[16];
-    put_attribute(&page->out, name,
+    put_attribute(out, name,
                   (write_span){(uint8_t *)digits, (size_t)snprintf(digits, sizeof(digits), "%u", number)});
 }
 
@@ -105,7 +110,7 @@ static void put_words(html_writer *writer, write_span text) {
     if (words.length == 0) return;
     start_inline(writer, "");
     mocra_write_collapse(&writer->words, words, &writer->gap);
-    put_escaped(&writer->page->out, span_of(&writer->words), false);
+    mocra_write_escaped(&writer->page->out, span_of(&writer->words), false);
     writer->words.length = 0;
 }
 
@@ -120,7 +125,7 @@ static void put_code(html_writer *writer, uint32_t node) {
         put_byte(&page->out, '"');
     }
     put_byte(&page->out, '>');
-    put_escaped(&page->out, mocra_write_code(page, node), false);
+    mocra_write_escaped(&page->out, mocra_write_code(page, node), false);
     put_string(&page->out, "</code></pre>\n");
 }
 
@@ -129,7 +134,7 @@ static void put_math(html_writer *writer, uint32_t node) {
     write_span tex = mocra_write_tex(writer->page, node, &is_display);
     if (tex.length == 0) return;
     start_inline(writer, is_display ? "<span class=\"math\">\\[" : "<span class=\"math\">\\(");
-    put_escaped(&writer->page->out, tex, false);
+    mocra_write_escaped(&writer->page->out, tex, false);
     put_string(&writer->page->out, is_display ? "\\]</span>" : "\\)</span>");
 }
 
@@ -169,10 +174,16 @@ static void open_element(html_writer *writer, uint32_t node) {
     else
         start_inline(writer, "<");
     put_string(&page->out, tag);
-    if (element == MOCRA_HTML_OL) copy_number(page, node, "start");
+    if (element == MOCRA_HTML_OL) {
+        uint8_t numbering = mocra_write_numbering(page, node);
+        mocra_write_number_attribute(page, &page->out, node, "start");
+        put_attribute(&page->out, "type", (write_span){&numbering, numbering != '1'});
+        if (has_attribute(page, node, "reversed")) put_string(&page->out, " reversed");
+    }
+    if (element == MOCRA_HTML_LI) mocra_write_number_attribute(page, &page->out, node, "value");
     if (element == MOCRA_HTML_TD || element == MOCRA_HTML_TH) {
-        copy_number(page, node, "colspan");
-        copy_number(page, node, "rowspan");
+        mocra_write_number_attribute(page, &page->out, node, "colspan");
+        mocra_write_number_attribute(page, &page->out, node, "rowspan");
     }
     put_byte(&page->out, '>');
 }
@@ -183,7 +194,13 @@ static bool enter(void *context, uint32_t node) {
     switch (page->facts[node].role) {
     case ROLE_SKIP:
         return false;
+    case ROLE_ICON:
+        writer->gap = true;
+        put_words(writer, label_of(page, node));
+        writer->gap = true;
+        return false;
     case ROLE_TEXT:
+        writer->gap |= (page->facts[node].hints & HINT_APART) != 0;
         put_words(writer, text_of(page, node));
         return false;
     case ROLE_PRE:

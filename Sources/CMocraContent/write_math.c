@@ -221,8 +221,13 @@ write_span mocra_write_tex(write_page *page, uint32_t node, bool *is_display) {
             return finished_tex(page);
         }
     } else {
-        *is_display = span_has(raw_attribute(page, node, "class"), "display");
-        source = attribute_of(page, node, "alt");
+        static const char *const holders[] = {"data-math", "data-latex", "data-tex", "alt"};
+        write_span classes = raw_attribute(page, node, "class");
+        *is_display = span_has(classes, "display") || span_has(classes, "math-block") ||
+                      page->nodes[node].element == MOCRA_HTML_DIV;
+        source = (write_span){0};
+        for (size_t index = 0; index < sizeof holders / sizeof *holders && source.length == 0; index++)
+            source = attribute_of(page, node, holders[index]);
     }
     return mocra_write_clean_tex(page, source, is_display);
 }

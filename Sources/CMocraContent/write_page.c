@@ -13,7 +13,10 @@ write_span mocra_write_decode(write_page *page, mocra_html_range range, mocra_ht
 }
 
 uint32_t mocra_write_number(const write_page *page, uint32_t node, const char *name, uint32_t fallback) {
-    write_span value = span_trim(raw_attribute(page, node, name));
+    return mocra_write_digits(span_trim(raw_attribute(page, node, name)), fallback);
+}
+
+uint32_t mocra_write_digits(write_span value, uint32_t fallback) {
     uint32_t number = 0;
     size_t at = 0;
     for (; at < value.length && is_digit(value.data[at]); at++) {

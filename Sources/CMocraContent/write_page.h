@@ -22,6 +22,8 @@ typedef enum write_role {
     ROLE_BREAK,
     // An inline element that stands apart from its neighbours, such as a button.
     ROLE_SPACED,
+    // An icon that stands for its label. Its descendants are not written.
+    ROLE_ICON,
     // An element or text that is one formula. Its descendants have no role.
     ROLE_MATH,
     // The roles from here on are blocks.
@@ -59,6 +61,7 @@ enum {
     HAS_PLAIN_TEXT = 1 << 12,
     // Of the node alone: more than one child has text.
     HAS_SEVERAL_TEXTS = 1 << 13,
+    HAS_ORDERED_LIST = 1 << 14,
     HAS_CONTENT = HAS_TEXT | HAS_IMAGE,
 };
 
@@ -73,12 +76,37 @@ enum {
     HINT_RENDERED_MATH = 1 << 5,
     HINT_PRESENTATION = 1 << 6,
     HINT_CODE_CELL = 1 << 7,
+    // It may hold code, to judge by its class or font.
+    HINT_LISTING = 1 << 8,
+    HINT_PREFORMATTED = 1 << 9,
+    HINT_UNSELECTABLE = 1 << 10,
+    // Its style gives it a line, or gives each child a box.
+    HINT_OWN_LINE = 1 << 11,
+    HINT_CONTAINER = 1 << 12,
+    // It has an attribute that may label an icon, or one with a formula's source.
+    HINT_LABELLED = 1 << 13,
+    HINT_TEX_ATTRIBUTE = 1 << 14,
+    // The first pass adds these. A text needs a space before it, in all formats or only in plain text.
+    HINT_APART = 1 << 15,
+    HINT_APART_IN_TEXT = 1 << 16,
+    // A superscript or subscript touches a number.
+    HINT_AFTER_DIGIT = 1 << 17,
+    // An icon is the value of a table cell.
+    HINT_VALUE = 1 << 18,
+    // A table, or a row or cell of one, whose content needs HTML tags in Markdown.
+    HINT_TAGGED = 1 << 19,
+    // ARIA roles. A control or a cell stands apart from its neighbours.
+    HINT_SPACED = 1 << 20,
+    HINT_TABLE = 1 << 21,
+    HINT_ROW = 1 << 22,
+    HINT_CELL = 1 << 23,
+    HINT_HEADER_CELL = 1 << 24,
 };
 
 typedef struct write_facts {
     uint8_t role;
-    uint8_t hints;
     uint16_t contents;
+    uint32_t hints;
 } write_facts;
 
 typedef struct write_page {
@@ -91,6 +119,8 @@ typedef struct write_page {
     size_t out_bytes_max;
     // The total length of the resolved URLs, which has the same limit.
     size_t url_bytes;
+    // The total length of the repeats of spanning cells.
+    size_t repeated_bytes;
     // Each holds the latest result of one function below.
     write_buffer decoded;
     write_buffer url;
@@ -105,7 +135,15 @@ typedef struct write_page {
 
 // Fills `facts`, and returns the number of source bytes that the root spans.
 size_t mocra_write_assign_roles(write_page *page);
-uint8_t mocra_write_hints(const write_page *page, uint32_t node);
+uint32_t mocra_write_hints(const write_page *page, uint32_t node);
+// Whether an element that is not in a code block, and whose parent has its facts, is one.
+bool mocra_write_is_listing(const write_page *page, uint32_t node, write_facts facts);
+// For an element whose descendants have their facts.
+bool mocra_write_is_line_number(const write_page *page, uint32_t node, bool is_in_code);
+// Empty if it has none. As a cell's value, an icon also stands for its title or a well-known sign.
+write_span mocra_write_icon_label(write_page *page, uint32_t node, bool is_value);
+// An ordered list's `type`: '1', 'a', 'A', 'i' or 'I'.
+uint8_t mocra_write_numbering(const write_page *page, uint32_t list);
 // The role of a table whose descendants have theirs. Marks the rows and cells of a table of data.
 write_role mocra_write_table_role(write_page *page, uint32_t table);
 
@@ -114,6 +152,15 @@ write_span mocra_write_decode(write_page *page, mocra_html_range range, mocra_ht
 // The value of an attribute that is a number from 0 to 999,999,999, or else `fallback`.
 uint32_t mocra_write_number(const write_page *page, uint32_t node, const char *name, uint32_t fallback);
 
+// The same for the digits at the start of a text.
+uint32_t mocra_write_digits(write_span text, uint32_t fallback);
+
+// These two append HTML: text, and an attribute of an element if that is a number.
+void mocra_write_escaped(write_buffer *out, write_span text, bool is_attribute);
+void mocra_write_number_attribute(const write_page *page, write_buffer *out, uint32_t node, const char *name);
+
+// An image's URL as the page has it.
+write_span mocra_write_image_reference(write_page *page, uint32_t node);
 // The absolute URL of a link or image. Empty if it has none that is safe to write.
 write_span mocra_write_link_url(write_page *page, uint32_t node);
 write_span mocra_write_image_url(write_page *page, uint32_t node);
@@ -170,6 +217,14 @@ static inline write_span attribute_of(write_page *page, uint32_t node, const cha
     mocra_html_range value = {0};
     mocra_html_tree_attribute(page->tree, node, name, strlen(name), &value);
     return mocra_write_decode(page, value, MOCRA_HTML_FORM_ATTRIBUTE);
+}
+
+static inline bool is_header_cell(const write_page *page, uint32_t node) {
+    return page->nodes[node].element == MOCRA_HTML_TH || page->facts[node].hints & HINT_HEADER_CELL;
+}
+
+static inline write_span label_of(write_page *page, uint32_t icon) {
+    return mocra_write_icon_label(page, icon, page->facts[icon].hints & HINT_VALUE);
 }
 
 static inline bool is_stopped(write_page *page) {

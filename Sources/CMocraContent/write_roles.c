@@ -1,7 +1,7 @@
 // The first pass: decides what each node is to a reader, and notes what it contains.
 #include "mocra_content_select.h"
 #include "tag_cache.h"
-#include "write_page.h"
+#include "write_joints.h"
 
 // The siblings searched for the source of a rendered formula.
 enum { MATH_SIBLINGS_MAX = 4 };
@@ -10,7 +10,12 @@ typedef struct role_pass {
     write_page *page;
     uint32_t source_start;
     uint32_t source_end;
+    // The numbers of open code blocks, code spans, table cells, and links or buttons.
     uint32_t pre_depth;
+    uint32_t code_depth;
+    uint32_t cell_depth;
+    uint32_t control_depth;
+    write_joint joint;
     tag_cache tags;
     write_facts tag_facts[TAG_CACHE_SLOTS + 1];
 } role_pass;
@@ -18,6 +23,7 @@ typedef struct role_pass {
 static write_role role_of_other(write_span name) {
     if (span_is(name, "del")) return ROLE_STRIKE;
     if (span_is(name, "kbd") || span_is(name, "samp")) return ROLE_CODE;
+    if (span_is(name, "label")) return ROLE_SPACED;
     if (span_is(name, "legend")) return ROLE_BLOCK;
     if (span_is(name, "video") || span_is(name, "audio") || span_is(name, "canvas") ||
         span_is(name, "datalist") || span_is(name, "clipboard-copy"))
@@ -38,11 +44,11 @@ static const uint8_t fixed_roles[MOCRA_HTML_ELEMENTS_END] = {
     ROLE(NOEMBED, SKIP),  ROLE(NOFRAMES, SKIP), ROLE(OL, LIST),          ROLE(P, BLOCK),
     ROLE(PLAINTEXT, PRE), ROLE(PRE, PRE),       ROLE(RP, SKIP),          ROLE(RT, SKIP),
     ROLE(S, STRIKE),      ROLE(SELECT, SKIP),   ROLE(STRIKE, STRIKE),    ROLE(STRONG, STRONG),
-    ROLE(STYLE, SKIP),    ROLE(SUB, SUBSCRIPT), ROLE(SUP, SUPERSCRIPT),  ROLE(SVG, SKIP),
-    ROLE(TABLE, TABLE),   ROLE(TBODY, BLOCK),   ROLE(TD, BLOCK),         ROLE(TEMPLATE, SKIP),
-    ROLE(TEXTAREA, SKIP), ROLE(TFOOT, BLOCK),   ROLE(TH, BLOCK),         ROLE(THEAD, BLOCK),
-    ROLE(TITLE, SKIP),    ROLE(TR, BLOCK),      ROLE(TT, CODE),          ROLE(UL, LIST),
-    ROLE(VAR, EMPHASIS),  ROLE(XMP, PRE),
+    ROLE(STYLE, SKIP),    ROLE(SUB, SUBSCRIPT), ROLE(SUP, SUPERSCRIPT),  ROLE(SVG, ICON),
+    ROLE(TABLE, TABLE),   ROLE(TBODY, BLOCK),   ROLE(TD, BLOCK),         ROLE(TEXTAREA, SKIP),
+    ROLE(TFOOT, BLOCK),   ROLE(TH, BLOCK),      ROLE(THEAD, BLOCK),      ROLE(TITLE, SKIP),
+    ROLE(TR, BLOCK),      ROLE(TT, CODE),       ROLE(UL, LIST),          ROLE(VAR, EMPHASIS),
+    ROLE(XMP, PRE),
 };
 #undef ROLE
 
@@ -58,6 +64,8 @@ static write_role role_of_element(const write_page *page, uint32_t node) {
         return span_is(raw_attribute(page, node, "type"), "checkbox") ? ROLE_CHECKBOX : ROLE_SPACED;
     case MOCRA_HTML_DIALOG:
         return has_attribute(page, node, "open") ? ROLE_BLOCK : ROLE_SKIP;
+    case MOCRA_HTML_TEMPLATE:
+        return has_attribute(page, node, "shadowrootmode") ? ROLE_INLINE : ROLE_SKIP;
     case MOCRA_HTML_IMG:
         return ROLE_IMAGE;
     default:
@@ -91,7 +99,7 @@ static bool is_copy_button(const write_page *page, uint32_t node) {
            span_starts(raw_attribute(page, node, "aria-label"), "copy ");
 }
 
-static bool is_left_out(const role_pass *pass, uint32_t node, uint8_t hints) {
+static bool is_left_out(const role_pass *pass, uint32_t node, uint32_t hints) {
     const write_page *page = pass->page;
     switch (page->nodes[node].element) {
     case MOCRA_HTML_HTML:
@@ -142,7 +150,31 @@ static write_facts facts_of_unselected(role_pass *pass, uint32_t node) {
         return (write_facts){.role = ROLE_SKIP};
     for (uint32_t child = item->first_child; child != 0; child = page->nodes[child].next)
         page->facts[child] = (write_facts){.role = ROLE_SKIP};
-    return (write_facts){.role = ROLE_BLOCK};
+    // An item keeps its number, so that the later ones keep theirs.
+    return (write_facts){.role = item->element == MOCRA_HTML_LI ? ROLE_ITEM : ROLE_BLOCK};
+}
+
+// An icon in a link or button names an action, and says nothing about the content.
+static bool is_icon(const role_pass *pass, uint32_t node) {
+    if (pass->pre_depth > 0 || (pass->control_depth > 0 && pass->cell_depth == 0)) return false;
+    return mocra_write_icon_label(pass->page, node, pass->cell_depth > 0).length > 0;
+}
+
+// What attributes and the parent's style change about the role of an element's name.
+static write_role adjusted_role(const role_pass *pass, uint32_t node, write_facts facts) {
+    const write_page *page = pass->page;
+    if (facts.role == ROLE_ICON) return is_icon(pass, node) ? ROLE_ICON : ROLE_SKIP;
+    if (facts.role == ROLE_CHECKBOX && pass->cell_depth > 0) return ROLE_ICON;
+    if (facts.role == ROLE_IMAGE && facts.hints & HINT_MATH && raw_attribute(page, node, "alt").length > 0)
+        return ROLE_MATH;
+    if (pass->pre_depth > 0) return facts.role;
+    bool is_generic = facts.role == ROLE_INLINE ||
+                      (facts.role == ROLE_BLOCK && page->nodes[node].element == MOCRA_HTML_DIV);
+    if (is_generic && facts.hints & HINT_TEX_ATTRIBUTE) return ROLE_MATH;
+    if (is_generic && facts.hints & HINT_TABLE) return ROLE_TABLE;
+    if (is_generic && facts.hints & HINT_ROW) return ROLE_BLOCK;
+    if (facts.role != ROLE_INLINE) return mocra_write_is_listing(page, node, facts) ? ROLE_PRE : facts.role;
+    return facts.hints & HINT_SPACED ? ROLE_SPACED : ROLE_INLINE;
 }
 
 static write_facts facts_of(role_pass *pass, uint32_t node) {
@@ -156,23 +188,24 @@ static write_facts facts_of(role_pass *pass, uint32_t node) {
             (write_facts){.role = role_of_element(page, node), .hints = mocra_write_hints(page, node)};
     write_role role = pass->tag_facts[slot].role;
     if (role == ROLE_SKIP) return (write_facts){.role = ROLE_SKIP};
-    uint8_t hints = pass->tag_facts[slot].hints;
+    uint32_t hints = pass->tag_facts[slot].hints;
     if (page->options->keep != NULL && page->options->keep[node] == MOCRA_CONTENT_KEEP_HIDDEN)
-        hints &= (uint8_t)~HINT_HIDDEN;
+        hints &= ~(uint32_t)HINT_HIDDEN;
     // Only one of a set of tabs is visible at a time.
     if (hints & HINT_HIDDEN && span_is(raw_attribute(page, node, "role"), "tabpanel"))
-        hints &= (uint8_t)~HINT_HIDDEN;
+        hints &= ~(uint32_t)HINT_HIDDEN;
     // A root is written even if it is hidden, because the caller asked for it.
     if (node != page->options->root && is_left_out(pass, node, hints))
         return (write_facts){.role = ROLE_SKIP};
-    if (role == ROLE_IMAGE && hints & HINT_MATH && raw_attribute(page, node, "alt").length > 0)
-        role = ROLE_MATH;
-    return (write_facts){.role = role, .hints = hints};
+    write_facts facts = {.role = role, .hints = hints | (pass->cell_depth > 0 ? HINT_VALUE : 0)};
+    facts.role = adjusted_role(pass, node, facts);
+    return facts;
 }
 
 // A link to a place on a page whose whole text is a sign such as the pilcrow.
 static bool is_permalink(write_page *page, uint32_t link) {
-    static const char *const signs[] = {"#", "\u00b6", "\u00a7", "\u200b", "\u2693", "\uf0c1", "\U0001f517"};
+    static const char *const signs[] = {"#",      "\u00b6", "\u00a7", "\u200b",
+                                        "\u2693", "\u25c6", "\uf0c1", "\U0001f517"};
     uint32_t node = link;
     for (int depth = 0; depth < 3 && !page->nodes[node].is_text; depth++) {
         if (page->nodes[node].first_child == 0 ||
@@ -182,6 +215,7 @@ static bool is_permalink(write_page *page, uint32_t link) {
     }
     if (!page->nodes[node].is_text || source_of(page, page->nodes[node].content).length > 64) return false;
     write_span text = span_trim(text_of(page, node));
+    if (text.length > 2 && span_is(span_from(text, text.length - 2), "\u00a0")) text.length -= 2;
     if (text.length > 4) return false;
     for (size_t index = 0; index < sizeof(signs) / sizeof(*signs); index++)
         if (span_is(text, signs[index])) return span_has(raw_attribute(page, link, "href"), "#");
@@ -189,25 +223,11 @@ static bool is_permalink(write_page *page, uint32_t link) {
 }
 
 // The copy of a lazily loaded image that is meant for browsers without scripts.
-static bool is_image_fallback(const write_page *page, uint32_t node) {
+static bool is_image_fallback(write_page *page, uint32_t node) {
     uint32_t previous = page->nodes[node].previous;
     if (previous != 0 && page->facts[previous].contents == 0) previous = page->nodes[previous].previous;
     return previous != 0 && page->facts[previous].role == ROLE_IMAGE &&
-           !(page->facts[node].contents & HAS_TEXT);
-}
-
-static bool is_line_number(const role_pass *pass, uint32_t node) {
-    const write_page *page = pass->page;
-    write_facts facts = page->facts[node];
-    if (facts.contents & (HAS_WORDS | HAS_IMAGE)) return false;
-    // In a code block, a number directly before a block is one even without a class that says so.
-    if (pass->pre_depth > 0 && facts.role == ROLE_INLINE && facts.contents & HAS_TEXT &&
-        page->nodes[page->nodes[node].next].element == MOCRA_HTML_DIV)
-        return true;
-    // Some highlighters also put the gutter's class on the code, or on what surrounds it.
-    bool may_be_code = facts.role == ROLE_PRE || facts.role == ROLE_CODE ||
-                       (facts.contents & HAS_PRE && page->nodes[node].element != MOCRA_HTML_TD);
-    return facts.hints & HINT_GUTTER && !may_be_code;
+           !(page->facts[node].contents & HAS_TEXT) && mocra_write_image_reference(page, previous).length > 0;
 }
 
 // The decisions that depend on an element's content.
@@ -217,7 +237,9 @@ static write_role final_role(const role_pass *pass, uint32_t node) {
     uint8_t element = page->nodes[node].element;
     if (facts.role == ROLE_TABLE) return mocra_write_table_role(page, node);
     if (node == page->options->root) return facts.role;
-    if (is_line_number(pass, node)) return ROLE_SKIP;
+    if (mocra_write_is_line_number(page, node, pass->pre_depth > 0)) return ROLE_SKIP;
+    bool is_empty = !(facts.contents & HAS_CONTENT) && (facts.role == ROLE_INLINE || element == MOCRA_HTML_I);
+    if (is_empty && facts.hints & (HINT_LABELLED | HINT_VALUE) && is_icon(pass, node)) return ROLE_ICON;
     if (facts.role == ROLE_LINK && is_permalink(page, node)) return ROLE_SKIP;
     if (element == MOCRA_HTML_NOSCRIPT && is_image_fallback(page, node)) return ROLE_SKIP;
     return facts.role;
@@ -232,6 +254,10 @@ static uint16_t own_contents(const write_page *page, uint32_t node) {
         return HAS_IMAGE;
     case ROLE_MATH:
         return HAS_TEXT | HAS_PLAIN_TEXT | HAS_WORDS | HAS_MATH;
+    case ROLE_ICON:
+        return HAS_TEXT | HAS_PLAIN_TEXT | HAS_WORDS;
+    case ROLE_LIST:
+        return !has_content ? 0 : element == MOCRA_HTML_OL ? HAS_BLOCK | HAS_ORDERED_LIST : HAS_BLOCK;
     case ROLE_LINK:
         return HAS_LINK;
     case ROLE_HEADING:
@@ -241,8 +267,10 @@ static uint16_t own_contents(const write_page *page, uint32_t node) {
     case ROLE_QUOTE:
         return has_content ? HAS_BLOCK | HAS_QUOTE : 0;
     }
+    if (has_content && facts.hints & (HINT_ROW | HINT_CELL))
+        return facts.hints & HINT_HEADER_CELL ? HAS_HEADER_CELL : 0;
     if (facts.role < ROLE_BLOCK || !has_content) return 0;
-    if (element == MOCRA_HTML_TABLE) return HAS_BLOCK | HAS_TABLE;
+    if (element == MOCRA_HTML_TABLE || facts.role == ROLE_TABLE) return HAS_BLOCK | HAS_TABLE;
     if (element == MOCRA_HTML_TH) return HAS_HEADER_CELL;
     if (element == MOCRA_HTML_TD) return facts.hints & HINT_CODE_CELL ? HAS_CODE_CELL : 0;
     return mocra_html_traits[element] & MOCRA_HTML_TABLE_PART || element == MOCRA_HTML_CAPTION ? 0
@@ -267,28 +295,52 @@ static void note_source(role_pass *pass, uint32_t node) {
     if (end > pass->source_end) pass->source_end = end;
 }
 
+static void count_depths(role_pass *pass, uint32_t node, uint32_t step) {
+    write_facts facts = pass->page->facts[node];
+    uint8_t element = pass->page->nodes[node].element;
+    if (facts.role == ROLE_PRE) pass->pre_depth += step;
+    if (facts.role == ROLE_CODE) pass->code_depth += step;
+    if (facts.role == ROLE_LINK || element == MOCRA_HTML_BUTTON) pass->control_depth += step;
+    if (element == MOCRA_HTML_TD || facts.hints & HINT_CELL) pass->cell_depth += step;
+}
+
+// The children of a flex or grid container have boxes of their own.
+static void set_apart(role_pass *pass, uint32_t node) {
+    write_page *page = pass->page;
+    write_facts *facts = &page->facts[node];
+    if (pass->pre_depth > 0 || pass->code_depth > 0) return;
+    uint32_t previous = page->nodes[node].previous;
+    if (facts->role == ROLE_INLINE && node != page->options->root && previous != 0 &&
+        page->facts[page->nodes[node].parent].hints & HINT_CONTAINER && !page->nodes[previous].is_text &&
+        page->facts[previous].contents & HAS_WORDS)
+        facts->role = ROLE_SPACED;
+    mocra_write_joint_enter(page, &pass->joint, node);
+}
+
 static bool enter(void *context, uint32_t node) {
     role_pass *pass = context;
     write_page *page = pass->page;
     write_facts facts = page->facts[node] = facts_of(pass, node);
     note_source(pass, node);
-    if (facts.role == ROLE_MATH)
+    set_apart(pass, node);
+    if (facts.role == ROLE_MATH || facts.role == ROLE_ICON)
         for (uint32_t part = node; (part = mocra_html_tree_next(page->tree, part, node)) != 0;)
             note_source(pass, part);
     if (facts.role == ROLE_SKIP || facts.role == ROLE_TEXT || facts.role == ROLE_MATH ||
-        !is_kept(page, node)) {
+        facts.role == ROLE_ICON || !is_kept(page, node)) {
         add_to_parent(page, node);
         return false;
     }
-    pass->pre_depth += facts.role == ROLE_PRE;
+    count_depths(pass, node, 1);
     return true;
 }
 
 static void leave(void *context, uint32_t node) {
     role_pass *pass = context;
     write_page *page = pass->page;
-    pass->pre_depth -= page->facts[node].role == ROLE_PRE;
+    count_depths(pass, node, (uint32_t)-1);
     page->facts[node].role = final_role(pass, node);
+    mocra_write_joint_leave(page, &pass->joint, node);
     add_to_parent(page, node);
 }
 

@@ -67,11 +67,17 @@ static write_span largest_candidate(write_span list) {
     return best;
 }
 
-write_span mocra_write_image_url(write_page *page, uint32_t node) {
-    // Where a lazy-loading attribute is present, `src` is a placeholder.
-    static const char *const names[] = {"data-src",    "data-lazy-src",    "data-original", "data-actualsrc",
-                                        "data-srcset", "data-lazy-srcset", "src",           "srcset"};
-    enum { NAMES = sizeof(names) / sizeof(*names) };
+// Where a lazy-loading attribute is present, `src` is a placeholder.
+static const char *const names[] = {"data-src",  "data-lazy-src", "data-original", "data-actualsrc",
+                                    "data-lazy", "data-lazyload", "data-srcset",   "data-lazy-srcset",
+                                    "src",       "srcset"};
+enum { NAMES = sizeof(names) / sizeof(*names) };
+
+const char *mocra_content_image_attribute(size_t index) {
+    return index < NAMES ? names[index] : NULL;
+}
+
+write_span mocra_write_image_reference(write_page *page, uint32_t node) {
     mocra_html_range values[NAMES] = {{0}};
     mocra_html_range range = page->nodes[node].attributes;
     mocra_html_attribute attribute;
@@ -82,13 +88,17 @@ write_span mocra_write_image_url(write_page *page, uint32_t node) {
     for (size_t index = 0; index < NAMES; index++) {
         write_span value = span_trim(mocra_write_decode(page, values[index], MOCRA_HTML_FORM_ATTRIBUTE));
         if (value.length > 0 && strstr(names[index], "srcset") != NULL) value = largest_candidate(value);
-        if (value.length > 0 && !has_unsafe_scheme(value)) return resolve(page, value);
+        if (value.length > 0 && !has_unsafe_scheme(value)) return value;
     }
     // In a picture element, the source before the image may have the only URL.
     uint32_t source = page->nodes[node].previous;
     if (source != 0 && page->nodes[source].is_text) source = page->nodes[source].previous;
     if (source == 0 || page->nodes[source].element != MOCRA_HTML_SOURCE) return (write_span){0};
-    write_span value = largest_candidate(
+    return largest_candidate(
         attribute_of(page, source, has_attribute(page, source, "data-srcset") ? "data-srcset" : "srcset"));
+}
+
+write_span mocra_write_image_url(write_page *page, uint32_t node) {
+    write_span value = mocra_write_image_reference(page, node);
     return value.length > 0 ? resolve(page, value) : value;
 }

@@ -35,10 +35,10 @@ struct MarkdownTests {
         ("<table><tr><td>a<td>b<tr><td>c", "| | |\n| --- | --- |\n| a | b |\n| c | |"),
         (
             "<table><tr><th colspan=2>a<th>b<tr><td rowspan=2>c<td>d<td>e<tr><td>f<td>g",
-            "| a | | b |\n| --- | --- | --- |\n| c | d | e |\n| | f | g |"
+            "| a | a | b |\n| --- | --- | --- |\n| c | d | e |\n| c | f | g |"
         ),
         (
-            "<table><tr><th>a<th>b<tr><td><p>c<p>d<td><pre>e\nf</pre>",
+            "<table><tr><th>a<th>b<tr><td><p>c<p>d<td><code>e<br>f</code>",
             "| a | b |\n| --- | --- |\n| c<br>d | `e`<br>`f` |"
         ),
         ("<table><tr><th>a<th>b<tr><td colspan=999>c", "| a | b |\n| --- | --- |\n| c | |"),

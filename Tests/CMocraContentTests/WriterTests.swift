@@ -42,7 +42,7 @@ struct WriterTests {
         ),
         (
             "<ol start=3 type=a><li>b</ol><section>c</section><p>",
-            "<ol start=\"3\">\n<li>b</li>\n</ol>\n<div>c</div>"
+            "<ol start=\"3\" type=\"a\">\n<li>b</li>\n</ol>\n<div>c</div>"
         ),
         ("<math alttext='a<b'></math>", "<span class=\"math\">\\(a&lt;b\\)</span>"),
     ])

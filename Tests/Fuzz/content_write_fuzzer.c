@@ -41,7 +41,8 @@ static void check_characters(write_span text) {
 static void check_attribute(write_span name, write_span value) {
     bool is_url = span_is(name, "href") || span_is(name, "src");
     REQUIRE(is_url || span_is(name, "alt") || span_is(name, "title") || span_is(name, "class") ||
-            span_is(name, "start") || span_is(name, "colspan") || span_is(name, "rowspan"));
+            span_is(name, "start") || span_is(name, "type") || span_is(name, "reversed") ||
+            span_is(name, "value") || span_is(name, "colspan") || span_is(name, "rowspan"));
     value = span_trim(value);
     REQUIRE(!is_url || !(span_starts(value, "javascript:") || span_starts(value, "data:")));
 }

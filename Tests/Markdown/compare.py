@@ -1,7 +1,8 @@
 """Compares a page, as html5lib parses it, with its Markdown, as cmark-gfm renders it.
 
 The stated losses are the functions `is_hidden`, `is_permalink`, `is_layout` and `link_target`, and:
-- A heading or cell has one line, so the headings and code blocks in it keep only their text.
+- A heading, or a cell between pipes, has one line, so the blocks in it keep only their text.
+- Numbers that only markup divides may get a space, and a lettered item starts with its letter.
 - A code block keeps only its text, without its last line feed and with spaces for no-break spaces.
 - A row without content is dropped, and a caption comes before its table.
 - A link around several blocks is written on its heading, or else up to its first text.
@@ -11,6 +12,7 @@ import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass, field, fields
+from string import ascii_lowercase
 from urllib.parse import unquote, urljoin, urlsplit
 from xml.etree.ElementTree import Element, fromstring
 
@@ -22,6 +24,7 @@ BLOCKS = HEADINGS | set(
     form header hr li main nav ol p pre section summary table ul""".split()
 )
 SEPARATORS = BLOCKS | {"br", "button", "caption", "input", "td", "th", "tr"}
+GROUPS = ("thead", "tbody", "tfoot")
 NOT_TEXT = {"head", "iframe", "script", "select", "style", "template", "textarea", "title"}
 CONTROLS = re.compile("[\x00-\x08\x0e-\x1f\x7f-\x84\x86-\x9f\ufeff]")
 
@@ -58,9 +61,30 @@ def is_layout(table: Element) -> bool:
     rows = [row for row in rows if row]
     inside = {e.tag for row in rows for cell in row for e in cell.iter() if has_content(e)}
     columns = max(map(len, rows), default=0)
-    if "table" in inside or (len(rows) < 2 and (columns < 2 or inside & BLOCKS)):
+    headers = sum(cell.tag == "th" for row in rows for cell in row)
+    if ("table" in inside and min(headers, columns) < 2) or (
+        len(rows) < 2 and (columns < 2 or inside & BLOCKS)
+    ):
         return True
-    return "th" not in inside and (columns < 2 or bool(inside & (HEADINGS | {"pre", "blockquote"})))
+    return headers == 0 and (columns < 2 or bool(inside & (HEADINGS | {"pre", "blockquote"})))
+
+
+def holds_blocks(table: Element) -> bool:
+    """Whether a table of data is written with HTML tags."""
+    return any(e.tag in ("table", "pre", "ol") and has_content(e) for e in table.iter() if e is not table)
+
+
+def add_letters(element: Element) -> None:
+    kind = element.get("type") or {"loweralpha": "a", "upperalpha": "A"}.get(
+        element.get("class", "").split(" ")[0]
+    )
+    names = {"a": list(ascii_lowercase), "i": "i ii iii iv v vi vii viii ix x xi xii".split()}
+    if element.tag != "ol" or kind is None or kind.lower() not in names:
+        return
+    for name, item in zip(
+        names[kind.lower()][span(element, "start") - 1 :], element.findall("li"), strict=False
+    ):
+        item.text = f"{name.upper() if kind.isupper() else name}. {item.text or ''}"
 
 
 def link_target(base: str, reference: str | None) -> str | None:
@@ -83,6 +107,7 @@ def prune(parent: Element) -> None:
             child.tag, child.tail = "span", tail
         else:
             prune(child)
+            add_letters(child)
 
 
 def pieces(element: Element, separators: dict[str, str]) -> Iterator[str]:
@@ -98,7 +123,8 @@ SPACES = dict.fromkeys(SEPARATORS, " ")
 
 
 def text(element: Element) -> str:
-    return " ".join(CONTROLS.sub("", "".join(pieces(element, SPACES))).split())
+    words = " ".join(CONTROLS.sub("", "".join(pieces(element, SPACES))).split())
+    return re.sub(r"(?<=\d) (?=\d)", "", words)
 
 
 def code(element: Element) -> str:
@@ -116,7 +142,7 @@ def row_groups(table: Element) -> list[list[list[Element]]]:
     return [
         [[cell for cell in row if cell.tag in ("td", "th")] for row in group if row.tag == "tr"]
         for group in table
-        if group.tag in ("thead", "tbody", "tfoot")
+        if group.tag in GROUPS
     ]
 
 
@@ -127,18 +153,37 @@ def span(cell: Element, name: str) -> int:
 
 def grid(table: Element) -> Iterator[list[tuple[int, str]]]:
     for group in row_groups(table):
-        covered: set[tuple[int, int]] = set()
-        for y, row in enumerate(group):
-            x, cells = 0, []
-            for cell in row:
-                while (x, y) in covered:
-                    x += 1
-                width, height = span(cell, "colspan"), span(cell, "rowspan")
-                covered |= {(x + dx, y + dy) for dx in range(width) for dy in range(height)}
-                if text(cell):
-                    cells.append((x, text(cell)))
-            if cells:
+        for row in group:
+            if cells := [(x, text(cell)) for x, cell in enumerate(row) if text(cell)]:
                 yield cells
+
+
+def repeat_spans(table: Element) -> None:
+    """Puts a cell in each place that it spans, except along a row that it fills."""
+    places: dict[Element, dict[int, Element]] = {}
+    columns = 0
+    for rows in ([row for row in group if row.tag == "tr"] for group in table if group.tag in GROUPS):
+        places |= {row: {} for row in rows}
+        for y, row in enumerate(rows):
+            x = 0
+            for cell in (cell for cell in row if cell.tag in ("td", "th")):
+                while x in places[row]:
+                    x += 1
+                columns = max(columns, x + 1)
+                width, height = span(cell, "colspan"), span(cell, "rowspan")
+                for below in rows[y : y + height]:
+                    for column in range(x, x + width):
+                        if places[row].get(column, cell) is cell:
+                            places[below][column] = cell
+                x += width
+    for row, cells in places.items():
+        first = cells.get(0, Element("td"))
+        hidden = first if span(first, "colspan") >= columns else None
+        if has_content(row):
+            row[:] = [
+                cells[x] if x in cells and (x == 0 or cells[x] is not hidden) else Element("td")
+                for x in range(columns)
+            ]
 
 
 def collect(element: Element, base: str, found: Structure, is_source: bool, is_one_line: bool) -> None:
@@ -156,7 +201,7 @@ def collect(element: Element, base: str, found: Structure, is_source: bool, is_o
         if text(element):
             found.headings.append((element.tag, text(element)))
     elif element.tag == "table" and not is_one_line and not (is_source and is_layout(element)):
-        is_one_line = True
+        is_one_line = not holds_blocks(element)
         found.rows += grid(element)
     for child in element:
         collect(child, base, found, is_source, is_one_line)
@@ -173,6 +218,8 @@ def parse(html: str) -> Element:
     html = re.sub(r"(<pre\b[^>]*>)\r?\n", r"\1<!---->", html, flags=re.IGNORECASE)
     root: Element = html5lib.parse(html, namespaceHTMLElements=False)
     prune(root)
+    for table in [table for table in root.iter("table") if not is_layout(table) and not holds_blocks(table)]:
+        repeat_spans(table)
     return root
 
 
@@ -180,7 +227,13 @@ def render(markdown: str) -> Element:
     """Parsed as XML, so that page text that became a tag is an error or a difference."""
     command = ["cmark-gfm", "--unsafe", "-e", "table", "-e", "strikethrough", "-e", "tasklist"]
     html = subprocess.run(command, input=markdown.encode(), capture_output=True, check=True).stdout.decode()
-    return fromstring(f"<body>{html.replace('<br>', '<br/>')}</body>")
+    root = fromstring(f"<body>{html.replace('<br>', '<br/>')}</body>")
+    for table in root.iter("table"):
+        if table[0].tag == "tr":
+            group = Element("tbody")
+            group[:] = table
+            table[:] = [group]
+    return root
 
 
 def first_difference(name: str, expected: list, actual: list) -> list[str]:

@@ -45,7 +45,8 @@ class Generator:
             else:
                 href = f' href="{self.url()}"' if tag == "a" else ""
                 parts.append(f"<{tag}{href}>{self.inline(depth + 1, in_link or tag == 'a')}</{tag}>")
-        return "".join(parts)
+        # Code of several lines that is all of its paragraph would be a code block.
+        return "".join(parts) + ("." if depth == 0 and "<code>" in "".join(parts) else "")
 
     def table(self) -> str:
         def cell(tag: str) -> str:
@@ -85,8 +86,11 @@ def characters(
     element: Element, path: tuple, styles: frozenset[str]
 ) -> Iterator[tuple[str, tuple, frozenset[str]]]:
     """Each visible character, with the lists, items and quotes around it, and its styles."""
-    if element.tag in ("ul", "ol", "li", "blockquote"):
+    if element.tag in ("ul", "li", "blockquote"):
         path += (element,)
+    if element.tag == "ol":
+        for number, item in enumerate(element, int(element.get("start", "1"))):
+            item.set("value", str(number))
     if element.tag in STYLES or element.tag == "pre":
         styles |= {STYLES.get(element.tag, "code")}
     if element.tag == "a":
@@ -98,10 +102,17 @@ def characters(
 
 
 def nesting(root: Element) -> list[tuple]:
-    """Numbers the containers in order of appearance, so that merged or split ones show."""
+    """Numbers the containers in order of appearance, so that merged or split ones show.
+
+    An ordered list is split where its numbers skip, so its items count by their numbers.
+    """
     numbers: dict[Element, int] = {}
     return [
-        (c, [(e.tag, numbers.setdefault(e, len(numbers))) for e in path], sorted(styles & {"a", "code"}))
+        (
+            c,
+            [(e.tag, e.get("value"), numbers.setdefault(e, len(numbers))) for e in path],
+            sorted(styles & {"a", "code"}),
+        )
         for c, path, styles in characters(root, (), frozenset())
     ]
 

@@ -40,6 +40,10 @@ typedef struct mocra_content_output {
     bool is_cut;
 } mocra_content_output;
 
+// The attributes that may name an image's file, in order of preference; NULL after the last. Those that end
+// in "srcset" hold a list of candidates.
+const char *mocra_content_image_attribute(size_t index);
+
 // Runs in linear time. Returns 0, or -ENOMEM with nothing to free.
 int mocra_content_write(const mocra_html_tree *tree, const mocra_content_options *options,
                         mocra_content_output *out);

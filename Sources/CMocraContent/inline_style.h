@@ -1,0 +1,22 @@
+// Reads the declarations of a `style` attribute, for both selection and writing.
+#ifndef MOCRA_INLINE_STYLE_H
+#define MOCRA_INLINE_STYLE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    STYLED_HIDDEN = 1 << 0,
+    // It has a line, or a box within a line, of its own.
+    STYLED_BLOCK = 1 << 1,
+    STYLED_BOX = 1 << 2,
+    // Its children have boxes of their own.
+    STYLED_CONTAINER = 1 << 3,
+    STYLED_PREFORMATTED = 1 << 4,
+    STYLED_MONOSPACE = 1 << 5,
+    STYLED_UNSELECTABLE = 1 << 6,
+};
+
+unsigned mocra_content_read_style(const uint8_t *data, size_t length);
+
+#endif
