@@ -2,17 +2,17 @@ import MocraFastPath
 internal import Synchronization
 
 extension Response {
-    /// The main content of an HTML page, or the text of a plain-text, Markdown or PDF document.
+    /// The main content of an HTML page, or all of a plain-text, Markdown, PDF, DOCX, ODT or EPUB document.
     ///
     /// ```swift
     /// let content = try await response.content(.markdown)
     /// print(content.metadata.headline ?? "", content.body)
     /// ```
-    /// A PDF needs `pdftotext`, which runs in a child process while the task waits.
+    /// A PDF needs `pdftotext`, and the last three need `pandoc`. The task waits for that child process.
     ///
     /// - Parameter wholePage: Keeps navigation, footers and the like.
     ///
-    /// Errors: `ContentError` for another media type, and for a PDF without readable text.
+    /// Errors: `ContentError` for another media type, and for a document without readable text.
     ///
     /// Complexity: linear in the page, on each call.
     public func content(
@@ -23,36 +23,37 @@ extension Response {
     }
 
     /// Whether `content` supports the media type.
-    package var hasContent: Bool { isHTML || isPlainText || isPDF }
+    package var hasContent: Bool {
+        if let format = documentFormat { return format != .unsupported }
+        return isHTML || isPlainText || isMislabelledHTML
+    }
 
-    /// Reads a PDF's text for `loadedContent`, once. Does nothing for other responses.
+    /// Converts a PDF or office document for `loadedContent`, once. Does nothing for other responses.
     package func loadPDFText() async {
-        guard isPDF, facts.searched.withLock({ $0.pdfText == nil }) else { return }
-        let text: Result<String, ContentError>
+        guard facts.searched.withLock({ $0.converted == nil }), let format = documentFormat else { return }
+        let source: DocumentConverter.Source
         if let file = download.savedFile {
-            text = await PDFText.read(.file(path: file.directory + "/" + file.path))
+            source = .file(path: file.directory + "/" + file.path)
         } else if isTruncated {
-            text = .failure(
-                ContentError(
-                    code: "pdf_truncated", cause: "the PDF was not downloaded in full",
-                    remedy: "raise download_config.max_response_size, or crawl with --save"))
+            source = .truncated
         } else {
-            text = await PDFText.read(.bytes(bodyCopy()))
+            source = .bytes(bodyCopy())
         }
-        facts.searched.withLock { $0.pdfText = text }
+        let converted = await DocumentConverter.convert(source, from: format)
+        facts.searched.withLock { $0.converted = converted }
     }
 
     /// As `content`, after `loadPDFText`.
     package func loadedContent(_ format: ContentFormat, wholePage: Bool) throws(ContentError) -> PageContent {
-        if let text = facts.searched.withLock({ $0.pdfText }) {
-            return PageContent(paragraphs: try text.get(), as: format, url: url)
+        if let converted = facts.searched.withLock({ $0.converted }) {
+            return try converted.get().content(as: format, url: url)
         }
         if isPlainText { return PageContent(plainText: text(), as: format) }
         let type = contentType
-        guard isHTML else {
+        guard isHTML || isMislabelledHTML else {
             throw ContentError(
                 code: "unsupported_type", cause: "the response has the type \(type?.essence ?? "(none)")",
-                remedy: "only HTML, plain text, Markdown and PDF have content")
+                remedy: "only HTML, plain text, Markdown, PDF, DOCX, ODT and EPUB have content")
         }
         return document.content(as: format, wholePage: wholePage)
     }
@@ -75,18 +76,20 @@ extension Response {
         withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
     }
 
-    private var isPlainText: Bool {
-        ["text/plain", "text/markdown", "text/x-markdown"].contains(contentType?.essence)
+    /// Nil for HTML, plain text and files that are no documents.
+    package var documentFormat: DocumentFormat? {
+        let (type, name) = (contentType, download.savedFile?.path ?? String(url.path))
+        return withBody { body in DocumentFormat.of(body: body, type: type, name: name) }
     }
 
-    /// Servers often label a PDF as binary data, and the body may be on disk or skipped.
-    private var isPDF: Bool {
+    private var isPlainText: Bool {
         let type = contentType
-        if type?.essence == "application/pdf" { return true }
-        guard type?.isText != true else { return false }
-        let hasSignature = withBody { body in
-            unsafe body.withUnsafeBytes { unsafe $0.isEmpty ? nil : $0.starts(with: "%PDF-".utf8) }
-        }
-        return hasSignature ?? (download.savedFile?.path ?? String(url.path)).lowercased().hasSuffix(".pdf")
+        if type?.essence == "text/plain" { return true }
+        return MarkdownLinks.isMarkdown(type, url: url) && !isHTML
+    }
+
+    private var isMislabelledHTML: Bool {
+        guard let type = contentType, !type.isText else { return false }
+        return withBody { body in ContentType.sniffsAsHTML(body) }
     }
 }

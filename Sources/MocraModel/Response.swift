@@ -110,8 +110,8 @@ extension Response {
         return Redirects.target(of: location, from: url)
     }
 
-    /// Title, links and base of an HTML page. A `Refresh` header and `Link: rel="next"` add a link to a
-    /// response of any type.
+    /// Title, links and base of an HTML page, or the links of a Markdown document. A `Refresh` header and
+    /// `Link: rel="next"` add a link to a response of any type.
     ///
     /// Complexity: one pass over the body, the first time; then O(1).
     public var page: PageFacts { facts.value { scan.facts } }
@@ -129,6 +129,9 @@ extension Response {
     private var bodyScan: PageScan {
         let type = contentType
         guard type.map(\.isHTML) ?? withBody({ ContentType.sniffsAsHTML($0) }) else {
+            if MarkdownLinks.isMarkdown(type, url: url) {
+                return withBody { body in MarkdownLinks.scan(body, url: url, charset: type?.charset) }
+            }
             return PageScan(summary: PageFacts(baseURL: url), links: PageLinks(base: url))
         }
         return withBody { body in
@@ -213,7 +216,7 @@ package final class FactsMemory: Sendable {
         var json: Result<JSONDocument, ExtractionError>?
         var text: [UInt8]?
         var contents: [String: PageContent] = [:]
-        var pdfText: Result<String, ContentError>?
+        var converted: Result<ConvertedDocument, ContentError>?
         var faults: ExtractionFaults?
     }
 

@@ -207,7 +207,9 @@ def test_pdftotext_is_limited_or_missing(lab: Lab) -> None:
     program = lab.directory / "pdftotext"
     # The limits are set right after the start.
     wait = 'while [ "$(ulimit -t)" = unlimited ]; do :; done'
-    program.write_text(f'#!/bin/sh\n{wait}\necho "$(ulimit -v) KiB, $(ulimit -t) s$SECRET"\n')
+    area = 'a="0" b="0" c="9" d="9">'
+    layout = f"echo '<page >\n<block {area}\n<line {area}'; printf '<word {area}'"
+    program.write_text(f'#!/bin/sh\n{wait}\n{layout}\necho "$(ulimit -v) KiB, $(ulimit -t) s$SECRET"\n')
     program.chmod(0o755)
     assert crawl(lab, site, "--content", "text", env=environment)[0]["/"]["text"] == "1048576 KiB, 21 s"
     program.write_text(f"#!/bin/sh\n{wait}\nexec {shutil.which('yes')}\n")

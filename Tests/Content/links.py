@@ -72,6 +72,21 @@ def test_unverified_links_do_not_fail(lab: Lab) -> None:
     assert run(lab, "crawl", site.url, *CHECK).stdout.endswith("3 URLs, 0 broken, 1 unverified\n")
 
 
+def test_bot_challenges_are_unverified(lab: Lab) -> None:
+    pages = {
+        "/a": Reply(status=403, headers={"cf-mitigated": "challenge"}),
+        "/b": Reply(status=999),
+        "/c": Reply(status=405, headers={"x-amzn-waf-action": "captcha"}),
+        "/d": Reply(status=403, headers={"x-datadome": "protected"}),
+        "/gone": Reply(status=404, headers={"x-datadome": "protected"}),
+        "/private": Reply(status=403),
+    }
+    other = Site(lab, pages, "127.0.0.2")
+    site = Site(lab, {"/": links(*(other.url + path for path in pages))})
+    output = run(lab, "crawl", site.url, *CHECK, code=3).stdout
+    assert output.endswith("2 broken, 4 unverified\n") and output.count("bot challenge") == 4, output
+
+
 def test_a_limited_host_does_not_hold_up_the_report(lab: Lab) -> None:
     busy = {f"/{number}": Reply(status=429, headers={"Retry-After": "3600"}) for number in range(12)}
     other = Site(lab, busy, "127.0.0.2")

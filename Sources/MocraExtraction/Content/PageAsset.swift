@@ -1,3 +1,5 @@
+internal import CMocraContent
+
 /// A file that a page or a style sheet embeds.
 package struct PageAsset: Sendable, Hashable {
     package enum Kind: String, Sendable, CaseIterable {
@@ -12,7 +14,16 @@ package struct PageAsset: Sendable, Hashable {
 
     private static let elements =
         "img, source, video, audio, script[src], link[href], input[src], style, [style], embed,"
-        + " object, track, image"
+        + " object, track, image, amp-img"
+
+    /// The attributes from which Markdown takes an image's URL.
+    private static let imageAttributes: [String] = {
+        var names: [String] = []
+        while let name = unsafe mocra_content_image_attribute(names.count) {
+            names.append(unsafe String(cString: name))
+        }
+        return names
+    }()
 
     /// The assets of a page in document order, with repeats.
     package static func all(in document: HTMLDocument) -> [PageAsset] {
@@ -26,7 +37,7 @@ package struct PageAsset: Sendable, Hashable {
                 }
             }
             switch node.name {
-            case "img": add(.image, [node["src"], node["data-src"]] + SourceSet(node["srcset"] ?? "").urls)
+            case "img", "amp-img": add(.image, images(of: node, in: imageAttributes))
             case "input": add(.image, [node["src"]])
             case "image": add(.image, [node["href"] ?? node["xlink:href"]])
             case "embed", "track": add(.file, [node["src"]])
@@ -40,7 +51,7 @@ package struct PageAsset: Sendable, Hashable {
                 add(.image, [node["poster"]])
             case "source":
                 add(player, [node["src"]])
-                add(.image, SourceSet(node["srcset"] ?? "").urls)
+                add(.image, images(of: node, in: imageAttributes.filter { $0.hasSuffix("srcset") }))
             default: break
             }
             if let style = node["style"] { assets += all(inStyleSheet: style) }
@@ -71,6 +82,15 @@ package struct PageAsset: Sendable, Hashable {
         else { return nil }
         let scheme = String(decoding: name.map(ASCII.lowercased), as: UTF8.self)
         return scheme == "http" || scheme == "https" ? nil : scheme
+    }
+
+    private static func images(of node: HTMLNode, in attributes: [String]) -> [String?] {
+        var references: [String?] = []
+        for name in attributes {
+            guard let value = node[name] else { continue }
+            for url in name.hasSuffix("srcset") ? SourceSet(value).urls : [value] { references.append(url) }
+        }
+        return references
     }
 
     private static func kind(ofLink node: HTMLNode) -> Kind? {

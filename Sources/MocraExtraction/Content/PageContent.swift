@@ -53,6 +53,9 @@ public struct PageContent: Sendable, Equatable {
     public var metadata = PageMetadata()
     /// Whether a limit of the parser or the writer left out the end.
     public var isTruncated = false
+    /// Of a PDF.
+    var pageCount = 0
+    var textlessPageCount = 0
 
     package init(body: String) { self.body = body }
 
@@ -68,17 +71,6 @@ extension PageContent {
     package init(plainText text: String, as format: ContentFormat) {
         let isBlank = text.utf8.allSatisfy(ASCII.isWhitespace)
         self.init(body: isBlank ? "" : format == .html ? "<pre>\(Self.escaped(text))</pre>" : text)
-    }
-
-    /// The text of a PDF, in which blank lines separate paragraphs.
-    package init(paragraphs text: String, as format: ContentFormat, url: WebURL) {
-        guard format != .text else {
-            self.init(body: text)
-            return
-        }
-        let html = "<p>" + Self.escaped(text).replacing("\n\n", with: "<p>")
-        self = HTMLDocument(html, url: url).content(as: format, wholePage: true)
-        metadata = PageMetadata()
     }
 
     private static func escaped(_ text: String) -> String {
@@ -143,6 +135,12 @@ extension PageContent {
                 cause: "content was cut off because the page expands far beyond its size",
                 remedy: "extract the part that you need with a selector")
         }
+        if textlessPageCount > 0 {
+            return CrawlWarning(
+                code: "pdf_pages_without_text", example: url.href,
+                cause: "a PDF has no text on \(textlessPageCount) of its \(pageCount) pages",
+                remedy: "if they are scanned and not blank, download it and run OCR on it")
+        }
         guard body.isEmpty else { return nil }
         return CrawlWarning(
             code: "no_content", example: url.href, cause: "pages have no main content",
@@ -151,6 +149,10 @@ extension PageContent {
 }
 
 extension ContentError {
+    package static let unsupportedDocument = ContentError(
+        code: "unsupported_document", cause: "a document was not converted, because of its format",
+        remedy: "only PDF, DOCX, ODT and EPUB are converted; save other documents with --save")
+
     package func warning(for url: WebURL) -> CrawlWarning {
         CrawlWarning(code: code, example: url.href, cause: cause, remedy: remedy)
     }

@@ -51,7 +51,9 @@ package struct LinkRecorder: Sendable {
     @inline(never)
     func recordResult(of response: borrowing Response, _ context: ParseContext) async throws(OutputFailure) {
         let result: LinkResult
-        if let failure = response.failure {
+        if BotChallenge.isShown(by: response) {
+            result = .failed(.blocked, message: "a bot challenge with status \(response.status)")
+        } else if let failure = response.failure {
             result = .failed(failure.kind, message: failure.message)
         } else if let target = response.redirectTarget {
             result = .redirect(to: target.href)

@@ -37,7 +37,12 @@ package struct SiteContent: Sendable {
     func fields(
         of response: borrowing Response, _ output: inout NodeOutput
     ) async throws(OutputFailure) -> Fields? {
-        guard response.hasContent else { return nil }
+        guard response.hasContent else {
+            if response.documentFormat != nil {
+                output.warn(ContentError.unsupportedDocument.warning(for: response.url))
+            }
+            return nil
+        }
         var fields = Fields(format: format)
         do {
             fields.content = try await response.content(format, wholePage: isWholePage)

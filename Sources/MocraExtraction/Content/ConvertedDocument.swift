@@ -1,0 +1,44 @@
+internal import CMocraContent
+internal import Glibc
+package import MocraFastPath
+
+/// A PDF or office document as HTML.
+package struct ConvertedDocument: Sendable {
+    private let html: String
+    private let titleSelector: String
+    private var pageCount = 0
+    private var textlessPageCount = 0
+
+    var isScanned: Bool { pageCount == textlessPageCount }
+
+    /// From the output of `pdftotext -bbox-layout`.
+    init(pdfLayout layout: [UInt8]) {
+        var output = unsafe mocra_content_output()
+        var pages = mocra_content_pages()
+        let result = unsafe mocra_content_pdf_as_html(layout, layout.count, &output, &pages)
+        precondition(result == 0, "no memory for the text of a PDF")
+        defer { unsafe free(output.data) }
+        let bytes = unsafe UnsafeBufferPointer(start: output.data, count: output.length)
+        html = unsafe String(decoding: bytes, as: UTF8.self)
+        titleSelector = "title::text"
+        pageCount = Int(pages.total)
+        textlessPageCount = Int(pages.without_text)
+    }
+
+    /// From the output of `pandoc --standalone`, which invents a `title` element where there is no title.
+    init(pandocHTML bytes: [UInt8]) {
+        html = String(decoding: bytes, as: UTF8.self)
+        titleSelector = "#title-block-header > h1"
+    }
+
+    package func content(as format: ContentFormat, url: WebURL) -> PageContent {
+        let document = HTMLDocument(html, url: url)
+        // Images are members of the document's archive, and have no URL.
+        let images = TagFilter(excluded: try? HTMLSelector("img"))
+        var content = document.content(as: format, wholePage: true, tags: images)
+        content.metadata = PageMetadata(headline: document.css(titleSelector).texts.first)
+        content.pageCount = pageCount
+        content.textlessPageCount = textlessPageCount
+        return content
+    }
+}
