@@ -174,7 +174,8 @@ module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/s
 fault_tests() { process_test Cluster/node_faults.py --only lost_the_broker; }
 journal_tests() { process_test Cluster/lost_tails.py --only running_owners; }
 content_tests() {
-    process_test Content/content.py && process_test Content/documents.py && process_test Content/links.py
+    process_test Content/content.py && process_test Content/bodies.py \
+        && process_test Content/documents.py && process_test Content/links.py
 }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
 browser_tests() {
