@@ -30,7 +30,12 @@ extension Response {
 
     /// Converts a PDF or office document for `loadedContent`, once. Does nothing for other responses.
     package func loadPDFText() async {
-        guard facts.searched.withLock({ $0.converted == nil }), let format = documentFormat else { return }
+        guard facts.searched.withLock({ $0.converted == nil }) else { return }
+        if let file = download.savedFile {
+            let found = await DocumentFormat.of(fileAt: file.directory + "/" + file.path, size: file.size)
+            facts.searched.withLock { $0.savedFormat = found }
+        }
+        guard let format = documentFormat else { return }
         let source: DocumentConverter.Source
         if let file = download.savedFile {
             source = .file(path: file.directory + "/" + file.path)
@@ -78,6 +83,7 @@ extension Response {
 
     /// Nil for HTML, plain text and files that are no documents.
     package var documentFormat: DocumentFormat? {
+        if let saved = facts.searched.withLock({ $0.savedFormat }) { return saved }
         let (type, name) = (contentType, download.savedFile?.path ?? String(url.path))
         return withBody { body in DocumentFormat.of(body: body, type: type, name: name) }
     }

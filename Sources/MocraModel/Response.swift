@@ -216,6 +216,8 @@ package final class FactsMemory: Sendable {
         var json: Result<JSONDocument, ExtractionError>?
         var text: [UInt8]?
         var contents: [String: PageContent] = [:]
+        /// What the bytes of a saved body have shown.
+        var savedFormat: DocumentFormat?
         var converted: Result<ConvertedDocument, ContentError>?
         var faults: ExtractionFaults?
     }

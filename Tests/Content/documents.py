@@ -21,10 +21,10 @@ def office(lab: Lab, extension: str) -> bytes:
 def test_office_documents_are_converted(lab: Lab) -> None:
     pages = {
         "/docx": Reply(office(lab, "docx"), DOCX),
-        "/guide.odt": Reply(office(lab, "odt"), "application/octet-stream"),
+        "/odt": Reply(office(lab, "odt"), "application/octet-stream"),
         "/epub": Reply(office(lab, "epub"), "text/html"),
     }
-    others = {"/slides.pptx": Reply(office(lab, "pptx"), "application/zip"), "/broken": Reply(b"PK no", DOCX)}
+    others = {"/slides": Reply(office(lab, "pptx"), "application/zip"), "/broken": Reply(b"PK no", DOCX)}
     site = Site(lab, pages | others | {"/": links(*pages, *others)})
     for flags in ((), ("--save", "files")):
         items, summary = crawl(lab, site, "--content", "markdown", "--whole-page", *flags)

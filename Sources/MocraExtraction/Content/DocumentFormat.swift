@@ -1,3 +1,5 @@
+internal import Glibc
+
 /// A document format other than HTML and plain text.
 package enum DocumentFormat: Sendable, Equatable {
     case pdf, docx, odt, epub
@@ -34,6 +36,24 @@ package enum DocumentFormat: Sendable, Equatable {
         let isOpen = unsafe body.withUnsafeBytes { unsafe $0.isEmpty || $0.starts(with: "PK".utf8) }
         guard isOpen, let dot = name.lastIndex(of: ".") else { return nil }
         return extensions[name[dot...].dropFirst().lowercased()]
+    }
+
+    /// By the bytes of a saved response. Nil also if the file cannot be read.
+    package static func of(fileAt path: String, size: Int) async -> DocumentFormat? {
+        await BlockingPool.disk.run { ofEnds(ofFileAt: path, size: size) }
+    }
+
+    private static func ofEnds(ofFileAt path: String, size: Int) -> DocumentFormat? {
+        do throws(FileDescriptor.Failure) {
+            let file = try FileDescriptor(path, flags: O_RDONLY)
+            var ends = try file.read(bytesMax: 128)
+            if ends.starts(with: "PK".utf8) {
+                ends += try file.read(from: max(0, size - directoryBytesMax), bytesMax: directoryBytesMax)
+            }
+            return unsafe ends.withUnsafeBytes { unsafe ofSignature($0) }
+        } catch {
+            return nil
+        }
     }
 
     private static func ofMediaType(_ essence: String) -> DocumentFormat? {

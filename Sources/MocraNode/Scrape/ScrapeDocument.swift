@@ -86,7 +86,7 @@ struct ScrapeDocument: JSONRepresentable {
     )
         throws(APIFault) -> PageContent
     {
-        guard response.isHTML else {
+        guard response.isHTML, response.documentFormat == nil else {
             if !response.hasContent, canRead(response) || response.bodyBytes == 0 {
                 return PageContent(plainText: response.text(), as: format)
             }
