@@ -180,6 +180,8 @@ browser_tests() {
 }
 encryption_tests() { process_test Encryption/encryption.py; }
 backup_tests() { process_test Encryption/backups.py; }
+recrawl_tests() { process_test Recrawl/recrawls.py; }
+restore_tests() { process_test Restores/restores.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 sink_tests() {
@@ -204,7 +206,7 @@ process_test_steps() {
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
-    step "recrawls" process_test Recrawl/recrawls.py
+    step "recrawls and restores" side_by_side recrawl_tests restore_tests
     step "scrape API and MCP" scrape_api_tests
     step "accounts and regions" side_by_side account_tests region_tests
     step "data stored by released versions" side_by_side stored_data cluster_data

@@ -27,10 +27,24 @@ package enum Backup {
         package var bytes = 0
         /// What was sent to an object store.
         package var uploadedBytes: Int?
+        /// The backups of other directories in the destination, to which the retention does not apply.
+        package var otherBackups = 0
 
         package var description: String {
             "\(files) files, \(HumanText.bytes(bytes))"
                 + (uploadedBytes.map { ", \(HumanText.bytes($0)) uploaded" } ?? "")
+        }
+    }
+
+    /// Which backups are deleted after a new one.
+    package struct Policy: Sendable {
+        /// How many of the directory's own remain. Nil for all.
+        let keep: Int?
+        /// Whether those of other directories go, such as the one that this one was restored from.
+        let deletesOthers: Bool
+
+        package init(keep: Int? = nil, deletesOthers: Bool = false) {
+            (self.keep, self.deletesOthers) = (keep, deletesOthers)
         }
     }
 

@@ -9,7 +9,8 @@ import MocraFastPath
 /// objects/NAME-SHA256    up to 8 MiB of a file, uploaded by that backup and shared with later ones
 /// ```
 /// No lock is needed. A writer lists the manifests after it has stored its own, and withdraws that if another
-/// has appeared since it began. Only a writer that has passed this check deletes anything.
+/// has appeared since it began. Only a writer that has passed this check deletes anything, and only objects
+/// that are older than its backup. Objects that are newer than all backups are therefore safe to reuse.
 final class BackupBucket {
     struct Manifest: Codable {
         struct File: Codable {
@@ -28,6 +29,8 @@ final class BackupBucket {
         var files: [File] = []
         /// The text of `BackupSums`.
         var sums = ""
+
+        var origin: BackupOrigin { BackupOrigin(files.map { ($0.name, $0.sha256) }) }
     }
 
     private static let objectBytes = 8 << 20
@@ -68,7 +71,7 @@ final class BackupBucket {
         guard let manifest = try manifest(name) else { return RestorePoint(name: name, isDamaged: true) }
         let bytes = manifest.files.reduce(0) { $0 &+ $1.bytes }
         return RestorePoint(
-            name: name, position: manifest.position, region: manifest.region,
+            name: name, position: manifest.position, region: manifest.region, origin: manifest.origin.label,
             isEncrypted: manifest.files.contains { $0.name == Keyring.fileName },
             summary: Backup.Summary(files: manifest.files.count, bytes: bytes))
     }
@@ -76,7 +79,7 @@ final class BackupBucket {
     // MARK: Writing
 
     func write(
-        _ snapshot: DirectorySnapshot, at time: WallClockInstant, keeping count: Int?,
+        _ snapshot: DirectorySnapshot, at time: WallClockInstant, policy: Backup.Policy,
         onProgress: (Backup.Summary) -> Void
     ) throws(StoreError) -> (name: String, summary: Backup.Summary) {
         let before = try names()
@@ -84,39 +87,59 @@ final class BackupBucket {
         let previous = try before.last.flatMap { name throws(StoreError) in try manifest(name) }
         try Backup.checkRegion(previous?.region, is: snapshot.region, of: place)
         let stored = Set(try list("objects/"))
-        let upload = Upload(self, name: name, previous: previous, stored: stored)
+        let upload = Upload(self, name: name, previous: previous, stored: stored, before: before)
         (upload.manifest.region, upload.manifest.position) = (snapshot.region, snapshot.position)
         var summary = try Backup.write(snapshot, to: upload, onProgress: onProgress)
         summary.uploadedBytes = upload.uploadedBytes
         guard Set(try names()).isSubset(of: before + [name]) else {
             try delete("backups/\(name).json")
-            throw .io(
-                path: place, reason: "another process writes backups here: give each its own destination")
+            throw conflict
         }
-        try prune(before, keeping: count.map { $0 - 1 } ?? before.count, stored, newest: upload.manifest)
+        guard try manifest(name)?.sums == upload.manifest.sums else { throw conflict }
+        var retention = BackupRetention(policy, upload.manifest.origin, isRestored: snapshot.isRestored)
+        var unused = stored.subtracting(upload.manifest.files.flatMap(\.objects))
+            .filter { Self.uploader(of: $0).map { $0 < name } == true }
+        if policy.keep == nil, !policy.deletesOthers {
+            // All backups stay, and what one has uploaded is in its own manifest.
+            let uploaders = Set(before)
+            unused = unused.filter { !uploaders.contains(Self.uploader(of: $0) ?? "") }
+            if unused.isEmpty { return (name, summary) }
+        }
+        try prune(before, &retention, unused: unused)
+        summary.otherBackups = retention.others
         return (name, summary)
     }
 
-    /// Deletes the oldest manifests first, so that no backup is ever listed without its objects.
+    /// Deletes the manifests first, so that no backup is ever listed without its objects.
     ///
-    /// - Parameter stored: The objects before this backup, which include those of interrupted ones.
-    private func prune(_ before: [String], keeping count: Int, _ stored: Set<String>, newest: Manifest)
+    /// - Parameter unused: The objects that the new backup does not need, including those of failed ones.
+    private func prune(_ before: [String], _ retention: inout BackupRetention, unused: Set<String>)
         throws(StoreError)
     {
-        for name in before.dropLast(count) { try delete("backups/\(name).json") }
-        let kept = before.suffix(count)
-        // What a retained backup has uploaded is in its own manifest.
-        let uploaders = Set(kept.map { $0[...] })
-        var unused = stored.subtracting(newest.files.flatMap(\.objects)).filter { object in
-            let uploader = object.prefix { $0 != "-" }
-            return RestorePoint.time(ofName: String(uploader)) != nil && !uploaders.contains(uploader)
+        var (unused, expired) = (unused, [String]())
+        for name in before.reversed() {
+            let manifest = try manifest(name)
+            if !retention.retains(manifest?.origin) {
+                expired.append(name)
+            } else if let manifest {
+                unused.subtract(manifest.files.flatMap(\.objects))
+            } else {
+                // The objects of a damaged manifest are unknown, so all stay until it has expired.
+                unused = []
+            }
         }
-        for name in kept where !unused.isEmpty {
-            // The objects of a damaged manifest are unknown, so all stay until it has expired.
-            guard let manifest = try manifest(name) else { return }
-            unused.subtract(manifest.files.flatMap(\.objects))
-        }
+        for name in expired.reversed() { try delete("backups/\(name).json") }
         for object in unused.sorted() { try delete("objects/" + object) }
+    }
+
+    private var conflict: StoreError {
+        .io(path: place, reason: "another process writes backups here: give each its own destination")
+    }
+
+    /// The name of the backup that has uploaded an object. Nil for an object that is not a backup's.
+    private static func uploader(of object: String) -> String? {
+        let name = String(object.prefix { $0 != "-" })
+        return RestorePoint.time(ofName: name) == nil ? nil : name
     }
 
     private final class Upload: BackupWriter {
@@ -124,13 +147,20 @@ final class BackupBucket {
         private(set) var uploadedBytes = 0
         private let owner: BackupBucket
         private let name: String
+        /// The backups that were there when this one began.
+        private let before: [String]
         /// The previous backup's files whose objects all exist, by name.
         private var files: [String: Manifest.File] = [:]
         /// By their checksums.
         private var objects: [Substring: String] = [:]
 
-        init(_ owner: BackupBucket, name: String, previous: Manifest?, stored: Set<String>) {
-            (self.owner, self.name) = (owner, name)
+        init(_ owner: BackupBucket, name: String, previous: Manifest?, stored: Set<String>, before: [String])
+        {
+            (self.owner, self.name, self.before) = (owner, name, before)
+            // What failed attempts have uploaded.
+            for object in stored where BackupBucket.uploader(of: object) ?? "" > before.last ?? "" {
+                objects[object.suffix(64)] = object
+            }
             for file in previous?.files ?? [] {
                 if file.objects.allSatisfy(stored.contains) { files[file.name] = file }
                 for object in file.objects where stored.contains(object) {
@@ -171,6 +201,8 @@ final class BackupBucket {
             guard let json = try? JSONEncoder().encode(manifest) else {
                 preconditionFailure("it always encodes")
             }
+            // A backup that began in the same second has the same name.
+            guard Set(try owner.names()).isSubset(of: before) else { throw owner.conflict }
             try owner.put("backups/\(name).json", Array(json))
         }
 

@@ -28,14 +28,25 @@ package struct BackupDestination {
         return try BackupArchive.write(snapshot, to: path, onProgress: onProgress)
     }
 
-    /// Adds an incremental backup. With `keeping`, the oldest ones are deleted afterwards.
-    package func add(_ snapshot: DirectorySnapshot, keeping count: Int?, onProgress: (Backup.Summary) -> Void)
-        throws(StoreError) -> (name: String, summary: Backup.Summary)
-    {
+    /// Adds an incremental backup. Afterwards it deletes those that the policy does not retain.
+    package func add(
+        _ snapshot: DirectorySnapshot, policy: Backup.Policy, onProgress: (Backup.Summary) -> Void
+    ) throws(StoreError) -> (name: String, summary: Backup.Summary) {
+        let snapshot = snapshot.identified()
         if let bucket {
-            return try bucket.write(snapshot, at: .now(), keeping: count, onProgress: onProgress)
+            return try bucket.write(snapshot, at: .now(), policy: policy, onProgress: onProgress)
         }
-        return try BackupFolder.write(snapshot, in: path, at: .now(), keeping: count, onProgress: onProgress)
+        return try BackupFolder.write(snapshot, in: path, at: .now(), policy: policy, onProgress: onProgress)
+    }
+
+    /// The newest backup of any directory but the one that `name` was made of.
+    package func newest(ofAnotherDirectoryThan name: String) throws(StoreError) -> String? {
+        let origin = try point(name).origin
+        for other in try names().reversed() {
+            let found = try point(other)
+            if !found.isDamaged, found.origin != origin { return other }
+        }
+        return nil
     }
 
     /// The names of the backups, oldest first.
@@ -79,7 +90,20 @@ package struct BackupDestination {
             let folder = name.map { path + "/" + $0 } ?? path
             return (name, try BackupFolder.restore(folder, to: target, region: region))
         }
-        guard let name else { throw .foreign(path: place, reason: "no backup found") }
-        return (name, try bucket.restore(name, to: target, region: region))
+        if let name { return (name, try bucket.restore(name, to: target, region: region)) }
+        guard let (series, own) = try seriesAndName(), try series.names().contains(own) else {
+            throw .foreign(path: place, reason: "no backup found")
+        }
+        return (nil, try series.restore(own, to: target, region: region))
+    }
+
+    /// Splits the URL of one backup, as `backup stream` prints it. Nil if it does not end in a backup's name.
+    private func seriesAndName() throws(StoreError) -> (BackupBucket, String)? {
+        let address = path.prefix { $0 != "?" }
+        let key = address.hasSuffix("/") ? address.dropLast() : address
+        guard let slash = key.lastIndex(of: "/"), case let name = String(key[slash...].dropFirst()),
+            RestorePoint.time(ofName: name) != nil
+        else { return nil }
+        return try BackupBucket(String(key[...slash] + path[address.endIndex...])).map { ($0, name) }
     }
 }

@@ -13,25 +13,28 @@ package final class BackupFolder: BackupWriter {
     private var previousSums: [String: ContentHash] = [:]
 
     /// Copies a directory to a new folder in `destination`, and returns its name. What the newest one before
-    /// has as well costs no room and no time. With `keeping`, the oldest ones go afterwards.
+    /// has as well costs no room and no time. Afterwards it applies the policy.
     package static func write(
         _ snapshot: DirectorySnapshot, in destination: String, at time: WallClockInstant,
-        keeping count: Int? = nil,
-        onProgress: (Backup.Summary) -> Void
+        policy: Backup.Policy = Backup.Policy(), onProgress: (Backup.Summary) -> Void
     ) throws(StoreError) -> (name: String, summary: Backup.Summary) {
         try StoreDirectory(destination).make()
         try snapshot.checkIsOutside(destination)
         // Another one at the same time would take this one's files for leftovers.
         let lock = try StoreDirectory(destination).lock()
         defer { StoreDirectory.unlock(lock) }
-        let before = try backups(in: destination).last
+        let earlier = try backups(in: destination)
+        let before = earlier.last
         let name = try RestorePoint.name(at: time, after: before, in: destination)
         let region = before.flatMap { try? BackupSums(in: destination + "/" + $0) }?.region
         try Backup.checkRegion(region, is: snapshot.region, of: destination)
         let partial = destination + "/.partial"
-        let summary: Backup.Summary
+        // The files of another directory may have the same names, sizes and times.
+        let id = snapshot.identity.map { ContentHash(of: $0.span).description }
+        let previous = earlier.lazy.map { destination + "/" + $0 }.last { BackupOrigin(folder: $0).id == id }
+        var summary: Backup.Summary
         do throws(StoreError) {
-            let writer = try BackupFolder(partial, previous: before.map { destination + "/" + $0 })
+            let writer = try BackupFolder(partial, previous: previous)
             summary = try Backup.write(snapshot, to: writer, onProgress: onProgress)
         } catch {
             // What it took is needed: the disk may be full. What stays is removed by the next one.
@@ -42,7 +45,14 @@ package final class BackupFolder: BackupWriter {
         guard unsafe rename(partial, destination + "/" + name) == 0 else {
             throw StoreError(errno: errno, path: destination, what: "cannot be written")
         }
-        if let count { try drop(in: destination, keeping: count) }
+        guard policy.keep != nil || policy.deletesOthers else { return (name, summary) }
+        var retention = BackupRetention(
+            policy, BackupOrigin(folder: destination + "/" + name), isRestored: snapshot.isRestored)
+        let expired = earlier.reversed().filter {
+            !retention.retains(BackupOrigin(folder: "\(destination)/\($0)"))
+        }
+        try drop(expired, in: destination)
+        summary.otherBackups = retention.others
         return (name, summary)
     }
 
@@ -63,7 +73,8 @@ package final class BackupFolder: BackupWriter {
         return RestorePoint(
             name: name,
             position: record.flatMap { try? JSONDecoder().decode(Record.self, from: $0) }?.position,
-            region: sums.region, isEncrypted: sums.isEncrypted, isDamaged: sizes.contains(nil),
+            region: sums.region, origin: BackupOrigin(folder: folder).label, isEncrypted: sums.isEncrypted,
+            isDamaged: sizes.contains(nil),
             summary: Backup.Summary(files: sizes.count, bytes: sizes.reduce(0) { $0 + ($1 ?? 0) }))
     }
 
@@ -76,10 +87,10 @@ package final class BackupFolder: BackupWriter {
         FileManager.default.fileExists(atPath: backup + "/" + Backup.sumsName)
     }
 
-    /// Removes all but the newest ones, and what an earlier removal left.
-    private static func drop(in destination: String, keeping count: Int) throws(StoreError) {
+    /// Removes these backups, and what an earlier removal left.
+    private static func drop(_ expired: [String], in destination: String) throws(StoreError) {
         // Without its sums it is none any more, whatever ends this here.
-        for name in try backups(in: destination).dropLast(count) {
+        for name in expired {
             unsafe unlink("\(destination)/\(name)/\(Backup.sumsName)")
         }
         for name in try named(in: destination) where !isWhole("\(destination)/\(name)") {

@@ -31,7 +31,22 @@ package struct DirectorySnapshot {
     /// Ends a backup early, with an error.
     package var isCancelled: () -> Bool = { false }
 
+    /// Set by `identified`.
+    private(set) var identity: [UInt8]?
+
     package var isEncrypted: Bool { encryption != nil }
+
+    var isRestored: Bool { FileManager.default.fileExists(atPath: path + "/" + Incarnation.fileName) }
+
+    /// The snapshot for a destination that other directories may use too. A read-only directory may have no
+    /// identity, and is then recognized by its stores.
+    func identified() -> DirectorySnapshot {
+        var snapshot = self
+        let run = RunDirectory(path).isShared ? FilePaths.resolved(path)?.split(separator: "/").last : nil
+        let id = run.map(String.init) ?? (try? Incarnation.identity(of: path))
+        snapshot.identity = id.map { Array("\($0)\n".utf8) }
+        return snapshot
+    }
 
     /// Errors: `foreign` where no crawl is kept.
     package init(_ path: String, raft: Raft? = nil) throws(StoreError) {
@@ -75,6 +90,8 @@ package struct DirectorySnapshot {
     }
 
     private func visitAll(_ body: (SnapshotFile) throws(StoreError) -> Void) throws(StoreError) {
+        // It is never encrypted, so that all backups of the directory have the same checksum for it.
+        if let identity { try body(SnapshotFile(name: Incarnation.identityFileName, content: identity)) }
         if let raft {
             // The log comes first, so that it never calls a run finished whose items are missing.
             try body(SnapshotFile(name: "raft/" + RaftFiles.recordName, content: raft.record))
@@ -157,6 +174,7 @@ package struct DirectorySnapshot {
         ["leases", "lock", "store.dropped", "response-cache", "lost+found", Backup.sumsName].contains(name)
             || name == RaftFiles.liveMarkerName || name == RunRecordWriter.trashName
             || name == ShardStore.cacheDirectoryName || name.hasSuffix(".new")
+            || [Incarnation.identityFileName, Incarnation.fileName, Incarnation.crawlFileName].contains(name)
             // The journals are ahead of a backup, so a restored position would cut off delivered items.
             || name.hasSuffix(SharedSinks.positionSuffix)
     }

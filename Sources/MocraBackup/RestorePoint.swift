@@ -25,6 +25,8 @@ package struct RestorePoint: Sendable {
     /// The Raft log position of a cluster member's backup.
     package var position: UInt64?
     package var region: String?
+    /// The same for all backups of one directory. Nil if the backup does not record that.
+    package var origin: String?
     package var isEncrypted = false
     /// Whether its list of files cannot be read.
     package var isDamaged = false

@@ -88,6 +88,7 @@ struct Restoring: ~Copyable {
         }
         unsafe unlink(partial + "/" + Backup.sumsName)
         if runs.contains("/\(SharedStore.directoryName)") { try linkSharedRuns() }
+        try DirectoryRuns(in: partial).markRestored()
         keepOwner()
         let moves = isInside ? try StoreDirectory(partial).names().map { ("/" + $0, "/" + $0) } : [("", "")]
         for (from, to) in moves {

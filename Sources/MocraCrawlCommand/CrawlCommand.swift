@@ -94,7 +94,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             let isBegun = goesOn && state.map { StoredRun.hasBegunOutput($0.path) } ?? false
             let sinks = try CrawlOutputs(plan).sinks(
                 appending: isBegun ? plan.outputs : continued, capacity: configuration.channel.capacity,
-                directory: state?.path)
+                directory: state?.path, incarnation: goesOn ? try state?.incarnation() : nil)
             for sink in sinks { try engine.add(sink) }
         } catch let error as EngineError {
             throw Ending(Ending.wrongUse, error.description)

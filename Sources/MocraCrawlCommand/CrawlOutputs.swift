@@ -131,13 +131,14 @@ package struct CrawlOutputs {
     }
 
     /// A sink for each output. What the files among `appending` hold is kept; `directory` is the crawl's own.
-    package func sinks(appending: [String], capacity: Int, directory: String?) throws(SinkError) -> [any Sink]
-    {
+    package func sinks(
+        appending: [String], capacity: Int, directory: String?, incarnation: Incarnation? = nil
+    ) throws(SinkError) -> [any Sink] {
         var sinks: [any Sink] = []
         for (index, (path, configured)) in outputs.enumerated() {
             var context = SinkContext(directory: directory, isResuming: appending.contains(path))
             (context.index, context.columns, context.capacity) = (index, columns, capacity)
-            context.fieldTypes = fieldTypes
+            (context.fieldTypes, context.incarnation) = (fieldTypes, incarnation)
             context.uploadTargets = outputs.compactMap(\.sink.uploadTarget)
             context.allowsPrivate = plan.allowPrivate
             context.onWarning = { Terminal.printError("mocra: \($0)") }

@@ -241,6 +241,11 @@ package final class CrawlState {
     /// What was asked for here before; nil in a new directory.
     package func plan() throws -> CrawlPlan? { try Self.plan(in: path) }
 
+    /// Nil unless the crawl here comes from a backup.
+    func incarnation() throws(StoreError) -> Incarnation? {
+        try Incarnation(in: path, file: Incarnation.crawlFileName)
+    }
+
     /// As `plan()`, for a directory that another process may be using.
     package static func plan(in path: String) throws -> CrawlPlan? {
         let planPath = planPath(in: path)
@@ -311,7 +316,10 @@ package final class CrawlState {
 
     /// Writes the plan of a crawl that starts, after what an earlier one kept was dropped if it is to be.
     func begin(_ plan: CrawlPlan) throws {
-        if isReplaced { try clear() }
+        if isReplaced {
+            try clear()
+            try remove(path + "/" + Incarnation.crawlFileName)
+        }
         (isReplaced, keepsHistory) = (false, false)
         try write(plan)
         // Copies of seed lists that a replaced crawl, or one that failed to start, left behind.

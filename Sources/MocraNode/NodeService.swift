@@ -172,8 +172,10 @@ public final class NodeService: Service {
         if let warning = files.ownerWarning { logger.warning("\(warning)") }
         let opening = Task { await self.open(office, cluster?.control ?? office, warmup, health) }
         backups?.start()
+        let uploads = CancelledUploads.start(office)
         let reason = await waitForEnd()
         opening.cancel()
+        uploads.cancel()
         health.enter(.stopping)
         logger.info("the node is stopping")
         schedules?.stop()
@@ -188,6 +190,7 @@ public final class NodeService: Service {
         await sinkClients.close()
         await times.value
         await backups?.stop()
+        await uploads.value
         beat.cancel()
         await beat.value
         for listener in listeners { await listener.close() }

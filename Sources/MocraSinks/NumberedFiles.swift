@@ -26,8 +26,11 @@ package struct NumberedFiles: Sendable {
 
     package func path(_ number: Int) -> String {
         let digits = String(number)
-        return folder + stem + String(repeating: "0", count: max(0, 5 - digits.count)) + digits + suffix
+        return path(tag: String(repeating: "0", count: max(0, 5 - digits.count)) + digits)
     }
+
+    /// The path with a text in place of the number.
+    func path(tag: String) -> String { folder + stem + tag + suffix }
 
     /// One name for the whole row: that of its folder without links, and a star for the number.
     package var place: String {

@@ -37,7 +37,10 @@ package final class SharedSinks: Sendable {
     }
 
     /// Makes `close` write the manifests of the sinks that upload.
-    package func runHasCompleted() {
+    ///
+    /// - Parameter missingNodes: Those that were lost before they had uploaded their parts.
+    package func runHasCompleted(missingNodes: [String]) {
+        for case let sink as any ArchiveUploadingSink in sinks { sink.setMissingNodes(missingNodes) }
         for case let sink as any UploadingSink in sinks { sink.runHasCompleted() }
     }
 

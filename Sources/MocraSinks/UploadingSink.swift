@@ -10,6 +10,12 @@ package protocol UploadingSink: Sink {
     func runHasCompleted()
 }
 
+/// An uploading sink for responses, which only the node that fetched them has until their upload.
+package protocol ArchiveUploadingSink: UploadingSink, ArchiveSink {
+    /// Makes the manifest name the nodes whose last parts may be missing.
+    func setMissingNodes(_ names: [String])
+}
+
 /// An uploading sink for items. Its parts are numbered from 1, and are uploaded in that order.
 package protocol ItemUploadingSink: UploadingSink {
     /// As `CSVSink.escapesFormulas`.

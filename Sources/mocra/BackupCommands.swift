@@ -99,6 +99,7 @@ struct BackupCommand: ParsableCommand {
             let compressed = target.isRemote ? "" : ", \(HumanText.bytes(size ?? 0)) compressed"
             Terminal.printError("mocra: \(target.place): \(summary)\(compressed)")
             if let raft { Terminal.printError("mocra: \(target.place): \(raft.text)") }
+            DirectoryRuns(in: source.dataDir).warnAboutOmittedFiles()
         }
     }
 
@@ -123,12 +124,21 @@ struct BackupCommand: ParsableCommand {
                 valueName: "time"))
         var every: String?
         @Option(
-            help: ArgumentHelp("Number of backups to retain. Older ones are deleted.", valueName: "count"))
+            help: ArgumentHelp(
+                "Number of this directory's backups to retain. Older ones are deleted.", valueName: "count"))
         var keep: Int?
+        @Flag(
+            help: ArgumentHelp(
+                "Then delete the destination's backups of other directories, including this one before a wipe"
+                    + " or a restore."))
+        var deleteOthers = false
 
         func validate() throws {
             try BackupCommand.check(destination, "--destination")
             guard keep ?? 1 > 0 else { throw ValidationError("--keep must be at least 1") }
+            guard !deleteOthers || every == nil else {
+                throw ValidationError("--delete-others confirms one deletion: omit --every")
+            }
         }
 
         func run() async throws {
@@ -168,15 +178,19 @@ struct BackupCommand: ParsableCommand {
         private func add(_ source: BackupSource) throws {
             let raft = try source.raft()
             let snapshot = try source.open(raft)
-            var place = ""
+            let policy = Backup.Policy(keep: keep, deletesOthers: deleteOthers)
+            var (place, warning): (String, String?) = ("", nil)
             let summary = try BackupProgress.show { progress throws(StoreError) in
                 let target = try BackupDestination(destination)
-                let made = try target.add(snapshot, keeping: keep, onProgress: progress)
+                let made = try target.add(snapshot, policy: policy, onProgress: progress)
                 place = "\(target.place)/\(made.name)"
+                warning = made.summary.warning(about: target.place)
                 return made.summary
             }
             Terminal.printError("mocra: \(place): \(summary)")
             if let raft { Terminal.printError("mocra: \(place): \(raft.text)") }
+            if let warning { Terminal.printError("mocra: warning: \(warning)") }
+            DirectoryRuns(in: source.dataDir).warnAboutOmittedFiles()
         }
     }
 }
@@ -237,6 +251,13 @@ struct RestoreCommand: ParsableCommand {
         }
         if let name { Terminal.printError("mocra: restored the backup \(name) from \(source.place)") }
         Terminal.printError("mocra: \(dataDir): \(summary)")
+        // The newest backup may be that of a wiped node. The restore has succeeded even if this look fails.
+        if at == nil, let name, let other = try? source.newest(ofAnotherDirectoryThan: name) {
+            Terminal.printError(
+                "mocra: warning: \(source.place) also has backups of another directory: if this one was"
+                    + " wiped, restore with --at \(other)")
+        }
+        DirectoryRuns(in: dataDir).warnAboutOmittedFiles()
         guard let raft = try RaftReport(dataDir + "/raft") else {
             if raftDir != nil { Terminal.printError("mocra: --raft-dir: the backup has no Raft state") }
             return

@@ -40,7 +40,7 @@ extension BackupCommand {
             let facts = [
                 point.summary.description, point.position.map { "position \($0)" },
                 point.region.map { "region \(HumanText.printable($0))" },
-                point.isEncrypted ? "encrypted" : nil,
+                point.isEncrypted ? "encrypted" : nil, point.origin.map { "directory \($0)" },
             ]
             return "\(point.name)  " + facts.compactMap(\.self).joined(separator: ", ")
         }
@@ -53,6 +53,7 @@ extension BackupCommand {
                 writer.field("time", RestorePoint.time(ofName: point.name)?.description ?? "")
                 if let position = point.position { writer.field("position", Int(clamping: position)) }
                 if let region = point.region { writer.field("region", region) }
+                if let origin = point.origin { writer.field("directory", origin) }
                 writer.field("files", point.summary.files)
                 writer.field("bytes", point.summary.bytes)
                 writer.field("encrypted", point.isEncrypted)

@@ -58,7 +58,7 @@ struct ScheduledBackupWriter: NodeBackupWriter {
     }
 
     func add(to destination: String, _ configuration: EngineConfiguration, isCancelled: @escaping () -> Bool)
-        throws -> String
+        throws -> (line: String, warning: String?)
     {
         let source = BackupSource(dataDir: configuration.node.dataDirectory, configuration: configuration)
         var snapshot: DirectorySnapshot
@@ -69,7 +69,30 @@ struct ScheduledBackupWriter: NodeBackupWriter {
         }
         snapshot.isCancelled = isCancelled
         let target = try BackupDestination(destination)
-        let (name, summary) = try target.add(snapshot, keeping: configuration.backup.keep) { _ in }
-        return "\(target.place)/\(name): \(summary)"
+        let (name, summary) = try target.add(snapshot, policy: .init(keep: configuration.backup.keep)) { _ in
+        }
+        return ("\(target.place)/\(name): \(summary)", summary.warning(about: target.place))
+    }
+}
+
+extension Backup.Summary {
+    /// Nil unless the destination has backups that the retention has spared.
+    func warning(about destination: String) -> String? {
+        guard otherBackups > 0 else { return nil }
+        return "\(destination) keeps \(otherBackups) backups of another directory, such as this one before a"
+            + " wipe or a restore: restore one, or delete them with `mocra backup stream --delete-others`"
+    }
+}
+
+extension DirectoryRuns {
+    private static let shownFilesMax: Int = 20
+
+    func warnAboutOmittedFiles() {
+        let files = omittedFiles()
+        guard !files.isEmpty else { return }
+        let more = files.count > Self.shownFilesMax ? ", and \(files.count - Self.shownFilesMax) more" : ""
+        Terminal.printError(
+            "mocra: warning: the backup omits the earlier items of unfinished runs, so keep these files: "
+                + files.prefix(Self.shownFilesMax).joined(separator: ", ") + more)
     }
 }

@@ -118,7 +118,7 @@ struct BackupTests {
         expectEnded(
             try await Mocra.run(["restore", archive, "--data-dir", folder.file("new/")]), ExitCode.done)
         #expect(
-            try await shell("ls new", in: folder.path)
+            try await shell("cd new; rm directory-id restored.json restored-crawl.json; ls", in: folder.path)
                 == shell("cd plain; rm SHA256SUMS; ls", in: folder.path))
         let inside = try await Mocra.run([
             "backup", "stream", "--data-dir", state, "--destination", state + "/b",

@@ -109,6 +109,11 @@ struct FileSinkFactory: SinkFactory {
                 .replacing("{directory}", with: context.directory ?? ".")
             try Self.makeDirectory(of: path)
         }
+        if !context.isSharded, let continued = context.incarnation?.continuation(of: path), continued != path
+        {
+            context.onWarning("the restored run leaves \(path) as it is, and continues in \(continued)")
+            path = continued
+        }
         if let open { return try open(path, rotateBytes, context) }
         let (appending, capacity) = (context.isResuming, context.capacity)
         if kind == .warc { return try WARCSink(path: path, appending: appending, rotateBytes: rotateBytes) }

@@ -16,6 +16,9 @@ package protocol LocalSinkFactory: SinkFactory {}
 
 /// The run that a sink is opened for.
 public struct SinkContext: Sendable {
+    /// Begins the name of each entry of `directory` that has an uploading sink's parts.
+    package static let spoolPrefix: String = "s3-"
+
     /// The run's id on a node, and nil elsewhere.
     public package(set) var runID: String?
     /// The names of the run's modules on a node, and empty elsewhere.
@@ -46,6 +49,12 @@ public struct SinkContext: Sendable {
     package var isRunCancelled: @Sendable () -> Bool = { false }
     /// The `uploadTarget` of each of the run's sinks that has one.
     package var uploadTargets: [String] = []
+    /// Whether the run has shards, whose sinks only ever append.
+    package var isSharded: Bool = false
+    /// Whether a sharded run has ended as cancelled, so that its spools have the only copy of their items.
+    package var uploadsLeftovers: Bool = false
+    /// Set if the run began before its directory was restored.
+    package var incarnation: Incarnation?
 
     package init(directory: String?, isResuming: Bool) {
         self.directory = directory

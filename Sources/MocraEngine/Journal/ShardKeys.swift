@@ -13,6 +13,8 @@ struct ShardKeys: Sendable {
 
     var linkBaseKey: [UInt8] { lowerBound + Array("link-base".utf8) }
 
+    func numberKey(ofRun id: String) -> [UInt8] { lowerBound + Array("run/\(id)".utf8) }
+
     /// Nil for a number out of range.
     func prefix(ofRun number: UInt64) -> KeyPrefix? {
         number >> Self.runBits == 0 ? KeyPrefix(number: UInt64(shard + 1) << Self.runBits | number) : nil

@@ -9,6 +9,7 @@ import Synchronization
 ///   "run/ID": the run's key prefix
 ///   "block/HOST": the end of the host's `Retry-After` or backoff, in decimal milliseconds since 1970
 ///   "link-base": `linkBase` (8 bytes)
+///   "output-writers": `OutputWriters`
 /// ```
 /// Isolation: any thread. At most one view of a run may change its frontier at a time.
 package final class ShardStore: RunStoreHost {
@@ -188,7 +189,7 @@ package final class ShardStore: RunStoreHost {
 
     package func committer(_ thread: Int) -> GroupCommitter? { self.thread }
 
-    package func numberKey(_ id: String) -> [UInt8] { journal.keys.lowerBound + Array("run/\(id)".utf8) }
+    package func numberKey(_ id: String) -> [UInt8] { journal.keys.numberKey(ofRun: id) }
 
     package func release() {}
 }

@@ -131,6 +131,18 @@ final class Outbox: Sendable {
     /// By sink.
     var progress: [SinkProgress] { state.withLock { $0.lines.map(\.progress) } }
 
+    /// One for each file in which a restored run continues its output.
+    var warnings: [CrawlWarning] {
+        names.filter(Incarnation.isContinuation).map {
+            .outputRestored(
+                String($0.drop { $0 != ":" }.dropFirst()),
+                remedy: "read it together with the earlier file, and drop the repeated items")
+        }
+    }
+
+    /// Whether all sinks write files in the data directory, which a restore takes back in time too.
+    var writesOnlyInside: Bool { names.allSatisfy { $0.contains(":./") || $0.contains(":~/") } }
+
     // MARK: What lanes and the writer do
 
     /// Items of row `sequence`, whose commit is durable. In the order of the commits; never waits.

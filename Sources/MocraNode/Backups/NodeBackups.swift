@@ -7,9 +7,9 @@ package protocol NodeBackupWriter: Sendable {
     /// When the newest backup in the destination began. Blocks.
     func newest(in destination: String) throws -> WallClockInstant?
 
-    /// Adds a backup and applies the retention. Returns a line for the log. Blocks.
+    /// Adds a backup and applies the retention. Returns what to log. Blocks.
     func add(to destination: String, _ configuration: EngineConfiguration, isCancelled: @escaping () -> Bool)
-        throws -> String
+        throws -> (line: String, warning: String?)
 }
 
 /// Runs a node's scheduled backups, and reports their age.
@@ -63,14 +63,16 @@ package final class NodeBackups: Sendable {
         let newest = await pool.run { [self] in try? writer.newest(in: destination) }
         state.withLock { $0.newest = newest }
         var waitMs = newest.map { intervalMs - Self.elapsedMs(since: $0) } ?? 0
+        var lastWarning: String?
         while (try? await Task.sleep(for: .milliseconds(max(0, waitMs)))) != nil, !Task.isCancelled {
             let began = WallClockInstant.now()
             do {
-                let line = try await pool.run { [self] in
+                let (line, warning) = try await pool.run { [self] in
                     try writer.add(to: destination, configuration) { self.state.withLock { $0.isStopping } }
                 }
                 state.withLock { $0.newest = began }
                 log.info("backup \(line)")
+                if exchange(&lastWarning, with: warning) != warning, let warning { log.warning("\(warning)") }
                 // Backups are named by their second.
                 waitMs = max(1_000, intervalMs - Self.elapsedMs(since: began))
             } catch {

@@ -221,6 +221,7 @@ final class EngineFactory: Sendable {
     /// Opens the sinks that the run's modules use.
     func openSinks(
         of record: RunRecord, _ configuration: EngineConfiguration, appending: Bool,
+        onlyUploads: Bool = false,
         isCancelled: @escaping @Sendable () -> Bool = { false }
     ) throws -> [(name: String, sink: any Sink)] {
         let (setup, modulesByName) = current.withLock { ($0.setup, $0.modules) }
@@ -230,6 +231,13 @@ final class EngineFactory: Sendable {
         context.uploadTargets = setup.usedSinks.compactMap(\.sink.uploadTarget)
         let createdMs = UUIDv7(record.id).map { Int64(clamping: $0.milliseconds) } ?? 0
         context.time = ScheduledRun.text(of: WallClockInstant(milliseconds: createdMs))
+        context.incarnation = try Incarnation(in: files.path).flatMap { restore in
+            let time = WallClockInstant(milliseconds: restore.restoredAtMs)
+            // A task that the broker delivers again has the id, and so the output, of its earlier run.
+            return createdMs <= time.milliseconds || record.createdAt <= time.description ? restore : nil
+        }
+        context.isSharded = record.shards != nil
+        context.uploadsLeftovers = context.isSharded && record.state == .cancelled
         // CSV columns follow the order in which the modules are declared.
         let modules =
             record.modules.count == 1
@@ -244,6 +252,7 @@ final class EngineFactory: Sendable {
             guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
                 return nil
             }
+            guard used.sink.uploads || !onlyUploads else { return nil }
             context.index = index
             let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
             context.columns = CSVColumns(

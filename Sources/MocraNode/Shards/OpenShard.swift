@@ -48,6 +48,7 @@ actor OpenShard {
     nonisolated let lease: LeaseDeadline = LeaseDeadline()
     nonisolated let hosts: SharedHosts
     private let context: ShardContext
+    private let writers: OutputWriters
     /// A run without an engine has sent no request since then.
     private var idleSince: LoopInstant
     /// By run, until its engine starts.
@@ -58,15 +59,12 @@ actor OpenShard {
     /// - Parameter idleSince: No earlier owner has sent a request since then.
     init(
         _ index: Int, epoch: FencingToken, idleSince: LoopInstant, robots: [String: RobotsHandover],
-        _ journal: ShardJournal,
-        _ context: ShardContext
-    )
-        throws(StoreError)
-    {
+        writers: OutputWriters, _ journal: ShardJournal, _ context: ShardContext
+    ) throws(StoreError) {
         (self.index, self.epoch, self.journal, self.context) = (index, epoch, journal, context)
         store = try ShardStore(journal)
         hosts = try store.makeSharedHosts(idleSince: idleSince)
-        (self.idleSince, self.robots) = (idleSince, robots)
+        (self.idleSince, self.robots, self.writers) = (idleSince, robots, writers)
     }
 
     nonisolated var progress: JournalCommand.Progress {
@@ -159,7 +157,8 @@ actor OpenShard {
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
             storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs, linkBase: store.linkBase)
-        let session = PartSession(plan, share, context)
+        let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
+        let session = PartSession(plan, share, context, lostUntilMs: lost?.atMs)
         let task = Task {
             ended(session, of: run.id, await session.run(in: store, lease: lease, hosts: hosts, isNew: isNew))
         }
@@ -269,6 +268,7 @@ actor OpenShard {
         let isPaused = context.isPaused.load(ordering: .relaxed)
         let pause = isPaused ? "node \(context.office.setup.nodeID) is paused" : nil
         let refusal = part.session?.value.part.outbox?.refusal
+        let interrupted = writers.interruptions(of: id).map(\.writer)
         return ShardReport.Part(
             observation: observe(part), isRunning: part.session != nil,
             totals: poll.wantsTotals == false ? nil : part.session?.value.totals ?? part.totals,
@@ -276,7 +276,8 @@ actor OpenShard {
             spending: part.session?.value.part.spending,
             end: part.end ?? refusal.map { PartEnd(state: .failed, reason: "shard \(index): \($0)") },
             problem: part.problem ?? part.refusals.values.min() ?? pause, changedModules: part.changedModules,
-            sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) })
+            sweepResult: poll.sweep.flatMap { part.engine?.sweep($0) },
+            interruptedWriters: interrupted.isEmpty ? nil : interrupted)
     }
 
     /// Nil if an engine has counted the dead letters, or is about to.

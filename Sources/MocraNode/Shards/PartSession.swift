@@ -21,12 +21,14 @@ final class PartSession: Sendable {
     let part: RunPart
     private let plan: SharedRunPlan
     private let context: ShardContext
+    /// As `HistoryOptions.lostUntilMs`.
+    private let lostUntilMs: Int64?
     /// Names this engine in the node's metrics.
     private let key: String
     private let state: Mutex<(engine: Engine?, stop: Stop?)> = Mutex((nil, nil))
 
-    init(_ plan: SharedRunPlan, _ part: RunPart, _ context: ShardContext) {
-        (self.plan, self.part, self.context) = (plan, part, context)
+    init(_ plan: SharedRunPlan, _ part: RunPart, _ context: ShardContext, lostUntilMs: Int64?) {
+        (self.plan, self.part, self.context, self.lostUntilMs) = (plan, part, context, lostUntilMs)
         key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: part.run)
     }
 
@@ -64,6 +66,7 @@ final class PartSession: Sendable {
             let engine = try plan.attach(sinks: sinks, office.factory)
             var options = office.factory.options(for: record)
             (options.part, options.lease, options.sharedHosts, options.task) = (part, lease, hosts, nil)
+            options.history.lostUntilMs = lostUntilMs
             let reason = state.withLock { state in
                 state.engine = engine
                 return state.stop
@@ -94,7 +97,7 @@ final class PartSession: Sendable {
         var result = Result(end: end, totals: progress.map { totals($0, deadLetters: letters) })
         result.totals?.add(closing.warnings)
         if let error = closing.error, stop == .cancel {
-            let notice = "some output may not be delivered: \(error)"
+            let notice = "some output may not be delivered yet: \(error)"
             result.totals?.figures.notices.append(notice)
             context.log.warning("run \(record.id): \(notice)")
         }

@@ -69,6 +69,7 @@ private struct Remarks: Codable, Equatable {
     var warnings: [CrawlWarning]?
     var changes: ChangeCounts?
     var sweepResult: Bool?
+    var interruptedWriters: [OutputWriter]?
 }
 
 extension RowWriter {
@@ -108,7 +109,7 @@ extension RowWriter {
             storedLetters: part.storedLetters, end: part.end, problem: part.problem,
             changedModules: part.changedModules, notices: part.totals?.figures.notices ?? [],
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
-            sweepResult: part.sweepResult)
+            sweepResult: part.sweepResult, interruptedWriters: part.interruptedWriters)
         blob(remarks == Remarks() ? [] : Array(try JSONEncoder().encode(remarks)))
     }
 
@@ -165,7 +166,7 @@ extension RowReader {
         part.totals?.figures.notices = remarks.notices
         part.totals?.figures.warnings = remarks.warnings
         part.totals?.figures.changes = remarks.changes
-        part.sweepResult = remarks.sweepResult
+        (part.sweepResult, part.interruptedWriters) = (remarks.sweepResult, remarks.interruptedWriters)
         return part
     }
 

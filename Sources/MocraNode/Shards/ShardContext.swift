@@ -17,6 +17,8 @@ final class ShardContext: Sendable {
     let broker: JournalBroker
     let probe: BrokerProbe
     let outputs: ShardOutputs
+    /// The identity of the node's data directory.
+    let disk: String
     let courier: LinkCourier
     let poller: ShardPoller
     let shares: LimitShares
@@ -47,6 +49,7 @@ final class ShardContext: Sendable {
             throw .configuration("\(error)")
         }
         do throws(StoreError) {
+            disk = try Incarnation.identity(of: office.files.path)
             cache = try ShardStore.openCache(configuration)
         } catch {
             throw .store(error)
@@ -68,6 +71,23 @@ final class ShardContext: Sendable {
     var table: ShardTable? { client.replica.read(\.shards).flatMap { $0.shards.count == count ? $0 : nil } }
 
     var tracksEpochs: Bool { client.replica.read(\.commandVersion) >= CommandVersion.faults }
+
+    /// Nil if no sink keeps output on this node's disk.
+    private var outputWriter: OutputWriter? {
+        let sinks = office.setup.usedSinks.map(\.sink).filter { $0.isLocal || $0.format == "warc" }
+        guard !sinks.isEmpty else { return nil }
+        return OutputWriter(
+            node: office.setup.nodeID, disk: disk, hasItemFiles: sinks.contains { $0.format != "warc" })
+    }
+
+    /// Records this node as the writer of a shard's output.
+    func takeOverOutput(in journal: ShardJournal, wasHandedOver: Bool) async throws -> OutputWriters {
+        let runs = Set(client.replica.read { $0.runs.open.filter(\.isUnfinished).map(\.id) })
+        return try await BlockingCall.complete { [writer = outputWriter] in
+            try OutputWriters.takeOver(
+                journal, as: writer, wasHandedOver: wasHandedOver, unfinishedRuns: runs)
+        }
+    }
 
     func openJournal(_ index: Int, in table: ShardTable, isFollower: Bool) async throws(JournalError)
         -> ShardJournal

@@ -260,6 +260,7 @@ actor ShardHost {
             guard let index = payload.first.map(Int.init), index < context.count else { return [] }
             return (try? Array(JSONEncoder().encode([JournalRepair(index: index, context: context).copy])))
                 ?? []
+        case .disk: return Array(context.disk.utf8)
         case .referrers:
             guard let call = EngineCall(payload) else { return [] }
             do {

@@ -23,6 +23,8 @@ actor ShardOutputs {
     private let client: ControlClient
     private var open: [String: (handle: Handle, users: Int)] = [:]
     private var closing: [String: Task<Closing, Never>] = [:]
+    /// The runs whose sinks failed to close since `recover` last looked.
+    private var failedToClose: Set<String> = []
 
     init(_ office: RunManager, _ client: ControlClient) { (self.office, self.client) = (office, client) }
 
@@ -53,33 +55,48 @@ actor ShardOutputs {
         closing[id] = task
         let result = await task.value
         if closing[id] == task { closing[id] = nil }
+        if result.error != nil { failedToClose.insert(id) }
         return result
     }
 
     /// Lists the parts that all nodes have uploaded for a completed run. Returns why that failed, or nil.
     func writeManifests(of record: RunRecord) async -> String? {
         guard office.setup.usedSinks.contains(where: \.sink.uploads) else { return nil }
-        return await openAndClose(record, hasCompleted: true)
+        let warnings = (record.figures.warnings ?? []).filter { $0.code == CrawlWarning.outputMissingCode }
+        // A node may have returned since the run ended.
+        let disks = await ShardPeers(client: client).missingDisks(among: Set(warnings.map(\.example)))
+        let nodes = Set(warnings.filter { disks.contains($0.example) }.map(\.subject)).sorted()
+        return await openAndClose(record) { $0.runHasCompleted(missingNodes: nodes) }
     }
 
     /// Finishes the files and uploads the parts that an earlier process left, since this node may get no
-    /// shard of their runs again. Returns when those runs have ended, or the task is cancelled.
+    /// shard of their runs again. Also uploads what cancelled runs could not. Returns when the task is
+    /// cancelled.
     func recover() async {
         // Before the first run, there is no directory.
         let ids = (try? FileManager.default.contentsOfDirectory(atPath: office.files.path + "/runs")) ?? []
         var pending = Set(ids.filter { (try? OwnedFile.read(markerPath(of: $0))) == Self.unclosed })
         var closed: Set<String> = []
         var problems: [String: String] = [:]
-        while !pending.isEmpty {
-            for id in pending where !Task.isCancelled {
-                // The replica may not have caught up yet.
+        while true {
+            // The engines of any other run open its sinks again.
+            for id in exchange(&failedToClose, with: []) where isCancelled(id) {
+                pending.insert(id)
+                closed.remove(id)
+            }
+            // A replica that is behind may not know of a cancellation.
+            var isCurrent = pending.isSubset(of: closed)
+            if !isCurrent { isCurrent = (try? await client.raft.readBarrier()) != nil }
+            for id in pending where isCurrent && !Task.isCancelled {
                 guard let run = client.replica.read({ $0.runs[id] }), let record = RunRecord(run) else {
                     if !FileManager.default.fileExists(atPath: markerPath(of: id)) { pending.remove(id) }
                     continue
                 }
+                // Until its record says so, opening the sinks would discard the waiting items.
+                if run.cancellation != nil, run.phase != .ended { continue }
                 // The coordinator may have listed the parts before this node had uploaded its own.
                 let hasCompleted = record.state == .completed
-                var problem = closed.contains(id) ? nil : await openAndClose(record, hasCompleted: false)
+                var problem = closed.contains(id) ? nil : await openAndClose(record) { _ in }
                 if problem == nil { closed.insert(id) }
                 if problem == nil, hasCompleted { problem = await writeManifests(of: record) }
                 if problem == nil, run.phase == .ended { pending.remove(id) }
@@ -91,12 +108,17 @@ actor ShardOutputs {
         }
     }
 
+    private func isCancelled(_ id: String) -> Bool {
+        guard let run = client.replica.read({ $0.runs[id] }) else { return false }
+        return run.cancellation != nil || RunRecord(run)?.state == .cancelled
+    }
+
     /// Returns why it failed, or nil.
-    private func openAndClose(_ record: RunRecord, hasCompleted: Bool) async -> String? {
+    private func openAndClose(_ record: RunRecord, _ body: (SharedSinks) -> Void) async -> String? {
         let handle = acquire(record)
         switch await handle.result {
         case .success(let sinks):
-            if hasCompleted { sinks.runHasCompleted() }
+            body(sinks)
             return await release(handle, of: record.id, hasFailed: false).error?.description
         case .failure(let error):
             _ = await release(handle, of: record.id, hasFailed: true)

@@ -22,6 +22,8 @@ struct ShardPeers: Sendable {
         case addresses = 6
         /// A shard's number (1 byte). The response is a JSON array with the node's `ShardCopy`, or null.
         case copy = 7
+        /// No request. The response is the identity of the node's data directory.
+        case disk = 8
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -62,6 +64,18 @@ struct ShardPeers: Sendable {
         let payload = [Call.copy.rawValue, UInt8(shard)]
         let response = try? await client.raft.call(member, payload, timeoutMs: Self.pollTimeoutMs)
         return response.flatMap { try? JSONDecoder().decode([ShardCopy?].self, from: Data($0)) }?.first
+    }
+
+    /// Those of these data directories that no live node has.
+    func missingDisks(among disks: Set<String>) async -> Set<String> {
+        var missing = disks
+        for (member, node) in client.replica.read(\.nodes) where node.isLive && !missing.isEmpty {
+            // A node that does not respond cannot vouch for its output.
+            let response = try? await client.raft.call(
+                member, [Call.disk.rawValue], timeoutMs: Self.linksTimeoutMs)
+            missing.remove(String(decoding: response ?? [], as: UTF8.self))
+        }
+        return missing
     }
 
     /// The robots.txt rules that a shard's owner has for each of these runs, as far as it responds in time.

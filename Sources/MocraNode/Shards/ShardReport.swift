@@ -41,6 +41,8 @@ struct ShardReport: Codable, Sendable {
         var changedModules: [String: Int]?
         /// The result of the poll's `sweep`, once that has ended.
         var sweepResult: Bool?
+        /// Earlier owners that had output of the run on their disks when they lost the shard.
+        var interruptedWriters: [OutputWriter]?
 
         /// Of a run that has no rows in the shard. A home shard has then not started the run yet.
         static func absent(in epoch: FencingToken, isHome: Bool) -> Part {

@@ -325,10 +325,12 @@ actor ShardRunner {
         if !wasHandedOver, context.tracksEpochs {
             try await BlockingCall.complete { try ShardStore.raiseLinkBase(in: journal) }
         }
+        let writers = try await context.takeOverOutput(in: journal, wasHandedOver: wasHandedOver)
         // From here on, an empty journal is known to have lost its records.
         try await context.report([.init(shard: index, epoch: epoch, sequence: journal.sequence)])
         shard = try OpenShard(
-            index, epoch: epoch, idleSince: idleSince, robots: exchange(&robots, with: [:]), journal, context)
+            index, epoch: epoch, idleSince: idleSince, robots: exchange(&robots, with: [:]),
+            writers: writers, journal, context)
         let again = problem == nil ? "" : " again"
         context.log.info(
             "shard \(index) is available\(again), after \(ownedAt.milliseconds(to: .now())) ms")

@@ -26,6 +26,7 @@ struct ShardedRun {
     /// By shard. One that is unavailable keeps its last figure.
     private var spentBytes: [Int: Int] = [:]
     private var warnings: ShardedRunWarnings
+    private var interruptedWriters: Set<OutputWriter> = []
     private var rounds: Int = 0
     private var totalledAt: LoopInstant?
     private var end: PartEnd?
@@ -76,6 +77,7 @@ struct ShardedRun {
             waitMs = min(1_000, 20 + (endingSince ?? startedAt).milliseconds(to: .now()) / 8)
         }
         let end = end ?? completion
+        await warnAboutMissingOutput()
         guard await writeManifests(end), await postProcess(end) else { return }
         (record.state, record.reason, record.isCancelled) = (end.state, end.reason, nil)
         (record.isInPostProcess, record.endedAt) = (nil, WallClockInstant.now().description)
@@ -84,6 +86,17 @@ struct ShardedRun {
         let figures = record.figures
         let reason = end.reason.map { " (\($0))" } ?? ""
         log.info("run \(id) \(end.state)\(reason): \(figures.pages) pages, \(figures.items) items")
+    }
+
+    /// A node that is back with its disk has lost nothing, and finishes its output by itself.
+    private mutating func warnAboutMissingOutput() async {
+        let disks = await ShardPeers(client: context.client)
+            .missingDisks(among: Set(interruptedWriters.map(\.disk)))
+        let missing = interruptedWriters.filter { disks.contains($0.disk) }
+            .sorted { ($0.node, $0.disk) < ($1.node, $1.disk) }.map(CrawlWarning.outputMissing)
+        for warning in missing { context.log.warning("run \(record.id): \(warning)") }
+        let all = (record.figures.warnings ?? []).filter { !missing.contains($0) } + missing
+        if !all.isEmpty { record.figures.warnings = all }
     }
 
     /// Retries until a completed run has its manifests, or an operator cancels it. False if the task is
@@ -153,6 +166,7 @@ struct ShardedRun {
         record.state = run.flatMap { ControlMachine.pause(of: $0, among: paused) } == nil ? .running : .queued
         if wantsTotals { addTotals(of: reports) }
         let parts = reports.map { $0.isOpen ? $0.part : nil }
+        interruptedWriters.formUnion(parts.flatMap { $0?.interruptedWriters ?? [] })
         update(from: reports)
         if let run {
             let all = warnings.adding(to: record.figures.warnings ?? [], of: run, reports)

@@ -40,3 +40,18 @@ struct ShardedRunWarnings {
             + upgrades.values.sorted { $0.subject < $1.subject } + losses
     }
 }
+
+extension CrawlWarning {
+    static let outputMissingCode: String = "output_missing"
+
+    /// Its subject is the node, and its example the identity of that node's data directory.
+    static func outputMissing(of writer: OutputWriter) -> CrawlWarning {
+        let output = writer.hasItemFiles ? "its output files" : "the WARC records on its disk"
+        return CrawlWarning(
+            code: outputMissingCode, subject: writer.node, example: writer.disk,
+            cause:
+                "the node was lost during the run and is not back with its data directory, so \(output) may"
+                + " be missing",
+            remedy: "start the node with that directory, or dispatch the run again")
+    }
+}

@@ -188,6 +188,9 @@ actor ItemSpool {
     private func begin() throws(SinkError) {
         guard !hasBegun else { return }
         try perform { () throws(SinkError) in
+            if uploader.uploadsLeftovers, let uploaded = try uploader.resume() {
+                return try enqueueLeftovers(except: uploaded)
+            }
             var format = PartEncoder.Format(escapesFormulas: escapesFormulas.load(ordering: .relaxed))
             if uploader.isShared {
                 format =
@@ -197,6 +200,21 @@ actor ItemSpool {
             try directory.write(format, to: SpoolDirectory.formatFile)
         }
         hasBegun = true
+    }
+
+    /// Queues the parts of a cancelled sharded run, whose journals will not deliver their items again.
+    private func enqueueLeftovers(except uploaded: Set<Int>) throws(SinkError) {
+        let parts = try directory.files().compactMap(Self.part).sorted()
+        for part in parts where !uploaded.contains(part) {
+            // A crash may have cut the last line.
+            var length = 0
+            _ = try directory.forEachBlock(of: Self.name(part)) { length += $0.count }
+            try directory.access(Self.name(part)) { path throws(FileDescriptor.Failure) in
+                try FileDescriptor(path, flags: O_WRONLY).truncate(to: length)
+            }
+            if length > 0 { enqueue(part) }
+        }
+        number = (uploaded.union(parts).max() ?? 0) + 1
     }
 
     /// Cuts the open part at the position and seals it, since its upload may have begun.
@@ -227,9 +245,8 @@ actor ItemSpool {
             }
             enqueue(part)
         }
-        for name in files where name.hasSuffix(Self.fileSuffix) {
-            guard let part = Int(name.dropLast(Self.fileSuffix.count)) else { continue }
-            if part >= sealedEnd || uploaded.contains(part) { try directory.remove(name) }
+        for part in files.compactMap(Self.part) where part >= sealedEnd || uploaded.contains(part) {
+            try directory.remove(Self.name(part))
         }
         (hasBegun, number) = (true, max(sealedEnd, (uploaded.max() ?? 0) + 1))
         if number > sealedEnd {
@@ -241,6 +258,11 @@ actor ItemSpool {
     // MARK: Helpers
 
     private static func name(_ part: Int) -> String { "\(part)\(fileSuffix)" }
+
+    /// The inverse of `name`.
+    private static func part(_ name: String) -> Int? {
+        name.hasSuffix(fileSuffix) ? Int(name.dropLast(fileSuffix.count)) : nil
+    }
 
     /// A failed write may have left part of a line, so the sink fails for good.
     private func perform(_ body: () throws(SinkError) -> Void) throws(SinkError) {

@@ -9,6 +9,13 @@ struct Manifest: Encodable {
         var items: Int
         var bytes: Int
         var sha256: String
+        /// True if the run was restored to a time before this part, and has fetched its pages again.
+        var superseded: Bool?
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case version, run, bucket, format, items, bytes, parts
+        case missingNodes = "missing_nodes"
     }
 
     private static let concurrentRequests = 16
@@ -20,14 +27,17 @@ struct Manifest: Encodable {
     private let items: Int
     private let bytes: Int
     private let parts: [Part]
+    /// The nodes that were lost before they had uploaded their parts.
+    private let missingNodes: [String]?
 
-    init(_ parts: [Part], _ names: PartNames, _ destination: S3Destination) {
+    init(_ parts: [Part], _ names: PartNames, _ destination: S3Destination, missingNodes: [String]) {
+        self.missingNodes = missingNodes.isEmpty ? nil : missingNodes
         (run, bucket, format) = (names.run, destination.location.bucket, destination.format.rawValue)
         (items, bytes) = (parts.reduce(0) { $0 &+ $1.items }, parts.reduce(0) { $0 &+ $1.bytes })
         self.parts = parts
     }
 
-    /// Finds the parts that all nodes of a sharded run have uploaded, including nodes that are lost.
+    /// Finds the parts that all writers of a run have uploaded, including those that are lost.
     static func listParts(_ names: PartNames, in objects: S3Objects) async throws(AWSError) -> [Part] {
         let keys = try await objects.list("\(names.directory)\(names.stem)-").filter {
             names.part(named: String($0.dropFirst(names.directory.count))) != nil

@@ -32,6 +32,7 @@ final class PartUploader: Sendable {
         var lastUploaded = 0
         var isVerified = false
         var writesManifest = false
+        var missingNodes: [String] = []
         var isClosing = false
         var failure: SinkError?
         var task: Task<Void, Never>?
@@ -72,6 +73,17 @@ final class PartUploader: Sendable {
     var misfits: (count: Int, column: String) { state.withLock { $0.misfits } }
     var hasRoom: Bool { state.withLock { $0.queue.count < Self.queueMax } }
 
+    /// Whether the parts that an earlier process of a sharded run has left are to be uploaded.
+    var uploadsLeftovers: Bool { context.uploadsLeftovers }
+
+    var warnings: [CrawlWarning] {
+        guard context.incarnation != nil, !context.isSharded else { return [] }
+        let remedy = context.isInCluster ? "deduplicate on _mocra_id" : "skip the manifest's superseded parts"
+        return [.outputRestored(name, remedy: remedy)]
+    }
+
+    func setMissingNodes(_ names: [String]) { state.withLock { $0.missingNodes = names } }
+
     func share() { state.withLock { $0.isShared = true } }
 
     func addMisfits(_ count: Int, _ column: String) {
@@ -91,8 +103,11 @@ final class PartUploader: Sendable {
             run: context.runID ?? "\(time)-\(Self.randomToken())",
             module: context.modules.isEmpty ? "crawl" : context.modules.joined(separator: "+"), time: time,
             account: context.accountSegment)
-        if context.isInCluster || isShared { names.writer = Self.randomToken() }
+        names.incarnation = context.incarnation?.id
+        names.writer = context.isInCluster || isShared ? Self.randomToken() : names.incarnation
         try spool.clear()
+        // A backup lists the files before it copies them, and must not miss the record of an upload.
+        _ = try spool.ledger()
         try spool.write(names, to: SpoolDirectory.namesFile)
         state.withLock { $0.names = names }
     }
@@ -100,6 +115,12 @@ final class PartUploader: Sendable {
     /// Continues the run in the spool directory, and returns its uploaded parts. Nil without one. Blocks.
     func resume() throws(SinkError) -> Set<Int>? {
         guard var names = try spool.read(PartNames.self, from: SpoolDirectory.namesFile) else { return nil }
+        if let id = context.incarnation?.id, names.incarnation != id {
+            // An earlier incarnation may have uploaded other content under the names that come next.
+            (names.writer, names.incarnation) = (id, id)
+            try spool.renameParts(to: names)
+            try spool.write(names, to: SpoolDirectory.namesFile)
+        }
         // The waiting WARC parts of a sharded run keep the names of their files.
         if isShared { names.writer = Self.randomToken() }
         state.withLock { $0.names = names }
@@ -245,14 +266,16 @@ final class PartUploader: Sendable {
     }
 
     private func writeManifest(_ objects: S3Objects) async throws {
-        let parts: [Manifest.Part]
-        if names.writer != nil {
-            parts = try await Manifest.listParts(names, in: objects)
-        } else {
-            parts = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
+        let own = try await BlockingPool.disk.run { [spool] () throws(SinkError) in try spool.ledger() }
+        var parts = names.writer == nil ? own : try await Manifest.listParts(names, in: objects)
+        if names.incarnation != nil, !context.isInCluster {
+            let keys = Set(own.map(\.key))
+            for index in parts.indices where !keys.contains(parts[index].key) {
+                parts[index].superseded = true
+            }
         }
-        try await objects.put(
-            names.manifestKey, Manifest(parts, names, destination).jsonLine, type: "application/json")
+        let manifest = Manifest(parts, names, destination, missingNodes: state.withLock { $0.missingNodes })
+        try await objects.put(names.manifestKey, manifest.jsonLine, type: "application/json")
     }
 
     // MARK: Helpers

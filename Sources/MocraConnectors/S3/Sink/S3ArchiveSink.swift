@@ -5,7 +5,7 @@ internal import Synchronization
 /// Delivers responses to a bucket, as WARC parts that each have their own index and can be read alone.
 ///
 /// A page is done once the local part has it. A resumed run uploads the parts that an earlier process left.
-final class S3ArchiveSink: ArchiveSink, UploadingSink {
+final class S3ArchiveSink: ArchiveUploadingSink, WarningSource {
     private let uploader: PartUploader
     private let spool: ArchiveSpool
     private let events: AsyncStream<ArchiveSpool.Event>.Continuation
@@ -22,6 +22,7 @@ final class S3ArchiveSink: ArchiveSink, UploadingSink {
     deinit { events.finish() }
 
     var name: String { uploader.name }
+    var warnings: [CrawlWarning] { uploader.warnings }
 
     func write(_ items: ItemBatch) async throws(SinkError) {}
 
@@ -44,6 +45,7 @@ final class S3ArchiveSink: ArchiveSink, UploadingSink {
         try await uploader.close()
     }
 
+    func setMissingNodes(_ names: [String]) { uploader.setMissingNodes(names) }
     func share() { uploader.share() }
     func runHasCompleted() { uploader.runHasCompleted() }
 }

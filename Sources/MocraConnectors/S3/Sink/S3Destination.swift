@@ -72,8 +72,10 @@ struct PartNames: Codable, Sendable {
     var directory: String
     var stem: String
     var suffix: String
-    /// Distinguishes the nodes of a cluster that have written parts of the run.
+    /// Distinguishes the nodes and the restored directories that have written parts of the run.
     var writer: String?
+    /// The id of the restore after which `writer` was chosen.
+    var incarnation: String?
 
     /// Query engines skip files whose names begin with an underscore.
     var manifestKey: String { "\(directory)_\(stem)\(suffix).manifest.json" }
@@ -90,8 +92,8 @@ struct PartNames: Codable, Sendable {
             .split(separator: "-", omittingEmptySubsequences: false)
         let hasWriter =
             fields.count == 2 && fields[0].count == Self.writerDigits && fields[0].allSatisfy(\.isHexDigit)
-        guard fields.count == 1 && writer == nil || hasWriter, let digits = fields.last, digits.count >= 5
-        else { return nil }
+        let isPlain = fields.count == 1 && (writer == nil || incarnation != nil)
+        guard isPlain || hasWriter, let digits = fields.last, digits.count >= 5 else { return nil }
         return Int(digits)
     }
 }

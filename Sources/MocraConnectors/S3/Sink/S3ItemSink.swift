@@ -21,7 +21,8 @@ final class S3ItemSink: ItemUploadingSink, WarningSource {
 
     var warnings: [CrawlWarning] {
         let (count, column) = uploader.misfits
-        return count > 0 ? [.columnMismatch(in: name, count: count, column: column)] : []
+        return uploader.warnings
+            + (count > 0 ? [.columnMismatch(in: name, count: count, column: column)] : [])
     }
 
     /// A part ends at a commit, so commits must be small beside it. Without a state directory, each commit

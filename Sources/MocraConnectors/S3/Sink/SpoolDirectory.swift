@@ -15,7 +15,7 @@ struct SpoolDirectory: Sendable {
     static let namesFile = "names.json"
     static let formatFile = "format.json"
     static let verifiedFile = "verified"
-    private static let prefix = "s3-"
+    private static let prefix = SinkContext.spoolPrefix
     private static let blockBytes = 1 << 20
     private static let ledgerFile = "uploaded.jsonl"
 
@@ -78,6 +78,17 @@ struct SpoolDirectory: Sendable {
     func remove(_ name: String) throws(SinkError) {
         try access(name) { path throws(FileDescriptor.Failure) in
             guard unsafe unlink(path) == 0 || errno == ENOENT else { throw FileDescriptor.Failure(errno) }
+        }
+    }
+
+    /// Gives the waiting WARC parts the names that `names` has for them. Opening a part rebuilds its index.
+    func renameParts(to names: PartNames) throws(SinkError) {
+        for old in try files() {
+            guard let new = names.part(named: old).map(names.name), new != old else { continue }
+            try remove(WARCFiles.indexPath(old))
+            try access(old) { source throws(FileDescriptor.Failure) in
+                guard unsafe rename(source, path(of: new)) == 0 else { throw FileDescriptor.Failure(errno) }
+            }
         }
     }
 

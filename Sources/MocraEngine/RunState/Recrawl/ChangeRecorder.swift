@@ -165,7 +165,8 @@ struct ChangeRecorder {
         if !exists || item.digest != found.digest {
             let previous = exists && !listsPages ? ChangeItem(item.json) : nil
             (item.kind, item.digest, item.isKeyed) = (exists ? .changed : .new, found.digest, found.isKeyed)
-            (item.revision, item.sentAt, hasChanged) = (item.revision + 1, now, true)
+            item.beginRevision(pass)
+            (item.sentAt, hasChanged) = (now, true)
             item.json = listsPages ? Self.json(url: page.url) : found.line
             result.emit(
                 item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))

@@ -42,6 +42,8 @@ package struct HistoryOptions: Sendable {
     package var confirmsRemovals = false
     /// Whether a run without a store emits all items, instead of being refused.
     var isOptional = false
+    /// When a node that may have lost the files with this shard's changes was last replaced.
+    package var lostUntilMs: Int64?
 
     package init(account: String = "", confirmsRemovals: Bool = false) {
         (self.account, self.confirmsRemovals) = (account, confirmsRemovals)

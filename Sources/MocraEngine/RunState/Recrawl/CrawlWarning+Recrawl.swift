@@ -49,6 +49,16 @@ extension CrawlWarning {
             remedy: "use sharded runs, whose history moves with their shards")
     }
 
+    /// - Parameter repeatsItems: False if the restore has taken all sinks back in time too.
+    static func historyRestored(module: String, repeatsItems: Bool) -> CrawlWarning {
+        CrawlWarning(
+            code: "history_restored", subject: module,
+            cause: "the history comes from a backup, so "
+                + (repeatsItems ? "all items are written again" : "changes are those since the backup")
+                + ", and items that appeared and disappeared since then get no removal",
+            remedy: "to drop such items from a copy, empty it and run one pass with write_unchanged")
+    }
+
     static func removalsWithheld(_ count: Int, host: String, example: String) -> CrawlWarning {
         CrawlWarning(
             code: removalsWithheldCode, subject: host, count: count, example: example,

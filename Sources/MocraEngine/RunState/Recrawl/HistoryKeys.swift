@@ -7,6 +7,7 @@ import MocraFastPath
 /// prefix | 0                                               HistoryHeader
 /// prefix | 1 | due time (8 bytes) | host key | page id     the revisit schedule, without values
 /// prefix | 2 | host key | kind | id (16 bytes)             PageRow, PageTrail or ItemRow
+/// prefix | 3                                               RestoreRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
@@ -58,6 +59,7 @@ struct HistoryKeys: Sendable {
     var header: [UInt8] { prefix + [0] }
     var schedule: [UInt8] { prefix + [1] }
     var hosts: [UInt8] { prefix + [2] }
+    var restore: [UInt8] { prefix + [3] }
 
     func rows(_ kind: Kind, of host: UInt64) -> [UInt8] { start(2, host, kind).bytes }
 

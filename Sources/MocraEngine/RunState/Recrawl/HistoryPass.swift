@@ -21,6 +21,8 @@ struct HistoryPass: Sendable {
     let isPartial: Bool
     /// Whether the operator has confirmed removals that would be withheld.
     let confirmsRemovals: Bool
+    /// `RestoreRow.openedAt`, or 0.
+    let restoredAt: Int64
     /// Set for a continuous run.
     let revisits: RevisitMachine?
     /// Separates the keys of accounts and modules.
@@ -32,8 +34,9 @@ struct HistoryPass: Sendable {
 
     init(
         _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
-        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool
+        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64
     ) {
+        self.restoredAt = restoredAt
         (self.module, self.reader, self.header) = (module, reader, header)
         (self.scope, self.isPartial, self.confirmsRemovals) = (scope, isPartial, confirmsRemovals)
         revisits = module.changes?.revisit.map(RevisitMachine.init)
@@ -113,7 +116,7 @@ struct HistoryPass: Sendable {
     func validators(for page: PendingRequest) throws(StoreError) -> Validators? {
         guard page.fallsBackFor == 0, Self.mayBeConditional(page.request),
             let row = try reader.page(id(of: page.request, step: page.nodeIndex)), !row.validators.isEmpty,
-            row.inputDigest == inputDigest(of: page), !isUndelivered(row.sentAt)
+            row.inputDigest == inputDigest(of: page), !isUndelivered(row.sentAt), row.readAt >= restoredAt
         else { return nil }
         return row.validators
     }

@@ -71,6 +71,25 @@ struct HistoryHeader: HistoryRow, Sendable {
     }
 }
 
+/// The last restore that a history has been through.
+struct RestoreRow: HistoryRow {
+    /// `Incarnation.id`.
+    var incarnation: String
+    /// When the history was first opened after it. All that the backup had is older.
+    var openedAt: Int64
+
+    init(incarnation: String, openedAt: Int64) { (self.incarnation, self.openedAt) = (incarnation, openedAt) }
+
+    init(_ reader: inout RowReader) throws(RowError) {
+        (incarnation, openedAt) = (try reader.text(), try reader.signed())
+    }
+
+    func write(to writer: inout RowWriter) {
+        writer.text(incarnation)
+        writer.signed(openedAt)
+    }
+}
+
 /// What is known about one request.
 struct PageRow: HistoryRow, Sendable {
     var url: String
@@ -203,6 +222,11 @@ struct ItemRow: HistoryRow, Sendable {
         for time in [seenAt, sentAt, missedAt] { writer.signed(time) }
         writer.number(misses)
         writer.blob(json)
+    }
+
+    /// Moves on to a new id. An earlier incarnation may have used the next revisions for other content.
+    mutating func beginRevision(_ pass: HistoryPass) {
+        (createdAt, revision) = (max(createdAt, pass.restoredAt), revision + 1)
     }
 
     func id(key: URLFingerprint) -> ChangeID {

@@ -54,7 +54,8 @@ struct HistoryOpening {
         if let bytes = try store.value(.meta, PassRow.key(module: module.name)) {
             own = try PassRow.read(bytes, in: store)
         }
-        if own?.stamp != lastStamp {
+        let isResumed = own?.stamp == lastStamp
+        if !isResumed {
             header.beginPass(at: WallClockInstant.now().milliseconds)
             own = PassRow(prefix: keys.prefix, stamp: header.stamp, wasOvertaken: own != nil)
             if options.lease != nil, options.part == nil,
@@ -66,6 +67,17 @@ struct HistoryOpening {
         }
         (header.isOpen, header.definition) = (true, definition)
         var changes = StoreBatch()
+        var restore: RestoreRow? = try reader.row(keys.restore)
+        if let id = try incarnation()?.id, id != restore?.incarnation {
+            let row = beginIncarnation(id, &header, of: module, isResumed: isResumed, isEmpty: lastStamp == 0)
+            changes.put(HistoryKeys.table, keys.restore, row.bytes)
+            restore = row
+        }
+        if let end = options.history.lostUntilMs, end >= header.stamp,
+            !header.undelivered.contains(header.stamp...end)
+        {
+            header.undelivered.append(header.stamp...end)
+        }
         changes.put(HistoryKeys.table, keys.header, header.bytes)
         try await durable.writer.commit { [changes, row = own?.bytes ?? []] batch in
             batch.append(unprefixed: changes)
@@ -74,7 +86,27 @@ struct HistoryOpening {
         return HistoryPass(
             module, account: account, reader, header, scope: scope(of: module),
             isPartial: own?.wasOvertaken == true || module.taskStep != nil,
-            confirmsRemovals: options.history.confirmsRemovals)
+            confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0)
+    }
+
+    /// Nil unless the history may come from a backup. A shard's history is in its journal.
+    private func incarnation() throws(StoreError) -> Incarnation? {
+        guard options.part == nil, configuration.channel.backend == .rocksdb else { return nil }
+        return try Incarnation(in: options.dataRoot ?? configuration.node.dataDirectory)
+    }
+
+    /// Distrusts what the history says about the sinks, which may have received later changes.
+    private mutating func beginIncarnation(
+        _ id: String, _ header: inout HistoryHeader, of module: CompiledModule, isResumed: Bool, isEmpty: Bool
+    ) -> RestoreRow {
+        // A resumed pass has read some pages already, so the next pass has to write them again.
+        let openedAt = isResumed ? max(WallClockInstant.now().milliseconds, header.stamp + 1) : header.stamp
+        if !isEmpty {
+            let repeatsItems = !durable.outbox.writesOnlyInside
+            if repeatsItems { header.undelivered = [1...openedAt - 1] }
+            warnings.append(.historyRestored(module: module.name, repeatsItems: repeatsItems))
+        }
+        return RestoreRow(incarnation: id, openedAt: openedAt)
     }
 
     /// A digest of what turns a response into items and links.

@@ -139,7 +139,7 @@ struct HistorySweeper: Sendable {
         case .miss(let misses): (item.misses, item.missedAt) = (misses, now)
         case .remove where !removes: return
         case .remove, .resend:
-            if item.kind != .removed { item.revision += 1 }
+            if item.kind != .removed { item.beginRevision(machine.pass) }
             (item.kind, item.sentAt) = (.removed, now)
             result.emit(.removed, ChangeItem(item.json).line(.removed, id: item.id(key: id.hash)))
         }

@@ -18,6 +18,7 @@ struct RunReporter: Sendable {
                 progress.storeRecords += statistics.records
             }
             progress.sinks = durable.outbox.progress
+            progress.counters.warnings.add(contentsOf: durable.outbox.warnings)
         }
         context.durable?.intake?.tell(&progress)
         context.recrawl?.report(to: &progress)

@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Interleaves site edits, passes, backups, restores, wipes and kills at random, on a node with four sinks.
+
+usage: interleaving.py MOCRA [--seeds N...] [--steps N]
+"""
+
+import argparse
+import json
+import random
+from collections import Counter
+from collections.abc import Callable
+
+from support import backup_name, current_prices, restore, sqlite_sinks, stalled, stream, table, wait_idle
+
+# isort: split
+from harness import Lab, main
+from s3_servers import MinIO, environment
+from shop import Item, Shop, keyed_module
+
+
+class Scenario:
+    def __init__(self, lab: Lab, minio: MinIO, seed: int) -> None:
+        self.lab, self.minio, self.rng = lab, minio, random.Random(seed)
+        self.shop, self.bucket = Shop(lab, 20), minio.bucket()
+        self.out, self.destination = lab.directory / "out", lab.directory / "backups"
+        sinks = [
+            {"type": "jsonl", "path": self.out / "{run}.jsonl"},
+            {"type": "s3", "url": f"s3://{self.bucket}/", "rotate_ms": 100},
+            *sqlite_sinks(lab),
+        ]
+        self.node = lab.node("node", {"modules": [keyed_module(self.shop)], "sinks": sinks})
+        self.node.environment = environment(minio.endpoint)
+        self.node.start()
+        # The products that the node's history is sure to have had, and the same for each backup by its name.
+        self.known: set[str] = set()
+        self.backups: dict[str, set[str]] = {}
+        # The rows that the appending sinks have been seen to hold, by their file, object or table.
+        self.delivered: Counter[tuple[str, str]] = Counter()
+        self.contents: dict[str, Item] = {}
+
+    # Steps
+
+    def edit(self) -> None:
+        self.shop.edit(self.rng)
+        # The first page must not become the last.
+        while len(self.shop.prices) < 12:
+            self.shop.prices[self.shop.next_sku] = 70
+            self.shop.next_sku += 1
+
+    def run_pass(self) -> None:
+        self.dispatch()
+        self.finish()
+        self.known |= self.shop.products().keys()
+
+    def back_up(self) -> None:
+        self.backups[backup_name(stream(self.lab, self.node.data, self.destination))] = set(self.known)
+
+    def restore(self) -> None:
+        name = self.rng.choice(list(self.backups))
+        self.abandon()
+        restore(self.lab, self.node, self.destination, "--at", name)
+        self.known = set(self.backups[name])
+
+    def wipe(self) -> None:
+        self.abandon()
+        self.node.wipe()
+        self.node.start()
+        self.known = set()
+
+    def kill(self) -> None:
+        self.node.kill()
+        self.node.start()
+
+    def during_a_pass(self, step: Callable[[], None]) -> None:
+        with stalled(self.shop, after=self.rng.randint(0, 2)) as reached:
+            self.dispatch()
+            assert reached.wait(60)
+            step()
+
+    def take_step(self) -> None:
+        for _ in range(self.rng.randint(0, 2)):
+            self.edit()
+        steps = [self.run_pass, self.back_up, self.restore, self.kill, self.wipe]
+        [step] = self.rng.choices(steps, [4, 3, 4, 2, 1])
+        is_during = step != self.run_pass and self.rng.random() < 0.6
+        print(f"  {step.__name__}{' during a pass' if is_during else ''}", flush=True)
+        if is_during:
+            self.during_a_pass(step)
+        else:
+            step()
+        self.finish()
+
+    # Helpers
+
+    def dispatch(self) -> None:
+        self.node.dispatch("shop", meta={"confirm_removals": "true"})
+
+    def finish(self) -> None:
+        wait_idle(self.node)
+        self.check_rows()
+
+    def abandon(self) -> None:
+        """No process will resume from this directory, so all that it has written counts as delivered."""
+        self.node.kill()
+        self.check_rows()
+
+    def check_rows(self) -> None:
+        texts = {path.name: path.read_text() for path in self.out.glob("*")}
+        for key in self.minio.keys(self.bucket, "items"):
+            texts[key] = self.minio.get(self.bucket, key).decode()
+        rows = Counter((place, line) for place, text in texts.items() for line in text.splitlines())
+        rows.update(("table", json.dumps(item)) for item in table(self.lab.directory / "all.sqlite"))
+        assert not self.delivered - rows, f"rows have disappeared: {self.delivered - rows}"
+        self.delivered = rows
+        for _, line in rows:
+            item = json.loads(line)
+            # A repeated change does not say what it has replaced.
+            item.pop("previous", None)
+            first = self.contents.setdefault(item["_mocra_id"], item)
+            assert item == first, f"one id has two contents: {first} and {item}"
+
+    def check_table(self) -> None:
+        self.run_pass()
+        products, prices = self.shop.products(), current_prices(self.lab)
+        assert products.items() <= prices.items(), f"after one pass: {products.items() - prices.items()}"
+        self.run_pass()
+        # A history cannot remove an item that only a lost incarnation has seen.
+        prices = current_prices(self.lab)
+        remaining = {url: price for url, price in prices.items() if url in self.known}
+        assert remaining == products, f"after two passes: {remaining.items() ^ products.items()}"
+
+
+def scenario(seed: int) -> Callable[[Lab], None]:
+    def test(lab: Lab) -> None:
+        run = Scenario(lab, MinIO(lab), seed)
+        run.run_pass()
+        run.back_up()
+        for step in range(1, lab.options.steps + 1):
+            run.take_step()
+            if step % 8 == 0 or step == lab.options.steps:
+                run.check_table()
+
+    test.__name__ = f"test_seed_{seed}"
+    return test
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3])
+    parser.add_argument("--steps", type=int, default=24)
+    main([scenario(seed) for seed in parser.parse_known_args()[0].seeds], parser)
