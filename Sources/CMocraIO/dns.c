@@ -460,9 +460,8 @@ uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t wait
     return item->held_until;
 }
 
-void mocra_resolver_state(const mocra_resolver *resolver, uint32_t *window, uint64_t *answered_ns) {
-    *window = dns_shared_window(dns_client_shared(resolver->client));
-    *answered_ns = dns_shared_answered_ns(dns_client_shared(resolver->client));
+const dns_shared *mocra_resolver_shared(const mocra_resolver *resolver) {
+    return dns_client_shared(resolver->client);
 }
 
 int mocra_resolver_resolve(mocra_resolver *resolver, const uint8_t *host, size_t length, uint16_t port,

@@ -3,6 +3,7 @@
 #ifndef MOCRA_DNS_H
 #define MOCRA_DNS_H
 
+#include "dns_shared.h"
 #include "mocra_dns_search.h"
 #include "mocra_driver.h"
 
@@ -36,8 +37,7 @@ int mocra_resolver_check(mocra_resolver *resolver, const uint8_t *host, size_t l
                          bool asks_root, uint32_t waiter, uint64_t now);
 // Until when the window kept `waiter`'s look-up from starting: MOCRA_NEVER while it does, 0 if it never did.
 uint64_t mocra_resolver_held_until(const mocra_resolver *resolver, uint32_t waiter);
-// As dns_shared_window and dns_shared_answered_ns.
-void mocra_resolver_state(const mocra_resolver *resolver, uint32_t *window, uint64_t *answered_ns);
+const dns_shared *mocra_resolver_shared(const mocra_resolver *resolver);
 // The search list to apply to a host. NULL if the list is empty or the host resolves without DNS.
 const mocra_dns_search *mocra_resolver_search(mocra_resolver *resolver, const uint8_t *host, size_t length,
                                               uint16_t port, uint64_t now);

@@ -8,6 +8,10 @@
 
 #include "mocra_dns_window.h"
 
+// A reduction for this much loss shows that timeouts say little about their names, for this many timeouts.
+#define LOSS_OF_OVERLOAD 0.3
+#define OVERLOAD_TIMEOUTS 4u
+
 struct dns_shared {
     dns_shared *next;
     uint32_t users;  // guarded by `all_lock`, like `next`
@@ -18,6 +22,7 @@ struct dns_shared {
     _Atomic uint32_t size;
     _Atomic uint32_t busy_loops;
     _Atomic uint64_t answered_ns;
+    _Atomic uint64_t overloaded_until_ns;
 };
 
 static pthread_mutex_t all_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -67,11 +72,18 @@ void dns_shared_release(dns_shared *shared, uint32_t in_flight) {
     free(shared);
 }
 
+// The caller holds the lock.
+static void publish_size(dns_shared *shared, uint64_t now) {
+    if (shared->window.size < shared->size && shared->window.loss_before > LOSS_OF_OVERLOAD)
+        shared->overloaded_until_ns = now + (uint64_t)shared->timeout_ms * OVERLOAD_TIMEOUTS * 1000000u;
+    shared->size = shared->window.size;
+}
+
 void dns_shared_sent(dns_shared *shared, bool is_only, uint64_t now) {
     pthread_mutex_lock(&shared->lock);
     if (is_only) shared->busy_loops++;
     mocra_dns_window_sent(&shared->window, now);
-    shared->size = shared->window.size;
+    publish_size(shared, now);
     pthread_mutex_unlock(&shared->lock);
 }
 
@@ -81,7 +93,7 @@ void dns_shared_ended(dns_shared *shared, bool is_only, uint64_t sent_ns, uint32
     if (is_only) shared->busy_loops--;
     if (answered && sent_ns > shared->answered_ns) shared->answered_ns = sent_ns;
     mocra_dns_window_ended(&shared->window, sent_ns, timeouts, answered, now);
-    shared->size = shared->window.size;
+    publish_size(shared, now);
     pthread_mutex_unlock(&shared->lock);
 }
 
@@ -92,6 +104,10 @@ uint32_t dns_shared_window(const dns_shared *shared) {
 uint32_t dns_shared_portion(const dns_shared *shared) {
     uint32_t loops = shared->busy_loops;
     return shared->size / (loops > 0 ? loops : 1);
+}
+
+bool dns_shared_is_overloaded(const dns_shared *shared, uint64_t now) {
+    return now < shared->overloaded_until_ns;
 }
 
 uint64_t dns_shared_answered_ns(const dns_shared *shared) {

@@ -20,6 +20,8 @@ void dns_shared_ended(dns_shared *shared, bool is_only, uint64_t sent_ns, uint32
 uint32_t dns_shared_window(const dns_shared *shared);
 // An equal share of that for each loop that has queries in flight.
 uint32_t dns_shared_portion(const dns_shared *shared);
+// Whether the servers have just dropped many queries because there were too many.
+bool dns_shared_is_overloaded(const dns_shared *shared, uint64_t now);
 // When the latest query that was answered had been sent; 0 before the first.
 uint64_t dns_shared_answered_ns(const dns_shared *shared);
 

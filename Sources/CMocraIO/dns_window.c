@@ -13,6 +13,8 @@
 #define LOSS_HIGH 0.12
 // Independent loss cannot give more second answers than first ones. More show an interruption.
 #define LOSS_OF_INTERRUPTION 1.5
+// Loss this high hardly falls with one reduction, so only the smallest window can show that it is steady.
+#define LOSS_SATURATED 0.45
 // A verdict of steady loss is tested again after this long, doubled each time that it stands.
 #define STEADY_NS_MIN (20ull * SECOND_NS)
 #define STEADY_NS_MAX (320ull * SECOND_NS)
@@ -32,6 +34,7 @@ static bool undo_useless_reduction(mocra_dns_window *window, double loss, double
     uint32_t size_before = window->size_before;
     window->size_before = 0;
     if (size_before == 0) return false;
+    if (window->loss_before > LOSS_SATURATED && window->size > MOCRA_DNS_WINDOW_MIN) return false;
     if (loss < 0.6 * window->loss_before || rate > 0.7 * window->rate_before) return false;
     window->size = size_before;
     window->steady_loss = loss > window->loss_before ? loss : window->loss_before;

@@ -11,6 +11,7 @@
 #define KEPT_BYTES_MAX (64u << 10)
 // When to check again on a fetch whose timeout found unread input.
 #define BACKLOG_NS 250000000u
+#define MANY_LOOKUPS "too many DNS lookups"
 
 static uint64_t token_of(const fetch *item) {
     return (uint64_t)item->generation << 32 | item->index;
@@ -99,7 +100,7 @@ void mocra_fetch_start(mocra_loop *loop, uint64_t token, uint32_t request_length
     item->head = options->head;
     item->repeatable = options->repeatable && !options->stream_content;
     item->notify_requested = options->notify_requested;
-    item->retried = item->refused = item->downgraded = false;
+    item->retried = item->refused = item->downgraded = item->was_held = false;
     item->check = (uint8_t)options->check;
     item->wants_fresh = options->check == MOCRA_CHECK_CONNECTION;
     item->refusals = 0;
@@ -211,6 +212,10 @@ void fetch_resolved(void *context, uint32_t index, int error, const mocra_addres
         }
     }
     if (error != MOCRA_OK) {
+        if (error == MOCRA_ERR_DNS_TIMEOUT && item->check == MOCRA_CHECK_NONE &&
+            dns_shared_is_overloaded(mocra_resolver_shared(loop->resolver), loop->now))
+            snprintf(item->response.reason, sizeof(item->response.reason), "local overload: %s",
+                     MANY_LOOKUPS);
         fetch_finish(loop, item, error);
         return;
     }
@@ -412,13 +417,14 @@ static bool is_held_by_window(const mocra_loop *loop, const fetch *item) {
 // What the fetch spent its time waiting for, if that was this process and not the server; otherwise NULL.
 static const char *local_wait(mocra_loop *loop, const fetch *item, int error) {
     if (item->state == FETCH_WAITING) return "no free connection";
-    if (is_held_by_window(loop, item)) return "too many DNS lookups";
+    if (is_held_by_window(loop, item)) return MANY_LOOKUPS;
     if (item->state == FETCH_ACTIVE) {
         const connection *carrier = connection_at(loop, item->connection);
         if (carrier->handshakes == &loop->handshakes_waiting) return "too many TLS handshakes";
         if (carrier->starved) return "no free receive buffer";
     }
     if (error != MOCRA_ERR_TOTAL_TIMEOUT) return NULL;
+    if (item->was_held) return MANY_LOOKUPS;
     if (item->response.first_byte_ns == 0 && has_backlog(loop, item)) return "a saturated loop";
     // Resolving, connecting and the handshake get a connect timeout each at most. The rest was queueing.
     uint64_t started = item->response.started_ns;
@@ -448,6 +454,7 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
     }
     if (phase_over && loop->now < item->total_deadline &&
         (has_backlog(loop, item) || is_held_by_window(loop, item))) {
+        if (is_held_by_window(loop, item)) item->was_held = true;
         item->phase_deadline = loop->now + BACKLOG_NS;
         bool is_last = item->total_deadline < item->phase_deadline;
         mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);

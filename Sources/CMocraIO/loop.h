@@ -132,6 +132,7 @@ typedef struct fetch {
     bool content_chunked;
     bool lookup_only;
     uint8_t check;  // a mocra_check
+    bool was_held;  // the DNS window has delayed its look-up beyond the connect timeout
     bool upgrades;
     bool wants_room;       // whoever pushes waits
     int32_t stream_error;  // why we reset the stream

@@ -77,6 +77,17 @@ struct DNSWindowTests {
         #expect(simulation.failed * 20 < simulation.answered)
     }
 
+    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    func `does not take a severe overload for steady loss`(seed: UInt64) {
+        var simulation = Simulation(seed: seed)
+        simulation.limitPerSecond = 100
+        simulation.run(seconds: 8)
+        for _ in 0..<60 {
+            simulation.run(seconds: 1)
+            #expect(simulation.window.size < MOCRA_DNS_WINDOW_START / 2)
+        }
+    }
+
     @Test(arguments: [(0.25, 0.01), (0.01, 0.6)], 1...3 as ClosedRange<UInt64>)
     func `stays open for steady loss and silent zones`(shares: (loss: Double, silent: Double), seed: UInt64) {
         var simulation = Simulation(seed: seed)

@@ -56,6 +56,10 @@ final class Reachability {
         do throws(FetchError) {
             lane.frontier.found(host, at: try await loop.address(of: url))
         } catch {
+            if error.kind == .dns, FetchFailure(error).kind == .internal {
+                // The resolver was overloaded.
+                return lane.frontier.postponeLookup(host, until: Self.retryTime())
+            }
             guard await isOurFault(error, url, host: host, module: module, startedAt: startedAt, on: lane)
             else {
                 // The host's fetch will meet the same error, and report it.
@@ -163,7 +167,8 @@ final class Reachability {
     {
         guard error.isRetryable else { return nil }
         var path = path(to: url, at: address, module: module)
-        var witnessPaths = [path]
+        // Without an address, the host may be on either side.
+        var witnessPaths = path.part == .network && address == nil ? [false, true].map(directPath) : [path]
         switch FetchFailure(error).kind {
         case .dns:
             path = OutageWatch.Path(part: .resolver, identity: context.limits.fetch.dnsServers.hashValue)
