@@ -229,7 +229,8 @@ def check_dispatch_and_retry(lab, nodes):
     assert [(row["input"], outcome(row)) for row in written()] == inputs
     assert written()[0]["heading"] == "Home"
     site.pages["/busy"] = Reply("<title>Free</title>")
-    assert nodes[-1].post(f"/runs/{run_id}/retry-failed") == {"queued": 9}
+    retried = nodes[-1].post(f"/runs/{run_id}/retry-failed")
+    assert retried == {"queued": 9}, retried
     wait_until("the new rows", lambda: len(written()) == len(inputs) + 9)
     assert [outcome(row) for row in written()[len(inputs) :]] == [200] + ["connect"] * 8
     assert nodes[0].request("POST", "/runs/01900000-0000-7000-8000-000000000000/retry-failed").status == 404

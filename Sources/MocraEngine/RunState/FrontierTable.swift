@@ -119,6 +119,11 @@ package struct FrontierTable {
         return key
     }
 
+    /// The `number` of the row that a key belongs to.
+    static func number(of key: FrontierKey, in layout: KeyLayout) -> UInt64 {
+        layout == .sharded ? key.sequence / UInt64(FrontierSegment.membersMax) : key.sequence
+    }
+
     /// Adds the segments that `add` began to the batch.
     mutating func flush(_ batch: inout StoreBatch) {
         guard !open.isEmpty else { return }

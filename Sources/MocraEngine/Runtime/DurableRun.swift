@@ -337,11 +337,12 @@ final class DurableRun: Sendable {
         guard !isRetrying.exchange(true, ordering: .acquiring) else { return 0 }
         defer { isRetrying.store(false, ordering: .releasing) }
         var (count, last): (Int, FrontierKey?) = (0, nil)
-        // A URL that fails again meanwhile gets a later sequence, and must not be queued without end.
-        let sequenceMax = await counts().frontierSequence
+        // A URL that fails again meanwhile gets a later number, and must not be queued without end.
+        let numberMax = await counts().frontierSequence
         while case let keys = try FailedURLs.keys(in: frontier.store, after: last), !keys.isEmpty {
             last = keys.last
-            let owners = Dictionary(grouping: keys.filter { $0.sequence <= sequenceMax }) {
+            let earlier = keys.filter { FrontierTable.number(of: $0, in: frontier.layout) <= numberMax }
+            let owners = Dictionary(grouping: earlier) {
                 frontier.layout.lane(ofHostKey: $0.host, count: partitions.all.count)
             }
             for (owner, keys) in owners {
