@@ -19,7 +19,7 @@ struct HostPoliteness: Sendable, Equatable {
     private(set) var distanceMs: Int
     /// Nil where the distance does not adapt.
     private var adaptive: AdaptiveDelayMachine?
-    private var rateLimit: RateLimitMachine = RateLimitMachine()
+    private(set) var rateLimit: RateLimitMachine = RateLimitMachine()
     private var breaker = HostBreakerMachine()
     /// Fetches that run.
     private(set) var active = 0

@@ -23,6 +23,8 @@ struct RateLimitMachine: Sendable, Equatable {
     private var refusedAt: LoopInstant = LoopInstant(nanoseconds: 0)
 
     var delayMs: Int { Int(exactMs) }
+    /// Whether the host has served no page between its last two 429 responses.
+    var keepsRefusing: Bool { refusals > 1 }
 
     /// A request that began at `startedAt` got status 429.
     ///

@@ -28,6 +28,13 @@ extension CrawlLane {
 
     func isListInput(_ id: RequestID) -> Bool { stepRules(id)?.reach == .listInput }
 
+    /// Whether the delay of the page's host takes care of a 429. An operator's backoff holds the whole host.
+    func adaptsToRateLimit(of id: RequestID) -> Bool {
+        context.limits.frontier.adaptsDelay
+            && !frontier.hosts[frontier.entry(id).host].politeness.rateLimit.keepsRefusing
+            && !context.classifier.errors.policy.overrides.contains { $0.backoff != nil }
+    }
+
     /// Whether the page's origin has a robots.txt that could not be read.
     func lacksRobots(_ id: RequestID) -> Bool {
         let entry = frontier.entry(id)

@@ -49,7 +49,7 @@ final class PageProcessor {
     }
 
     /// Many rate limits count the requests of one second.
-    private static let rateLimitPauseMs: Int = 1_000
+    private static let rateLimitMs: (hostPause: Int, backoffMax: Int) = (1_000, 3_000)
 
     private let context: RunContext
     private let archiver: PageArchiver?
@@ -390,10 +390,10 @@ final class PageProcessor {
             step = .status(isDeadLetter: true)
         case .fail(let failure, _) where mustKeep: step = .fail(failure, isDeadLetter: true)
         case .retry(let afterMs, blocksHost: true)
-        where response.status == 429 && retryAfterMs == nil && progress.retries == 0 && adaptsToRateLimits:
-            // The host's delay adapts, so only the URL needs the whole backoff.
-            lane.hold(response.url, forMs: Self.rateLimitPauseMs, from: now)
-            step = .retry(afterMs: afterMs, blocksHost: false)
+        where response.status == 429 && retryAfterMs == nil && lane.adaptsToRateLimit(of: id):
+            // The host still serves pages and its delay adapts, so neither needs the whole backoff.
+            lane.hold(response.url, forMs: Self.rateLimitMs.hostPause, from: now)
+            step = .retry(afterMs: min(afterMs, Self.rateLimitMs.backoffMax), blocksHost: false)
         default: break
         }
         step = checkHost(id, step, status: record.status, retryAfterMs: retryAfterMs, at: now, on: lane)
@@ -404,12 +404,6 @@ final class PageProcessor {
             lane.alert(response.url, record.error, "the server returned status \(record.status)")
         }
         return step
-    }
-
-    /// An operator's backoff holds the whole host.
-    private var adaptsToRateLimits: Bool {
-        context.limits.frontier.adaptsDelay
-            && !context.classifier.errors.policy.overrides.contains { $0.backoff != nil }
     }
 
     /// Ends a page that its step must not see: a login form in place of the wanted page, or a probe.
