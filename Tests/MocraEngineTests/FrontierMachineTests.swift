@@ -138,6 +138,17 @@ struct FrontierMachineTests {
         frontier.machine.fetchEnded(first, sentAt: nil)
     }
 
+    @Test func `after a timeout, the delay counts from when the request left`() throws {
+        var frontier = VirtualFrontier()
+        for page in 1...2 { try frontier.discover("http://a.test/\(page)") }
+        let (first, _) = try frontier.fetch()
+        frontier.machine.requestLeft(first, at: frontier.now)
+        frontier.advance(ms: 30_000)
+        let timeout = FetchFailure(kind: .timeoutTotal, message: "", isRetryable: true)
+        frontier.machine.fetchEnded(first, sentAt: frontier.now, HostReport(timeout, at: frontier.now))
+        #expect(try frontier.fetch().1 == "http://a.test/2")
+    }
+
     @Test func `while a request has not left, none follows it, however long the delay is over`() throws {
         var frontier = VirtualFrontier { $0.perHostConcurrency = 2 }
         for page in 1...3 { try frontier.discover("http://a.test/\(page)") }

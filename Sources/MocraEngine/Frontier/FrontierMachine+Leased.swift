@@ -23,6 +23,9 @@ extension FrontierMachine {
         }
         table[id].startedAt = nil
         let host = table[id].host
+        var sentAt = sentAt
+        // `requestLeft` has reported every departure, and the host has had the whole timeout since the last.
+        if table[id].hasLeft, case .timedOut? = report?.sign { sentAt = nil }
         hosts[host].politeness.ended(sentAt: sentAt, hadLeft: table[id].hasLeft)
         if let report {
             hosts[host].politeness.heard(report, startedAt: startedAt, isFirst: table[id].starts == 1)
