@@ -116,6 +116,13 @@ extension CrawlPlan {
         let added = try list.copyRest(to: directory)
         guard let directory else { return added.map { [$0] } ?? [] }
         if let record = added?.record, seedFiles?.contains(record) != true {
+            // The line numbers of two lists would be ambiguous.
+            guard isList != true || seedFiles == nil else {
+                throw Ending(
+                    Ending.wrongUse,
+                    "--from: the stored crawl has another list: omit --from to resume it, or give this list"
+                        + " its own --state DIR")
+            }
             seedFiles = (seedFiles ?? []) + [record]
         }
         return try (seedFiles ?? []).map { try SeedFile($0, directory: directory) }

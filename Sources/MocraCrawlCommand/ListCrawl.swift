@@ -31,7 +31,7 @@ extension CrawlPlan {
                 Ending.wrongUse, "the stored crawl is not a list: omit --list, or start again with --fresh")
         }
         if earlier.isList == true, isList != true, !starts.isEmpty {
-            throw Ending(Ending.wrongUse, "the stored crawl is a list: add inputs with --from FILE --list")
+            throw Ending(Ending.wrongUse, "the stored crawl is a list, and takes no other seeds")
         }
     }
 

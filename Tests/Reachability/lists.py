@@ -81,6 +81,28 @@ def test_every_input_has_one_row(lab):
     assert not {"/linked", "/private"} & set(site.paths) and "/no" not in other.paths
 
 
+def test_rows_without_a_url_are_inputs_wherever_they_stand(lab):
+    url = Site(lab, {"/": Reply("home")}).url + "/"
+    table = write_list(lab, ["domain,customer", "n/a,16", ",17", "#N/A,18", f"{url},19"], "list.csv")
+    run(lab, "crawl", "--from", table, *LIST)
+    found = sorted((row["input_columns"]["customer"], outcome(row)) for row in rows(lab))
+    assert found == [("16", "invalid_url"), ("17", "invalid_url"), ("18", "invalid_url"), ("19", 200)]
+    done = run(lab, "crawl", "--from", write_list(lab, ["n/a,16", f"{url},17"], "list.csv"), *LIST)
+    assert "line 1 was read as a header" in done.stderr
+    run(lab, "crawl", "--from", write_list(lab, [url, "#N/A", "# a comment"]), *LIST)
+    assert sorted(row["input"] for row in rows(lab)) == ["#N/A", url]
+
+
+def test_a_resumed_list_refuses_another_list(lab):
+    url = Site(lab, {"/": Reply("home")}).url + "/"
+    run(lab, "crawl", "--from", write_list(lab, [url]), *LIST)
+    run(lab, "crawl", "--resume", "state", "--list", "--from", "list.txt")
+    other = write_list(lab, [url, url])
+    assert "another list" in run(lab, "crawl", "--resume", "state", "--list", "--from", other, code=2).stderr
+    run(lab, "crawl", "--resume", "state")
+    assert len(rows(lab)) == 1
+
+
 def test_the_address_policy_gives_a_row(lab):
     site = Site(lab, {"/": Reply("home")})
     run(lab, "crawl", "--from", write_list(lab, [site.url] * 2), *LIST[1:], code=1)

@@ -10,6 +10,9 @@ struct DelimitedRows: Sequence, IteratorProtocol {
     }
 
     private static let quote = UInt8(ascii: "\"")
+    private static let spreadsheetErrors: Set<String> = [
+        "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NULL!", "#NUM!", "#ERROR!",
+    ]
 
     var lines: LineCursor
     let delimiter: UInt8?
@@ -27,7 +30,7 @@ struct DelimitedRows: Sequence, IteratorProtocol {
             return nil
         }
         var row = Row(line: line)
-        var rest = (delimiter == nil ? line.withoutComment : line.text[...]).utf8
+        var rest = (delimiter == nil && !line.isBlankOrComment ? line.withoutComment : line.text[...]).utf8
         repeat {
             let cell = quotedCell(&rest) ?? plainCell(&rest)
             row.cells.append(String(cell[...].trimmed))
@@ -37,6 +40,7 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     /// A table row can start with `#1` or `#N/A`. It is a comment if a space or a URL follows the `#`.
     private func isDataDespiteHash(_ text: String) -> Bool {
+        if Self.spreadsheetErrors.contains(text) { return true }
         guard let delimiter, text.first == "#", let end = text.utf8.firstIndex(of: delimiter) else {
             return false
         }

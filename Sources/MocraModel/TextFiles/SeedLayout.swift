@@ -66,7 +66,14 @@ struct SeedLayout {
         let preamble = rows.prefix { $0.line.number < firstData }.filter { !$0.line.text.contains("://") }
         let named = preamble.last { $0.cells.contains { Self.rank(ofName: $0) == .exact } }
         let width = data.first?.cells.count ?? 0
-        if let row = preamble.last(where: { width > 1 && $0.cells.count >= width }) ?? named {
+        let wide = preamble.filter { width > 1 && $0.cells.count >= width }
+        // Rows without a URL may follow the header, so its name for the URL column identifies it.
+        let names = { (row: DelimitedRows.Row, match: NameMatch) -> Bool in
+            row.cells.indices.contains { counts[$0] != nil && Self.rank(ofName: row.cells[$0]) == match }
+        }
+        let evident =
+            wide.last { names($0, .exact) } ?? wide.first { names($0, .partial) && !$0.cells.contains("") }
+        if let row = evident ?? wide.last ?? named {
             (headerLine, header) = (row.line.number, row.cells)
         }
         chooseColumn(counts)
@@ -102,6 +109,9 @@ struct SeedLayout {
     }
 
     var hasURLs: Bool { !data.isEmpty }
+
+    /// Whether the header might as well be a row without a URL.
+    var isHeaderDoubtful: Bool { column >= header.count || Self.rank(ofName: header[column]) == .unrelated }
 
     private var splitRows: Int { data.count { $0.cells.count > 1 } }
 

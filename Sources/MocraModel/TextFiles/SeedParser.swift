@@ -56,7 +56,17 @@ struct SeedParser {
 
     /// Consumes one row. Nil if it is empty, a comment or a header: an invalid URL is an input too.
     mutating func parseInput() -> ListInput? {
-        guard let row = rows.popRow(), let column = urlColumn(of: row) else { return nil }
+        guard let row = rows.popRow() else { return nil }
+        guard let column = urlColumn(of: row) else {
+            let (number, isHeader) = (row.line.number, row.line.number == layout.headerLine)
+            if number < layout.headerLine || isHeader && layout.isHeaderDoubtful,
+                firstWarnings.count < Self.messagesMax
+            {
+                firstWarnings.append(
+                    "line \(number) was read as a \(isHeader ? "header" : "title"), not an input")
+            }
+            return nil
+        }
         if row.line.hasGuessedEncoding { guessedLine = guessedLine ?? row.line.number }
         let isTable = max(row.cells.count, layout.header.count) > 1
         return ListInput(
@@ -122,11 +132,10 @@ struct SeedParser {
         return end < bytes.count && bytes[end] == quote ? (first..<end, end + 1) : nil
     }
 
-    /// Where a row has its URL. Nil if it is a header, a comment or a title.
+    /// Where a row has its URL. Nil if it is a header or a title.
     private mutating func urlColumn(of row: DelimitedRows.Row) -> Int? {
         let number = row.line.number
         if row.cells == layout.header { return nil }
-        if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
         if !layout.header.isEmpty, row.cells.dropFirst(layout.header.count).contains(where: { !$0.isEmpty }) {
             wideLine = wideLine ?? number
         }
@@ -138,6 +147,7 @@ struct SeedParser {
     }
 
     private mutating func url(in row: DelimitedRows.Row) -> WebURL? {
+        if row.line.isBlankOrComment, !row.cells.contains(where: SeedList.looksLikeURL) { return nil }
         guard let column = urlColumn(of: row) else { return nil }
         let (cell, number) = (column < row.cells.count ? row.cells[column] : "", row.line.number)
         do throws(SeedList.InvalidURL) {
