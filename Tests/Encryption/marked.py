@@ -37,8 +37,8 @@ URL_MARK, COOKIE_MARK, ITEM_MARK = "q7Zk2vXw9Jd4Lp0u", "Hn5Tb8yRc1Mf6GsE", "aW3o
 MARKS = {URL_MARK, COOKIE_MARK, ITEM_MARK}
 # The exit codes for wrong usage and for storage errors.
 USAGE, STORAGE = 2, 5
-# Files that hold only hashes, counters or a wrapped key.
-UNENCRYPTED = re.compile(r"/(mocra-key\.json|leases(/.*)?|LOG(\.old\.\d+)?|batches-\d+)$")
+# Files that hold only hashes, counters, a random id or a wrapped key.
+UNENCRYPTED = re.compile(r"/(mocra-key\.json|directory-id|leases(/.*)?|LOG(\.old\.\d+)?|batches-\d+)$")
 MAGICS = (b"\x89mocraF1", b"\x89mocraS1")
 
 
