@@ -460,7 +460,9 @@ void fetch_deadline(mocra_loop *loop, fetch *item) {
         mocra_timers_set(&loop->timers, item->index, is_last ? item->total_deadline : item->phase_deadline);
         return;
     }
-    int error = phase_over ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
+    // A check must say what did not respond, even if the total timeout is the shorter one.
+    bool blames_phase = phase_over || item->check != MOCRA_CHECK_NONE;
+    int error = blames_phase ? phase_error(loop, item) : MOCRA_ERR_TOTAL_TIMEOUT;
     if (item->state == FETCH_WAITING && mocra_pool_waits_for_descriptors(loop->pool, item->index))
         error = MOCRA_ERR_DESCRIPTORS;
     // The engine looks for this prefix, and does not count such a timeout against the site.

@@ -215,7 +215,7 @@ def test_endless_and_oversized_downloads_end(lab):
 def firewall(rule):
     """Replaces the rules of this test's own network namespace."""
     table = (
-        f"flush ruleset\ntable ip test {{\nchain all {{\ntype filter hook input priority 0;\n{rule}\n}}\n}}\n"
+        f"flush ruleset\ntable ip test {{\nchain web {{\ntype filter hook input priority 0;\n{rule}\n}}\n}}\n"
     )
     subprocess.run(["nft", "-f", "-"], input=table, text=True, check=True)
 
