@@ -72,7 +72,7 @@ public enum ErrorKind: String, Sendable, Hashable, CaseIterable {
             }
     }
 
-    /// Whether a URL that ended with this kind may work on another day. `FetchFailure.isTransient` knows more.
+    /// Whether a URL that ended with this kind may work later. `FetchFailure.isTransient` knows more.
     package var isTransient: Bool {
         switch self {
         case .dns, .connect, .reset, .timeoutConnect, .timeoutFirstByte, .timeoutIdle, .timeoutTotal, .slow,

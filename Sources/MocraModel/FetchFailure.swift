@@ -27,7 +27,7 @@ public struct FetchFailure: Error, Sendable, Equatable {
         }
     }
 
-    /// Whether the URL may work on another day. Unlike `isRetryable`, that is so for a host that was given up.
+    /// Whether the URL may work later. Unlike `isRetryable`, that is so for a host that was given up.
     package var isTransient: Bool {
         kind == .dns || kind == .tls || kind == .robots ? isRetryable : kind.isTransient
     }

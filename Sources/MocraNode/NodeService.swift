@@ -164,11 +164,7 @@ public final class NodeService: Service {
             await traces.finish()
             throw error
         }
-        let beat = Task { [outages = OutageLog(runtime: runtime, log: logger)] in
-            async let logged: Void = outages.follow()
-            await pulse.beat()
-            await logged
-        }
+        let beat = Task { await Self.monitor(pulse, OutageLog(runtime: runtime, log: logger)) }
         let times = Task { [end] in
             // Without its times a node seems well, and does nothing.
             if let error = await schedules?.run() { end.yield(.failed(error)) }
@@ -201,6 +197,12 @@ public final class NodeService: Service {
         await office.records.flush()
         await traces.finish()
         if case .failed(let error) = reason { throw error }
+    }
+
+    private static func monitor(_ pulse: NodePulse, _ outages: OutageLog) async {
+        async let logged: Void = outages.follow()
+        await pulse.beat()
+        await logged
     }
 
     private func localCache(_ files: NodeFiles) throws -> SharedCache {

@@ -89,8 +89,9 @@ def test_list_of_urls(lab: Lab) -> None:
     (lab.directory / "urls.txt").write_text(f"{site.url}/bees\n{site.url}/gone\n")
     run(lab, *command("Extract fields from a list of URLs", site))
     header, *rows = csv.reader((lab.directory / "headings.csv").read_text().splitlines())
-    assert header == ["url", "status", "heading"]
-    assert sorted(rows) == [[site.url + "/bees", "200", "About bees"], [site.url + "/gone", "404", ""]], rows
+    assert header == ["input", "status", "error", "heading"]
+    expected = [[site.url + "/bees", "200", "", "About bees"], [site.url + "/gone", "404", "", ""]]
+    assert sorted(rows) == expected, rows
 
 
 def test_broken_links(lab: Lab) -> None:

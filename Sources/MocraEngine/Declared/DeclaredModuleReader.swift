@@ -70,17 +70,14 @@ struct DeclaredModuleReader {
         table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
         if starts.inputs != nil {
             table.checkList(nodes, hasLogin: login != nil, headers: headers, &options)
-        } else if starts.isEmpty, table.value("start") == nil, let first = nodes.first,
-            first.request.url == nil
-        {
+        } else if starts.isEmpty, table.value("start") == nil, !nodes.isEmpty, nodes[0].request.url == nil {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
         nodes[0].starts = starts
         nodes[0].starts?.warnings += listed.flatMap { doubtfulBooleans(in: $0, under: ["request", "json"]) }
-        let (seeds, stepURLs) = (
-            starts.urls + starts.sitemaps, Self.stepURLs(nodes) + (login.map { [$0.url] } ?? [])
-        )
+        let seeds = starts.urls + starts.sitemaps
+        let stepURLs = Self.stepURLs(nodes) + (login.map { [$0.url] } ?? [])
         let origins = seeds + stepURLs
         let files = DeclaredFiles(
             directory: directory, headers: headers, trustedOrigins: Set(origins.map(\.origin)))

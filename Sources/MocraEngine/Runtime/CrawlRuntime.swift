@@ -45,7 +45,7 @@ package final class CrawlRuntime: Sendable {
     /// Checks the outages that no run waits for any more, so that their end is noticed.
     package func recheckOutages() async {
         for failure in outages.unattended(forMs: 5_000) {
-            // A run with these settings has had such loops. If they fail to start now, the next call tries again.
+            // A run with these settings has had such loops. If they fail now, the next call retries.
             guard let settings = failure.loops,
                 let downloader = try? loops.downloader(for: settings, isExclusive: false)
             else { continue }

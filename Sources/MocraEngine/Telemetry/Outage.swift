@@ -20,8 +20,8 @@ package struct Outage: Sendable, Equatable {
     var warning: CrawlWarning {
         CrawlWarning(
             code: "outage", subject: part.rawValue, severity: .limit,
-            cause:
-                "\(cause) after \(HumanText.duration(ms: durationMs)), so the remaining URLs were not fetched",
+            cause: "\(cause) after \(HumanText.duration(ms: durationMs)), so the remaining URLs were not"
+                + " fetched",
             remedy: "repair it and resume the crawl; crawler.outage_max_secs sets how long to wait")
     }
 }

@@ -28,7 +28,7 @@ package struct SeedList: Sendable {
         self.init(try TextFile(path: path, bytesMax: Self.bytesMax), keepsInputs: keepsInputs)
     }
 
-    /// - Parameter keepsInputs: Whether to fill `inputs`, which then has the invalid rows in place of `problems`.
+    /// - Parameter keepsInputs: Whether to fill `inputs`, which has the invalid rows instead of `problems`.
     package init(_ file: TextFile, keepsInputs: Bool = false) {
         var parser = SeedParser(file.bytes, name: file.path)
         while parser.remainingCount > 0 {
