@@ -60,7 +60,7 @@ package enum StoredOutput {
         if let failure { throw failure }
     }
 
-    /// - Parameter opened: Gets the sinks that were rewound. Closing another would start its output anew.
+    /// - Parameter opened: Gets the sinks that were rewound. Closing another would restart its output.
     private static func drain(
         _ store: any Store, into sinks: NamedSinks, otherNames: [String], opened: inout [any Sink]
     ) async throws(EngineError) {
