@@ -31,6 +31,7 @@ actor PageNetwork {
     private var hasLeftOrigin = false
     private var captured: [(number: Int, response: RenderResult.Captured)] = []
     private var warnings: [CrawlWarning] = []
+    private var lacksData: Bool = false
     private var transientFailure: String?
     /// Whether the run cancelled a request, so that the page is incomplete.
     private(set) var wasInterrupted = false
@@ -82,7 +83,7 @@ actor PageNetwork {
     func report(to page: inout RenderedPage) {
         page.result.captured = captured.sorted { $0.number < $1.number }.map(\.response)
         page.warnings += warnings
-        page.transientFailure = transientFailure
+        (page.transientFailure, page.lacksData) = (transientFailure, lacksData)
     }
 
     func noteBlockedStream() {
@@ -107,10 +108,12 @@ actor PageNetwork {
             noteBlockedStream()
             return nil
         }
-        guard let body = paused.body else { return refuse(url, "a streamed request body is not supported") }
+        guard let body = paused.body else {
+            return refuse(paused, url, "a streamed request body is not supported")
+        }
         byteCount += body.count
         guard number <= Self.requestsMax, byteCount <= Self.bytesMax else {
-            return refuse(url, "the page exceeded 5,000 requests or 256 MiB")
+            return refuse(paused, url, "the page exceeded 5,000 requests or 256 MiB")
         }
         let isSameOrigin = paused.isSameOrigin(
             mainFrame: hasLeftOrigin ? nil : mainFrame, pageOrigin: document.url.origin)
@@ -123,12 +126,14 @@ actor PageNetwork {
         } catch {
             if Task.isCancelled { return nil }
             if error.kind == .cancelled { wasInterrupted = true }
-            return refuse(url, error.message, isTransient: error.isRetryable && isOwnSite(url))
+            return refuse(
+                paused, url, error.message, isTransient: error.isRetryable && isOwnSite(url),
+                isByPolicy: error.kind == .blocked)
         }
         byteCount += answer.body.count
         if Task.isCancelled { return nil }
         guard !answer.isTruncated, byteCount <= Self.bytesMax else {
-            return refuse(url, "the response is truncated or too large")
+            return refuse(paused, url, "the response is truncated or too large")
         }
         review(answer.status, of: paused, at: url)
         let staysOnPage = answer.status == 204 || answer.status == 205 || (300..<400).contains(answer.status)
@@ -144,7 +149,7 @@ actor PageNetwork {
         let isTransient = status == 429 || status >= 500
         guard isTransient || status >= 400 && (request.isForData || request.type == "Script") else { return }
         _ = refuse(
-            url, "the server returned status \(status)",
+            request, url, "the server returned status \(status)",
             isTransient: isTransient && (request.isForData || isOwnSite(url)))
     }
 
@@ -179,7 +184,13 @@ actor PageNetwork {
         captured.append((number, RenderResult.Captured(url: url, status: answer.status, body: json.root)))
     }
 
-    private func refuse(_ url: WebURL, _ reason: String, isTransient: Bool = false) -> OwnedAnswer? {
+    private func refuse(
+        _ request: PausedRequest, _ url: WebURL, _ reason: String, isTransient: Bool = false,
+        isByPolicy: Bool = false
+    ) -> OwnedAnswer? {
+        // Other sites' trackers are refused, or reject their beacons, on every visit.
+        let isNeeded = isOwnSite(url) || isTransient || !isByPolicy && request.method == "GET"
+        if isNeeded, request.isForData || request.type == "Script" { lacksData = true }
         if isTransient { transientFailure = "\(url.origin)\(url.path): \(reason)" }
         warn(
             "render_request_failed", at: url, "a request of a rendered page failed: \(reason)",

@@ -89,7 +89,7 @@ extension Engine {
     /// was complete here.
     package func sweep(_ order: SweepOrder) -> Bool? {
         guard let run = currentRun, run.shard != nil else { return nil }
-        guard let recrawl = run.context.recrawl else { return false }
+        guard let recrawl = run.features.lazy.compactMap({ $0 as? Recrawl }).first else { return false }
         return recrawl.sweep.perform(order)
     }
 

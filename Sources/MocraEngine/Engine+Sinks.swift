@@ -21,7 +21,7 @@ extension Engine {
     private func add(_ sink: any Sink, name: String?) throws(EngineError) {
         try add(sink) { routing throws(EngineError) in
             do throws(SinkError) {
-                try routing.add(name, takesItems: !RunArchive.others([sink]).isEmpty)
+                try routing.add(name, takesItems: !(sink is any ArchiveSink))
             } catch {
                 throw .sink(error)
             }

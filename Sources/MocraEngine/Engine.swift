@@ -222,7 +222,7 @@ public final class Engine: Sendable {
         return try start { () throws(FetchError) in
             try runtime.loops.downloader(
                 for: settings, isExclusive: options.needsOwnLoops, part: options.part,
-                home: options.part == nil ? options.home?.host ?? plan.soleHost : nil)
+                home: options.home?.host ?? plan.soleHost)
         }
     }
 

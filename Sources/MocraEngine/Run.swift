@@ -6,13 +6,12 @@ import Synchronization
 ///
 /// Isolation: any thread.
 final class Run: Sendable {
-    /// How long a shard's sinks get for its gathered items when it is cancelled.
-    private static let shardDeliveryGrace: Duration = .milliseconds(500)
     /// How long sinks get once the run's time is over, or once it has failed.
     private static let overtimeMs = 10_000
 
     let lanes: [CrawlLane]
     let context: RunContext
+    let features: [any Feature]
     /// Reports and operators' calls visit the lanes and the store, which must not close meanwhile.
     let gate = ReportGate()
     private let options: RunOptions
@@ -31,7 +30,9 @@ final class Run: Sendable {
     var handle: RunHandle { RunHandle(lanes: lanes, context: context) }
     var workflows: WorkflowDriver { WorkflowDriver(lanes: lanes, context: context) }
     var shard: ShardEndpoint? { ShardEndpoint(lanes, context) }
-    private var reporter: RunReporter { RunReporter(lanes: lanes, context: context, startedAt: startedAt) }
+    private var reporter: RunReporter {
+        RunReporter(lanes: lanes, context: context, features: features, startedAt: startedAt)
+    }
 
     /// Opens the run's state and prepares its modules. On an error the downloader is shut down.
     ///
@@ -46,21 +47,21 @@ final class Run: Sendable {
         laneCount = downloader.lanes.count
         do throws(EngineError) {
             try plan.checkRoutes()
-            let firstThread = options.part == nil ? loops?.firstLoop ?? 0 : 0
+            let firstThread = options.lifeCycle.storeThread(firstLoop: loops?.firstLoop ?? 0)
             state = try await RunStateOpener(
                 plan: plan, options: options, laneCount: laneCount, firstThread: firstThread
             )
-            .open(store ?? options.part?.store, freeBytes: freeBytes)
+            .open(store ?? options.lifeCycle.providedStore, freeBytes: freeBytes)
         } catch {
             await downloader.shutdown()
             throw error
         }
         let context = RunContext(plan, options, state, loops: loops, laneCount: laneCount, events: events)
+        let features: [any Feature]
         do throws(EngineError) {
             try DescriptorLimit.check()
-            try context.rendering.check()
-            try await context.openRecrawl(options)
-            try await Self.preProcess(context)
+            features = try await plan.features(context, options)
+            try await context.lifeCycle.preProcess(context)
         } catch {
             await plan.cache.close()
             await state?.close()
@@ -70,16 +71,17 @@ final class Run: Sendable {
         }
         (self.context, self.options, self.downloader, self.state) = (context, options, downloader, state)
         (ownsParsers, ticker) = (loops == nil, options.runtime?.ticker ?? RunTicker())
-        lanes = downloader.lanes.enumerated().map { CrawlLane($1, index: $0, context: context) }
-        startedAt = .now()
+        lanes = downloader.lanes.enumerated().map {
+            CrawlLane($1, index: $0, context: context, features: features)
+        }
+        (self.features, startedAt) = (features, .now())
     }
 
     // MARK: Control
 
     /// Finishes the fetches in flight and starts no more.
     func stop(_ cause: RunCoordinator.StopCause) {
-        // A shard is also stopped when its run completes.
-        if context.coordinator.noteStop(cause), cause == .asked, context.part == nil {
+        if context.coordinator.noteStop(cause), cause == .asked, context.lifeCycle.isInterruptedByStop {
             wasInterrupted.store(true, ordering: .relaxed)
         }
         for lane in lanes { lane.requestStop() }
@@ -105,8 +107,8 @@ final class Run: Sendable {
     func start(began: () -> Bool) {
         context.fence?.guardDeliveries(of: context.plan.sinks)
         context.telemetry.events.tell(.runBegan(context.run))
-        workflows.startRestBeforeCompletion()
-        context.recrawl?.sweep.start(lanes, context)
+        workflows.startRestBeforeCompletion(features)
+        for feature in features { feature.start(lanes, context) }
         let deliveries = startDeliveries()
         connectLanes()
         if began() { seed() }
@@ -120,24 +122,6 @@ final class Run: Sendable {
             await context.coordinator.waitForEnd()
         } onCancel: {
             cancel()
-        }
-    }
-
-    private static func preProcess(_ context: RunContext) async throws(EngineError) {
-        let hooks = context.hooks
-        guard let watch = context.crashWatch, let preparation = context.part?.node.preparation else {
-            if let error = await hooks.preProcess() { throw error }
-            return
-        }
-        let result: EngineError??
-        do throws(StoreError) {
-            result = try await watch.attempt("preProcess") { await preparation.preProcess(hooks) }
-        } catch {
-            throw .store(error)
-        }
-        let names = context.modules.map(\.name).joined(separator: "+")
-        if let error = result ?? .moduleStep(module: names, step: "preProcess", reason: CrashWatch.refusal) {
-            throw error
         }
     }
 
@@ -218,13 +202,8 @@ final class Run: Sendable {
         let firstEnd = await waitForEnd()
         var (end, failure) = (firstEnd, firstEnd.failure)
         context.coordinator.beforeCompletion(nil)
-        if end.isCancelled {
-            // Workers may wait for a sink that takes nothing. A shard's outbox stays open for their commits.
-            if context.part == nil {
-                context.durable?.outbox.close()
-            } else {
-                context.durable?.outbox.letPass()
-            }
+        if end.isCancelled, let outbox = context.durable?.outbox {
+            context.lifeCycle.releaseWorkers(of: outbox)
         }
         // Workers end before the sinks, so that no item comes too late.
         guard let closing = await context.laneWatch.unlessStuck({ await self.closeLanes() }) else {
@@ -233,14 +212,15 @@ final class Run: Sendable {
             throw .stuck(afterMs: context.limits.moduleTimeoutMs)
         }
         context.durable?.connect([])
-        await context.recrawl?.sweep.stop()
+        for feature in features { await feature.stop() }
         context.durable?.outbox.close()
         let (sinkError, isLate) = await finish(deliveries, after: end)
         if let sinkError, !end.isCancelled, !isLate { failure = failure ?? sinkError }
         let unwritten = await closeSinks(after: isLate || sinkError != nil ? nil : end)
         if !isLate { failure = failure ?? unwritten }
         if failure == nil, !isLate, !end.isCancelled {
-            await context.recrawl?.markDelivered(wasInterrupted: wasInterrupted.load(ordering: .relaxed))
+            let wasInterrupted = wasInterrupted.load(ordering: .relaxed)
+            for feature in features { await feature.itemsDelivered(wasInterrupted: wasInterrupted) }
         }
         // The outbox still has the items that an expired lease held back.
         if context.fence?.isTripped == true, context.durable != nil, case .sink? = failure ?? sinkError {
@@ -257,8 +237,7 @@ final class Run: Sendable {
         ended(progress, true)
         var summary = reporter.summary(end, progress)
         if isLate { summary.leaveItems() }
-        // The end of one shard is not the end of its run.
-        if context.part == nil { summary.progress.notices += await context.hooks.postProcess(summary) }
+        summary.progress.notices += await context.lifeCycle.postProcess(summary, context)
         await context.cache.close()
         context.telemetry.events.tell(.runEnded(summary))
         if let failure { throw failure }
@@ -289,7 +268,7 @@ final class Run: Sendable {
             .map { Duration.milliseconds($0 + Self.overtimeMs) }
         if case .failed = end { wait = .milliseconds(Self.overtimeMs) }
         if end.isCancelled {
-            if context.part == nil { deliveries.cancel() } else { wait = Self.shardDeliveryGrace }
+            if let grace = context.lifeCycle.deliveryGrace { wait = grace } else { deliveries.cancel() }
         }
         lastDeliveries.withLock { $0 = deliveries }
         guard let wait else { return (await deliveries.value, false) }
@@ -309,13 +288,14 @@ final class Run: Sendable {
     ///
     /// - Parameter end: Nil if a sink has not taken all items.
     private func closeSinks(after end: RunCoordinator.End?) async -> EngineError? {
-        guard context.part == nil else { return nil }
-        let uploading = context.plan.sinks.compactMap { $0 as? any UploadingSink }
+        let sinks = context.lifeCycle.ownSinks(context.plan)
+        guard !sinks.isEmpty else { return nil }
+        let uploading = sinks.compactMap { $0 as? any UploadingSink }
         if !uploading.isEmpty, let end, reporter.summary(end, await reporter.progress()).outcome == .completed
         {
             for sink in uploading { sink.runHasCompleted() }
         }
-        return await Self.close(context.plan.sinks)
+        return await Self.close(sinks)
     }
 
     /// Closes all sinks at once, since each may have to wait for its server. Returns the first one's error.

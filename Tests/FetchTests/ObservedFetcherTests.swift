@@ -226,9 +226,10 @@ struct ObservedFetcherTests {
         #expect(total.values.count == 2)
     }
 
-    @Test("costs no allocation a fetch where no system of metrics, logs or traces listens", .needsRing)
+    @Test(
+        "costs no allocation a fetch where no system of metrics, logs or traces listens", .needsRing,
+        .enabled(if: mocra_allocation_count_available(), "a sanitizer owns the allocator"))
     func nothingListens() async throws {
-        guard mocra_allocation_count_available() else { return }
         // A process of its own: all allocations of a process are counted.
         await #expect(processExitsWith: .success) {
             let metrics = FetchMetrics(dimensions: [("client", "one")])
@@ -263,9 +264,9 @@ struct ObservedFetcherTests {
     /// A field's name of 16 bytes would be one allocation too, where the field is there.
     @Test(
         "a leased fetch that nothing observes costs what the fetcher's own does", .needsRing,
+        .enabled(if: mocra_allocation_count_available(), "a sanitizer owns the allocator"),
         arguments: [nil, "gzip"])
     func leaseWithoutListeners(encoding: String?) async throws {
-        guard mocra_allocation_count_available() else { return }
         let plain = Array("ok".utf8)
         let body = try await onThread { encoding == nil ? plain : try Gzip.compress(plain) }
         let headers = encoding.map { [("Content-Encoding", $0)] } ?? []

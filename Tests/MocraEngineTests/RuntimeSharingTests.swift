@@ -226,6 +226,20 @@ struct SharedAddressTests {
         await test.runtime.close()
     }
 
+    /// A leased page must not count against other runs until its request is sent.
+    @Test func pagesThatWaitForTheirHostLeaveTheAddressToOthers() async throws {
+        let test = try TestRuntime()
+        let origin = try ScriptedOrigin { $0.target == "/held" ? [.hold] : .html("<h1>Page</h1>") }
+        let waiting = try (0..<3).map { _ in try test.start(origin.url(host: 0, "/held"), configure: limit) }
+        for run in waiting { try await run.fetches() }
+        #expect(try await test.start(origin.url(host: 1, "/"), configure: limit).summary.ledger.done == 1)
+        for run in waiting {
+            run.engine.cancel()
+            _ = try await run.summary
+        }
+        await test.runtime.close()
+    }
+
     @Test func cancelledAndFailedFetchesFreeTheirSlots() async throws {
         let (test, arrived) = (try TestRuntime(), Locked(0))
         let origin = try ScriptedOrigin { request in

@@ -252,8 +252,15 @@ struct TrapGuardTests {
                 frontier.machine.fetchEnded(id, sentAt: nil)
                 let entry = frontier.machine.entry(id)
                 if entry.isTextWanted {
-                    _ = frontier.machine.pageRead(id, PageText(Array(filler.utf8).span, of: entry.url))
-                    _ = frontier.machine.pageGenerated(id)
+                    let (text, parent) = (
+                        PageText(Array(filler.utf8).span, of: entry.url), entry.subject.parent
+                    )
+                    let reading = frontier.machine.hosts[entry.host].traps?.read(
+                        entry.url, text, parent: parent)
+                    if let repetition = reading?.repetition, let parent {
+                        _ = frontier.machine.hosts[entry.host].traps?.generated(
+                            by: entry.url, repetition, parent: parent, depth: entry.depth)
+                    }
                 }
                 frontier.machine.finish(id)
             case .skip(let id, .trap):

@@ -61,20 +61,24 @@ struct URLRobustnessTests {
         #expect(accepted > 5_000, "seed \(seed): \(accepted) accepted")
     }
 
-    @Test func everyTruncationEnds() throws {
+    @Test func everyTruncationIsRefusedOrStable() throws {
         for seed in Self.seeds {
             let bytes = Array(seed.utf8)
             for count in 0...bytes.count {
-                _ = try? WebURL(utf8: bytes.span.extracting(0..<count))  // Only that it ends is asked here.
+                guard let url = try? WebURL(utf8: bytes.span.extracting(0..<count)) else { continue }
+                #expect(try WebURL(url.href) == url)
             }
         }
     }
 
     @Test(arguments: ["/", "\\", "@", ":", "%", ".", "[", "?", "#", "../", "%2e/", "0.", "::", "\t", "é"])
-    func longRunsEndQuickly(_ piece: String) {
+    func longRunsAreRefusedOrStable(_ piece: String) throws {
         let filler = String(repeating: piece, count: 60_000 / piece.utf8.count)
         for prefix in ["", "http://", "http://h", "http://h/", "http://[", "http://h/?", "http://a@"] {
-            _ = try? WebURL(prefix + filler)  // Only that it ends is asked here.
+            guard let url = try? WebURL(prefix + filler) else { continue }
+            #expect(!prefix.isEmpty, "a relative reference has no base")
+            // Escaping may take the result past the limit on a URL's length.
+            if url.href.utf8.count <= 60_100 { #expect(try WebURL(url.href) == url) }
         }
     }
 }

@@ -51,6 +51,14 @@ def held(lab: Lab) -> tuple[Reply, threading.Event]:
     return Reply(body), release
 
 
+def test_documents_report_their_gaps(lab: Lab) -> None:
+    shell = Reply("<div id=app></div><script>app.textContent = 'Open'</script>")
+    site = Site(lab, {"/shell": shell, "/whole": article("otters")})
+    node = start_node(lab)
+    assert "JavaScript" in scrape(node, site.url + "/shell")["warning"]
+    assert "warning" not in scrape(node, site.url + "/whole")
+
+
 def test_scrapes(lab: Lab) -> None:
     page = article(
         "otters", '<meta name=description content="Of otters">', '<p class=ad>Buy <a href="x">now</a>'

@@ -8,7 +8,7 @@ enum FolderOrder {
     static let folders = [
         "Support", "Frontier", "Cache", "Telemetry", "Fetching", "Module", "Declared", "DeadLetter",
         "Journal",
-        "RunState", "Runtime", ".", "Scheduling", "Testing",
+        "RunState", "Runtime", "Stages", ".", "Scheduling", "Testing",
     ]
 
     /// The upward references that remain, as "File: Type". Do not add to this list.

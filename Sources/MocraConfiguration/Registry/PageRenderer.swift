@@ -62,6 +62,8 @@ package struct RenderedPage: Sendable {
     package var warnings: [CrawlWarning] = []
     /// Set if a request to the page's own site failed in a way that another attempt may not.
     package var transientFailure: String?
+    /// Whether a failed request may have had some of the page's content.
+    package var lacksData: Bool = false
 
     package init(url: WebURL, answer: OwnedAnswer, result: RenderResult) {
         (self.url, self.answer, self.result) = (url, answer, result)

@@ -41,3 +41,8 @@ struct AdmissionRules: Sendable {
         candidates.map { ($0, refusal(of: $0)) }
     }
 }
+
+extension SkipReason {
+    /// The reason with which admission refuses a URL that is longer than `frontier.max_url_length`.
+    static var urlTooLong: SkipReason { .trap }
+}

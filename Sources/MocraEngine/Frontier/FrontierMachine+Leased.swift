@@ -49,22 +49,6 @@ extension FrontierMachine {
         reschedule(host)
     }
 
-    /// What the page of a leased request says, whose entry asks for it. Returns what that says of its host.
-    mutating func pageRead(_ id: RequestID, _ text: PageText) -> TrapGuardMachine.Finding? {
-        table[id].isTextWanted = false
-        let reading = hosts[table[id].host].traps?.read(table[id].url, text, parent: table[id].subject.parent)
-        table[id].repetition = reading?.repetition
-        return reading?.finding
-    }
-
-    /// The page of a leased request was the first to link to some URL.
-    mutating func pageGenerated(_ id: RequestID) -> TrapGuardMachine.Finding? {
-        let entry = table[id]
-        guard let repetition = entry.repetition, let parent = entry.subject.parent else { return nil }
-        return hosts[entry.host].traps?.generated(
-            by: entry.url, repetition, parent: parent, depth: entry.depth)
-    }
-
     /// Everything about a leased request is done.
     mutating func finish(_ id: RequestID) {
         _ = settleLeased(id)
@@ -107,18 +91,15 @@ extension FrontierMachine {
         if seen[identity] == nil { seen[identity] = Seen.settled }
     }
 
-    /// A leased request goes back to its queue as if it had not been leased.
-    mutating func putBack(_ id: RequestID) {
+    /// Queues a leased request again as if it had not been leased, at once or for `instant`.
+    mutating func putBack(_ id: RequestID, until instant: LoopInstant? = nil) {
         unlease(id)
-        let entry = table[id]
-        hosts[entry.host].enqueue(record(id), origin: entry.origin)
-        reschedule(entry.host)
-    }
-
-    /// As `putBack`, and it waits until `instant`.
-    mutating func putBack(_ id: RequestID, until instant: LoopInstant) {
-        unlease(id)
-        postpone(id, until: instant)
+        if let instant {
+            postpone(id, until: instant)
+        } else {
+            let entry = table[id]
+            hosts[entry.host].enqueue(record(id), origin: entry.origin)
+        }
         reschedule(table[id].host)
     }
 

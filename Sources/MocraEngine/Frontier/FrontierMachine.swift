@@ -34,7 +34,7 @@ struct FrontierMachine<Payload: Sendable>: Sendable {
     private var sequence: UInt64 = 0
     /// Requests that stay queued and are not in `table` any more, where no store has them.
     var setAsideCount = 0
-    /// In the place of requests of a store that were sent away: their places, for who counts what waits.
+    /// Stored requests that a module's rate limit has postponed, so that the pager can load others.
     private(set) var sentAway: [Payload] = []
     private(set) var admission: AdmissionRules
     /// Nil where fetches at an address are not limited.

@@ -41,8 +41,6 @@ struct RequestEntry<Payload: Sendable>: Sendable {
 
     /// Whether the trap guard wants to know what the page says.
     var isTextWanted = false
-    /// Set if the trap guard found no new text on the page.
-    var repetition: TrapGuardMachine.Repetition?
 
     init(_ candidate: FrontierCandidate<Payload>, host: Int, origin: Int, _ tries: RequestTries) {
         held = candidate.subject

@@ -28,7 +28,14 @@ public protocol Middleware: Sendable {
     /// record the request without these changes.
     func send(_ request: inout FetchRequest, _ place: MiddlewarePlace)
 
-    /// A response, before its node reads it.
+    /// Every response to a page's request, whatever its status, before the retry policy.
+    func fetched(_ response: borrowing Response, _ attempt: FetchAttempt) async throws -> FetchVerdict
+
+    /// A fetch without a response, before the retry policy. It is not called during an outage of this
+    /// machine's network, nor for a request that the address policy refuses.
+    func failed(_ failure: FetchFailure, _ attempt: FetchAttempt) async throws -> FetchVerdict
+
+    /// A successful response, before its node parses it.
     func response(_ response: borrowing Response, _ place: MiddlewarePlace) async throws -> MiddlewareVerdict
 
     /// An item, before it goes to the sinks.
@@ -43,6 +50,13 @@ extension Middleware {
     ) async throws -> MiddlewareVerdict { .keep }
 
     public func send(_ request: inout FetchRequest, _ place: MiddlewarePlace) {}
+
+    public func fetched(_ response: borrowing Response, _ attempt: FetchAttempt) async throws -> FetchVerdict
+    { .keep }
+
+    public func failed(_ failure: FetchFailure, _ attempt: FetchAttempt) async throws -> FetchVerdict {
+        .keep
+    }
 
     public func response(
         _ response: borrowing Response, _ place: MiddlewarePlace

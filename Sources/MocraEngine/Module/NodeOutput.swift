@@ -61,7 +61,7 @@ public struct NodeOutput: Sendable {
     var dispatchesAlone: NodeOutput {
         var output = NodeOutput()
         output.dispatches = dispatches
-        output.isFinished = isFinished
+        (output.isFinished, output.repeatsAlone) = (isFinished, repeatsAlone)
         return output
     }
 
@@ -70,9 +70,6 @@ public struct NodeOutput: Sendable {
         output.dispatches = dispatches
         return output
     }
-
-    /// With everything else.
-    var withoutItems: NodeOutput { replacing(requests: requests, items: ItemBatch()) }
 
     /// With these, and everything else as it is.
     func replacing(requests: [Request], items: ItemBatch) -> NodeOutput {
@@ -89,11 +86,9 @@ public struct NodeOutput: Sendable {
         return output
     }
 
-    mutating func removeItems() { items = ItemBatch() }
+    mutating func replaceItems(with items: ItemBatch) { self.items = items }
 
-    mutating func removeWarnings(where isRemoved: (CrawlWarning) -> Bool) {
-        warnings.removeAll(where: isRemoved)
-    }
+    mutating func takeWarnings() -> [CrawlWarning] { exchange(&warnings, with: []) }
 
     // MARK: Building
 

@@ -26,13 +26,16 @@ final class StepRules: Sendable {
     let readsPDFs: Bool
     /// Whether the crawl log gets a row for a request that is refused in its turn, as by robots.txt.
     let logsRefusals: Bool
+    /// The text with which a page's items report its gaps. The items must be objects that have members.
+    let describeGaps: (@Sendable (PageGaps) -> String)?
 
     init(
         reach: Reach = .scope, saving: FileSaving? = nil, savesBeyondScope: Bool = true,
-        readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false
+        readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false,
+        describeGaps: (@Sendable (PageGaps) -> String)? = nil
     ) {
         (self.reach, self.saving, self.savesBeyondScope) = (reach, saving, savesBeyondScope)
         (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
-        self.logsRefusals = logsRefusals
+        (self.logsRefusals, self.describeGaps) = (logsRefusals, describeGaps)
     }
 }

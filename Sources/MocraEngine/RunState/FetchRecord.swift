@@ -13,7 +13,6 @@ struct FetchRecord: Sendable, Equatable {
     var message = ""
     /// What its answer did to the session's cookies.
     var cookies: CookieChanges?
-    var isRendered = false
     /// Whether it failed in a way that a later retry may not meet.
     var isTransient: Bool = false
 

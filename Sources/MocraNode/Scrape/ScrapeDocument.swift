@@ -6,24 +6,48 @@ struct ScrapeDocument: JSONRepresentable {
     /// A page of results must fit into one message between cluster members.
     static let bytesMax = 15 << 20
 
+    private static let gapCode: String = "document_incomplete"
+    /// These are about a page's links or about the node, and say nothing about the document.
+    private static let otherCodes: Set<String> = ["browser_protection", "pattern_limit", "session_ids"]
+
     private let json: [UInt8]
+    let gaps: [CrawlWarning]
     /// Why the document has only metadata.
     let fault: APIFault?
 
     init(_ response: borrowing Response, _ options: DocumentOptions) {
         var writer = JSONWriter(capacity: response.bodyBytes / 2)
+        var causes: [String]
         do {
-            try Self.write(response, options, to: &writer)
+            causes = try Self.write(response, options, to: &writer)
             fault = nil
         } catch {
             writer = JSONWriter()
             writer.beginObject()
             Self.writeMetadata(of: response, nil, error: error.message, to: &writer)
-            writer.field("warning", error.message)
+            causes = [error.message]
             writer.endObject()
             fault = error
         }
         json = writer.bytes
+        let url = response.url.href
+        gaps = causes.map {
+            CrawlWarning(code: Self.gapCode, example: url, cause: $0, remedy: "see each document's warning")
+        }
+    }
+
+    /// A document's `warning`.
+    @Sendable static func describe(_ gaps: PageGaps) -> String {
+        gaps.warnings.filter { !otherCodes.contains($0.code) }
+            .map { gap -> String in
+                switch gap.code {
+                case gapCode: gap.cause
+                case "needs_javascript": "the page seems to need JavaScript: set waitFor to render it"
+                case "render_unsettled": "the page was still changing"
+                default: "\(gap.code): \(gap.cause) (\(gap.example))"
+                }
+            }
+            .joined(separator: "; ")
     }
 
     func writeJSON(to writer: inout JSONWriter) { writer.raw(json.span) }
@@ -34,9 +58,10 @@ struct ScrapeDocument: JSONRepresentable {
         return response.contentType?.isText == true
     }
 
+    /// Returns what the document lacks.
     private static func write(
         _ response: borrowing Response, _ options: DocumentOptions, to writer: inout JSONWriter
-    ) throws(APIFault) {
+    ) throws(APIFault) -> [String] {
         if response.isTruncated || response.isBodySkipped {
             throw APIFault(
                 422, "too_large",
@@ -67,18 +92,17 @@ struct ScrapeDocument: JSONRepresentable {
             let screenshot = rendering.screenshot.map { "data:image/png;base64," + Base64.encode($0) }
             if options.formats.contains(.screenshot) { writer.field("screenshot", screenshot) }
             options.actions.writeResults(of: rendering, screenshot: screenshot, to: &writer)
-            if !rendering.isSettled { warnings.append("the page was still changing") }
         } else if options.render != nil {
             warnings.append("only successful HTML pages get waits, actions and screenshots")
         }
         let error = response.isSuccess ? nil : "the server returned status \(response.status)"
         writeMetadata(of: response, metadata, error: error, to: &writer)
-        if !warnings.isEmpty { writer.field("warning", warnings.joined(separator: "; ")) }
         writer.endObject()
         guard writer.bytes.count <= bytesMax else {
             throw APIFault(
                 422, "too_large", "the document is too large: its formats exceed \(bytesMax >> 20) MiB")
         }
+        return warnings
     }
 
     private static func content(

@@ -38,7 +38,7 @@ struct ScrapeModule: Module {
 
     var workflow: Workflow {
         let step = ScrapeStep(module: self)
-        return SiteParts.workflow(around: step, listed: step.listed)
+        return SiteParts.workflow(around: step, describeGaps: ScrapeDocument.describe, listed: step.listed)
     }
 
     /// Applies the request's limits where they are stricter than the node's.
@@ -131,6 +131,7 @@ private struct ScrapeStep: Node {
         guard count <= request.limit else { return }
         let document = ScrapeDocument(response, request.document)
         if let fault = document.fault { module.tally.fault.withLock { $0 = fault } }
+        for gap in document.gaps { output.warn(gap) }
         output.emit(document)
     }
 

@@ -47,7 +47,6 @@ final class PeerConnection: ChannelInboundHandler, @unchecked Sendable {
         self.target = target
     }
 
-    var isEstablished: Bool { state == .established }
     var lane: PeerHello.Lane { target?.lane ?? peer?.lane ?? .single }
     var remoteAddress: String { target?.address ?? channel?.remoteAddress?.ipAddress ?? "unknown" }
     var hasCapacity: Bool { channel?.isWritable != false && output.bytes.count < Self.backlogBytesMax }

@@ -16,9 +16,12 @@ package enum SiteParts {
 
     /// The step for the pages, followed by those for sitemaps, which emit no items.
     ///
-    /// - Parameter listed: Decides what becomes of the requests for the pages that a sitemap lists.
+    /// - Parameters:
+    ///   - describeGaps: Makes the member `warning` of a page's items. Empty for none.
+    ///   - listed: Decides what becomes of the requests for the pages that a sitemap lists.
     package static func workflow(
-        around page: some Node, listed: @escaping @Sendable ([Request]) -> NodeOutput
+        around page: some Node, describeGaps: @escaping @Sendable (PageGaps) -> String,
+        listed: @escaping @Sendable ([Request]) -> NodeOutput
     ) -> Workflow {
         @Sendable func filtered(_ found: NodeOutput) -> NodeOutput {
             let requests = found.requests
@@ -28,7 +31,7 @@ package enum SiteParts {
             return output
         }
         var first = ErasedNode(page)
-        first.rules = StepRules(readsPDFs: true, logsRefusals: true)
+        first.rules = StepRules(readsPDFs: true, logsRefusals: true, describeGaps: describeGaps)
         let others = [ErasedNode(SiteRobots()), ErasedNode(SiteSitemap())].map { inner in
             var node = inner
             node.parse = { response, context in filtered(try await inner.parse(response, context)) }

@@ -4,20 +4,6 @@ extension CrawlWarning {
     package static let revisitsBehindCode = "revisits_behind"
     package static let removalsWithheldCode = "removals_withheld"
 
-    private static let missedPageCodes: Set<String> = [
-        "browser_protection", "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json",
-        "login_rejected", "login_required", "malformed_xml", "needs_javascript", "pages_failed",
-        "redirect_refused", "render_skipped", "response_incomplete", "robots_unavailable", "seeds_unread",
-        "selector_failed",
-        "shared_redirect", "sitemap_unreadable", trapCode,
-    ]
-
-    /// Whether items may exist that the run has not seen.
-    var meansMissedPages: Bool {
-        severity == .limit || code.hasPrefix("pagination_") || code.hasSuffix("_limit")
-            || Self.missedPageCodes.contains(code)
-    }
-
     static func itemKeyMissing(_ url: WebURL, module: String) -> CrawlWarning {
         CrawlWarning(
             code: "item_key_missing", subject: module, example: url.href,

@@ -36,7 +36,7 @@ struct PageVisit: Sendable {
     /// An encoded `PageTrail`. Nil if the next request for the page cannot be conditional.
     var trail: [UInt8]?
     var hasLinks = false
-    /// Whether its step has warned of missed pages.
+    /// Whether its gaps may hide items or links. Set it before `add`.
     var isIncomplete = false
     /// The `lastmod` times of a sitemap or feed, for pages of the same host.
     var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
@@ -81,13 +81,12 @@ struct PageVisit: Sendable {
             for index in items.indices { items[index].digest = 0 }
         }
         hasLinks = output.hasRequests || !output.dispatches.isEmpty
-        isIncomplete = output.warnings.contains(where: \.meansMissedPages)
         if pass.revisits != nil {
             announcements = output.announcements.filter { $0.url.host == url.host }
                 .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
         }
         // A duplicate must be read again, in case its original goes away.
-        guard outcome == .content, !isRendered, output.skips[.dropped] == nil,
+        guard outcome == .content, !isRendered, !isIncomplete, output.skips[.dropped] == nil,
             module.changes?.writesUnchanged != true,
             HistoryPass.mayBeConditional(page.request), let found = output.validators,
             !found.isEmpty || pass.revisits != nil

@@ -68,7 +68,6 @@ extension PageTrail {
     /// Nil if the output has anything that a later pass could not repeat.
     init?(_ output: NodeOutput, items: [PageVisit.Item]) {
         guard output.dispatches.isEmpty, !output.isFinished, !output.stopsRun,
-            !output.warnings.contains(where: \.meansMissedPages),
             output.listedRequests.allSatisfy(RepeatedRequest.isLasting)
         else { return nil }
         self.init()

@@ -3,7 +3,7 @@ import MocraFastPath
 /// Records the results of one lane's work, in memory or in a store. The lane does not know which.
 ///
 /// Work that a function ends stops counting as outstanding only after the work that it led to is counted.
-/// When a sink or the store fails, the commit path ends the run.
+/// A page's lease ends in `CrawlLane.settle`, never here.
 ///
 /// Isolation: the lane that owns it.
 protocol CommitPath: AnyObject {
@@ -11,15 +11,18 @@ protocol CommitPath: AnyObject {
 
     // MARK: Pages
 
-    /// Finishes a leased page: delivers its items, queues its requests and starts its step inputs.
-    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async
+    /// Delivers a page's items, queues its requests and starts its step inputs. Returns nil, or `failRun` if
+    /// a sink or the store has failed.
+    func commit(_ attempt: Attempt, on lane: isolated CrawlLane) async -> Verdict?
 
-    /// Ends a leased page that must not be fetched.
-    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane)
+    /// Records a skipped page, which then stops counting as outstanding.
+    func filter(_ attempt: Attempt, _ reason: SkipReason, on lane: isolated CrawlLane)
 
-    /// Ends a leased page that failed.
-    func fail(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane)
+    /// The same for a failed page.
+    func fail(_ attempt: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane)
+
+    /// A page that has ended has left the frontier.
+    func released(_ page: PendingRequest, _ frontier: inout LaneFrontier)
 
     /// Records a failed attempt, before the lane queues the page again.
     func recordRetry(
@@ -118,19 +121,6 @@ struct CommitPolicy: Sendable {
 }
 
 typealias LaneFrontier = FrontierMachine<PendingRequest>
-
-/// A leased page whose module has returned.
-final class ParsedPage {
-    let id: RequestID
-    let output: NodeOutput
-    let record: FetchRecord
-    /// The request for its redirect target.
-    let redirect: PendingRequest?
-
-    init(_ id: RequestID, _ output: NodeOutput, _ record: FetchRecord, redirect: PendingRequest? = nil) {
-        (self.id, self.output, self.record, self.redirect) = (id, output, record, redirect)
-    }
-}
 
 /// URLs for a lane's frontier, which already count as outstanding. Only its commit path reads them.
 enum FrontierUpdate: Sendable {

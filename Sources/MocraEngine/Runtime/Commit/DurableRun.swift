@@ -137,12 +137,13 @@ final class DurableRun: Sendable {
         }
     }
 
-    /// Commits a change to the history of `host`, with the items that it yields.
-    func commit(host: Substring, _ change: @escaping Recrawl.Change) async throws(StoreError) {
+    /// Commits a change to the rows of `host`, with the items that it yields.
+    func commit(host: Substring, _ change: @escaping PageCommit.Change) async throws(StoreError) {
         let items = Box<(sequence: UInt64, batch: ItemBatch)>()
         _ = try await admit(to: partitions.owner(ofHost: host), on: nil) {
             frontier, batch throws(StoreError) in
-            let emitted = try change(frontier, &batch)
+            var emitted = ItemBatch()
+            try change(frontier, &batch, &emitted)
             if !emitted.isEmpty { items.value = (frontier.putItems(emitted, &batch), emitted) }
             frontier.count(RunCounters(), &batch)
             return FrontierStore.Admission()

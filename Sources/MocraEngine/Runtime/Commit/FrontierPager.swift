@@ -90,13 +90,10 @@ struct FrontierPager {
     }
 
     /// Drops the queued URLs of a host whose visit is over, unless more of them are being read.
-    ///
-    /// - Parameter authRetries: Loses its entries for the dropped requests.
-    mutating func unload(_ host: Int, _ frontier: inout LaneFrontier, authRetries: inout [RequestID: Int]) {
+    mutating func unload(_ host: Int, _ frontier: inout LaneFrontier) {
         let key = layout.hostKey(frontier.hosts[host].name[...])
         guard !windows.isReading(key) else { return }
         let requests = frontier.unload(host)
-        if !authRetries.isEmpty { for request in requests { authRetries[request.id] = nil } }
         windows.unload(key, requests.compactMap { $0.payload.place?.key })
     }
 

@@ -21,9 +21,8 @@ final class InMemoryCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
-        let page = consume page
-        let items = items(of: page, on: lane)
+    func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
+        let items = items(of: page)
         do throws(SinkError) {
             for index in context.sinks.indices where !items.isEmpty {
                 if context.routing.sink(at: index, takes: items) {
@@ -31,31 +30,31 @@ final class InMemoryCommitPath: CommitPath {
                 }
             }
         } catch {
-            lane.frontier.putBack(page.id)
-            return context.coordinator.end(.failed(.sink(error)))
+            return .failRun(.sink(error))
         }
         finish(page, items, on: lane)
+        return nil
     }
 
     @inline(never)
-    private func items(of page: ParsedPage, on lane: isolated CrawlLane) -> ItemBatch {
+    private func items(of page: Attempt) -> ItemBatch {
         var items = page.output.items
-        items.source = context.itemSource(lane.frontier.entry(page.id).payload, step: page.output.itemStep)
+        items.source = context.itemSource(page.entry.payload, step: page.output.itemStep)
         return items
     }
 
     /// Queues what a page leads to, once the sinks have its items.
     @inline(never)
-    private func finish(_ page: ParsedPage, _ items: ItemBatch, on lane: isolated CrawlLane) {
+    private func finish(_ page: Attempt, _ items: ItemBatch, on lane: isolated CrawlLane) {
         if !items.isEmpty {
             lane.statistics.counters.items += items.count
             context.telemetry.events.tell(.items(lane.eventPage(page.id), count: items.count))
         }
         lane.statistics.count(page.output)
-        let entry = lane.frontier.entry(page.id)
+        let entry = page.entry
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
-        if let redirect = page.redirect {
+        if let redirect = page.next {
             route([builder.candidate(redirect, depth: entry.depth)], on: lane)
         } else if let alias = context.urlRules.ownership.plainIdentity(of: entry.payload) {
             lane.frontier.markSeen(alias)
@@ -65,25 +64,17 @@ final class InMemoryCommitPath: CommitPath {
                 of: page.output, from: entry, RequestLineages(parent: source.page), seen: &lane.frontier)
             lane.statistics.count(candidates.errors)
             route(candidates.found, on: lane)
-            if entry.repetition != nil {
-                let accepted = candidates.found.filter { lane.frontier.admission.refusal(of: $0) == nil }
-                lane.showTrapGuard(page.id, discovered: accepted.map(\.url))
-            }
+            page.onDiscovery?(
+                candidates.found.filter { lane.frontier.admission.refusal(of: $0) == nil }.map(\.url))
             start(router.route(page, from: entry), on: lane)
         }
-        lane.frontier.finish(page.id)
+    }
+
+    func filter(_ page: Attempt, _ reason: SkipReason, on lane: isolated CrawlLane) {
         context.coordinator.removeOutstanding(1)
     }
 
-    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
-        lane.frontier.refuse(id, reason)
-        context.coordinator.removeOutstanding(1)
-    }
-
-    func fail(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane
-    ) {
-        lane.frontier.bury(id)
+    func fail(_ page: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane) {
         context.coordinator.removeOutstanding(1)
     }
 
@@ -150,7 +141,7 @@ final class InMemoryCommitPath: CommitPath {
         in statistics: inout LaneStatistics
     ) {
         if reason == .scope { outOfScope.count(candidate.url.host) }
-        if reason == .trap {
+        if reason == .urlTooLong {
             let limit = context.limits.frontier.maxURLLength
             statistics.warn(.urlTooLong(candidate.url, parent: candidate.payload.parent, limit: limit))
         }
@@ -213,6 +204,7 @@ final class InMemoryCommitPath: CommitPath {
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
         on lane: isolated CrawlLane
     ) {}
+    func released(_ page: PendingRequest, _ frontier: inout LaneFrontier) {}
     func deadLetter(_ pages: [ForbiddenPage]) {}
     func pageHosts(on lane: isolated CrawlLane) {}
     func setAside(_ pending: PendingRequest, _ frontier: inout LaneFrontier) {}

@@ -5,14 +5,16 @@ import MocraFastPath
 /// Guard of `@unchecked Sendable`: the lane fills it before it submits it. The store thread sets the results
 /// before it reports the end, and the lane reads them afterwards.
 final class PageCommit: @unchecked Sendable {
+    /// Rows that a stage adds, on the store thread. It may also replace the items of a page that is done.
+    typealias Change = @Sendable (FrontierStore, inout StoreBatch, inout ItemBatch) throws(StoreError) -> Void
+
     let candidate: FrontierStore.Candidate
     let settlement: FrontierStore.Settlement
     /// Nil if the page ended without a fetch.
     let record: FetchRecord?
     var tries: RequestTries
     var items: ItemBatch = ItemBatch()
-    /// If set, it yields the items instead.
-    var history: Recrawl.Change?
+    var changes: [Change] = []
     var found: [FrontierStore.Found] = []
     var plain: FrontierStore.FoundLinks?
     /// The duplicates that the lane has dropped.
@@ -47,7 +49,6 @@ final class PageCommit: @unchecked Sendable {
         taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
         let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
-        let items = try history?(frontier, &batch) ?? items
         if !items.isEmpty { emitted = (frontier.putItems(items, &batch), items) }
         frontier.count(delta, &batch)
     }
@@ -60,11 +61,7 @@ final class PageCommit: @unchecked Sendable {
         let end: LogRow.End
         switch settlement {
         case .done: end = .done
-        case .filtered(let reason):
-            end = .filtered
-            if reason == .trap {
-                DeferredURLs(frontier: frontier).add(candidate, at: place.key, &batch)
-            }
+        case .filtered: end = .filtered
         case .dead(let kind):
             end = .dead
             try DeadLetterWriter(frontier).addLetter(
@@ -84,10 +81,8 @@ final class PageCommit: @unchecked Sendable {
         }
         if let (name, row) = host { batch.put(.hosts, Array(name.utf8), row.encoded) }
         if end != .filtered, tries.starts > 0 { frontier.counts.fetched += 1 }
-        if settlement == .done, let record, record.status > 0 {
-            frontier.count(page: record)
-            if record.isRendered { frontier.counts.counters.rendered += 1 }
-        }
+        if settlement == .done, let record, record.status > 0 { frontier.count(page: record) }
+        for change in changes { try change(frontier, &batch, &items) }
         return log
     }
 

@@ -3,10 +3,6 @@ import MocraFastPath
 /// The commit path of a run with a store. Work counts only once it is committed, and new URLs reach their
 /// lane from the store.
 final class PersistentCommitPath: CommitPath {
-    /// With this many queued URLs and workers, nothing waits for one page's links or for its worker.
-    /// A shard has only a part of the node's, and its commits cost more.
-    private var gatheringMin: Int { context.part == nil ? 256 : 64 }
-
     let policy = CommitPolicy(
         pageBudget: .keepsRest, keepsDeadLetters: true, isResumable: true, buffersFrontier: true)
 
@@ -36,31 +32,26 @@ final class PersistentCommitPath: CommitPath {
 
     // MARK: Pages
 
-    func commit(_ page: consuming ParsedPage, on lane: isolated CrawlLane) async {
-        let page = consume page
-        let id = page.id
-        // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
-        let commit = prepare(consume page, on: lane)
+    func commit(_ page: Attempt, on lane: isolated CrawlLane) async -> Verdict? {
+        let (id, commit) = (page.id, prepare(page, on: lane))
         let endSpan = context.telemetry.tracer?.begin(.commit(lane.eventPage(id)))
         do throws(StoreError) {
             try await durable.complete(commit).wait(on: lane.lane.taskExecutor)
             endSpan?(false)
         } catch {
             endSpan?(true)
-            lane.frontier.putBack(id)
-            return context.coordinator.end(.failed(.store(error)))
+            return .failRun(.store(error))
         }
         lane.workers.pageEnded(committedAt: commit.admission.endedAt ?? .now())
-        if lane.frontier.entry(id).holdsSession { await awaitDeliveries(on: lane) }
-        finish(id, consume commit, on: lane)
-        // The page is safe. Slow sinks hold up only the worker.
-        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
+        if page.entry.holdsSession { await awaitDeliveries(on: lane) }
+        finish(page, consume commit, on: lane)
+        return nil
     }
 
-    /// Starts what a committed page has led to, and ends its lease.
+    /// Starts what a committed page has led to.
     @inline(never)
-    private func finish(_ id: RequestID, _ commit: PageCommit, on lane: isolated CrawlLane) {
-        let entry = lane.frontier.entry(id)
+    private func finish(_ page: Attempt, _ commit: PageCommit, on lane: isolated CrawlLane) {
+        let id = page.id
         if !commit.items.isEmpty {
             context.telemetry.events.tell(.items(lane.eventPage(id), count: commit.items.count))
         }
@@ -70,42 +61,33 @@ final class PersistentCommitPath: CommitPath {
             lane.start(input)
         }
         followUp(commit.admission, on: lane)
-        if entry.repetition != nil { lane.showTrapGuard(id, discovered: commit.admission.discovered) }
-        if let record = commit.record, record.status == 403, lane.keepsDeadLetter(id) {
-            lane.deadLetter(lane.blockedHosts.committed(entry, record))
+        page.onDiscovery?(commit.admission.discovered)
+        if page.record.status == 403, page.next == nil, lane.keepsDeadLetter(id) {
+            lane.deadLetter(lane.blockedHosts.committed(page.entry, page.record))
         }
-        lane.frontier.finish(id)
-        pager.settled(entry.payload, &lane.frontier)
-        context.coordinator.removeOutstanding(1)
     }
 
-    func filter(_ id: RequestID, _ reason: SkipReason, on lane: isolated CrawlLane) {
-        let entry = lane.frontier.entry(id)
+    func filter(_ page: Attempt, _ reason: SkipReason, on lane: isolated CrawlLane) {
         var record: FetchRecord?
-        if lane.stepRules(id)?.logsRefusals == true {
-            record = FetchRecord(at: .now())
+        if page.rules?.logsRefusals == true || page.record.status > 0 {
+            record = page.record
             record?.error = ErrorKind(rawValue: reason.rawValue) ?? .scope
             record?.message = reason.explanation
         }
-        context.recrawl?.pageEnded(entry, hasFailed: false)
-        let commit = makeCommit(entry, .filtered(reason), record, on: lane)
-        commit.isRetryable = reason == .robots && lane.lacksRobots(id) && canRetryLater(entry.payload)
+        let commit = makeCommit(page.entry, .filtered(reason), record, on: lane)
+        commit.changes = page.changes
+        commit.isRetryable = reason == .robots && lane.lacksRobots(page.id) && canRetryLater(page)
         durable.settle(commit)
-        lane.frontier.refuse(id, reason)
-        pager.settled(entry.payload, &lane.frontier)
     }
 
-    func fail(
-        _ id: RequestID, _ kind: ErrorKind, _ record: FetchRecord, on lane: isolated CrawlLane
-    ) {
-        let entry = lane.frontier.entry(id)
-        context.recrawl?.pageEnded(entry, hasFailed: true)
-        durable.settle(makeCommit(entry, .dead(kind), record, on: lane))
-        lane.frontier.bury(id)
-        let module = context.modules[entry.payload.moduleIndex].name
-        lane.statistics.meter.count(.deadLetter(module: module, kind))
-        pager.settled(entry.payload, &lane.frontier)
+    func fail(_ page: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane) {
+        let commit = makeCommit(page.entry, .dead(kind), page.record, on: lane)
+        commit.changes = page.changes
+        durable.settle(commit)
+        lane.statistics.meter.count(.deadLetter(module: context.modules[page.module].name, kind))
     }
+
+    func released(_ page: PendingRequest, _ frontier: inout LaneFrontier) { pager.settled(page, &frontier) }
 
     func recordRetry(
         _ id: RequestID, _ record: FetchRecord, afterMs: Int, cause: RetryCause,
@@ -147,9 +129,8 @@ final class PersistentCommitPath: CommitPath {
 
     /// Builds a page's transaction. Its step inputs start once their rows are committed.
     @inline(never)
-    private func prepare(_ parsed: ParsedPage, on lane: isolated CrawlLane) -> PageCommit {
-        let entry = lane.frontier.entry(parsed.id)
-        let (page, history) = context.recrawl?.compare(parsed, entry, lane: lane.index) ?? (parsed, nil)
+    private func prepare(_ page: Attempt, on lane: isolated CrawlLane) -> PageCommit {
+        let entry = page.entry
         // Before the links are queued, so that this lane starts none of them.
         if page.output.stopsRun { lane.stopRun() }
         let source = context.itemSource(entry.payload, step: page.output.itemStep)
@@ -163,7 +144,7 @@ final class PersistentCommitPath: CommitPath {
             lane.statistics.count(routed)
         }
         lane.statistics.count(page.output)
-        if let redirect = page.redirect {
+        if let redirect = page.next {
             candidates.found.insert(builder.candidate(redirect, depth: entry.depth), at: 0)
         }
         if !routed.tasks.isEmpty, entry.payload.isRepeatable {
@@ -172,28 +153,27 @@ final class PersistentCommitPath: CommitPath {
         }
         if context.waitsForDecisions { context.coordinator.addOutstanding(routed.held.count) }
         let commit = makeCommit(entry, .done, page.record, on: lane)
-        commit.isRetryable = page.record.isTransient && page.redirect == nil && canRetryLater(entry.payload)
+        commit.isRetryable = page.record.isTransient && page.next == nil && canRetryLater(page)
         commit.items = page.output.items
         commit.items.source = source
-        (commit.history, commit.routed, commit.known) = (history, routed, candidates.known)
+        (commit.changes, commit.routed, commit.known) = (page.changes, routed, candidates.known)
         commit.found = lane.frontier.admission.withRefusals(candidates.found)
         if let plain = candidates.plain {
             commit.plain = (plain, lane.frontier.admission.refusal(of: plain.template))
         }
-        if page.redirect == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
-        if lane.frontier.ledger.queued >= gatheringMin, context.limits.workersMax >= gatheringMin,
-            context.part?.node.handover.isOpen != true
+        if page.next == nil { commit.alias = context.urlRules.ownership.plainIdentity(of: entry.payload) }
+        if context.lifeCycle.gathersCommits(
+            backlog: min(lane.frontier.ledger.queued, context.limits.workersMax))
         {
             durable.allowGathering(lane: lane.index)
         }
+        // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
+        page.output = NodeOutput()
         return commit
     }
 
-    /// A recrawl's next pass retries by itself, and a second attempt at an item's file would repeat the item.
-    private func canRetryLater(_ page: PendingRequest) -> Bool {
-        let module = context.modules[page.moduleIndex]
-        return page.isRepeatable && module.changes == nil
-            && module.nodes[page.nodeIndex].rules?.reach != .itemFile
+    private func canRetryLater(_ page: Attempt) -> Bool {
+        page.mayRetryLater && page.entry.payload.isRepeatable
     }
 
     /// What every change to a page carries, including the lane's counters since its last commit.
@@ -276,7 +256,7 @@ final class PersistentCommitPath: CommitPath {
     func receive(_ update: FrontierUpdate, on lane: isolated CrawlLane) {
         switch update {
         case .candidates: preconditionFailure("a persistent run received URLs that bypassed its store")
-        case .resumed: pager.resume(with: context.part?.node.robots?.recentHosts ?? [])
+        case .resumed: pager.resume(with: context.lifeCycle.inheritedRobots?.recentHosts ?? [])
         case .delivery(.queued(let queued)): pager.committed(queued, &lane.frontier)
         case .delivery(.transferred(let admission)):
             followUp(admission, on: lane)
@@ -334,7 +314,7 @@ final class PersistentCommitPath: CommitPath {
     /// Complexity: O(1) if no host enters or leaves memory.
     func pageHosts(on lane: isolated CrawlLane) {
         for host in lane.frontier.workingSet.finished {
-            pager.unload(host, &lane.frontier, authRetries: &lane.authRetries)
+            pager.unload(host, &lane.frontier)
         }
         while lane.frontier.hasExcessHosts, let host = lane.frontier.evictHost(at: .now()) {
             hosts.evicted(host, &lane.frontier)

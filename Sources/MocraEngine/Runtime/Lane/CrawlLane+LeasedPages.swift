@@ -1,6 +1,6 @@
 import MocraFastPath
 
-/// What the lane's stages look up about a leased page, and the small changes that they share.
+/// What the lane's parts look up about a leased page, and the small changes that they share.
 extension CrawlLane {
     func stepRules(_ id: RequestID) -> StepRules? {
         let pending = frontier.entry(id).payload
@@ -12,21 +12,13 @@ extension CrawlLane {
         guard stepRules(id)?.reach == .beyondScope else { return true }
         let entry = frontier.entry(id)
         return entry.depth <= context.limits.frontier.maxDepth ?? .max
-            && isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
-    }
-
-    func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
-        let filter = context.limits.frontier.filter
-        return
-            (context.modules[module].scope.allows(url.host)
-            || context.urlRules.seedScope?.allows(url, module: module) == true)
-            && (isSeed || filter.isEmpty || filter.allows(url))
+            && context.isInScope(entry.url, module: entry.payload.moduleIndex, isSeed: entry.payload.isStart)
     }
 
     /// Whether the page may become a dead letter. An input of a list gets a row instead.
-    func keepsDeadLetter(_ id: RequestID) -> Bool { policy.keepsDeadLetters && !isListInput(id) }
-
-    func isListInput(_ id: RequestID) -> Bool { stepRules(id)?.reach == .listInput }
+    func keepsDeadLetter(_ id: RequestID) -> Bool {
+        policy.keepsDeadLetters && stepRules(id)?.reach != .listInput
+    }
 
     /// Whether the delay of the page's host takes care of a 429. An operator's backoff holds the whole host.
     func adaptsToRateLimit(of id: RequestID) -> Bool {
@@ -79,12 +71,6 @@ extension CrawlLane {
             fieldWatch: entry.moduleRetries == 0 ? context.telemetry.fieldWatch : nil,
             selectorWatch: context.telemetry.selectorWatch, isInScope: isInScope(id), isCrawling: true,
             account: context.account)
-    }
-
-    /// Queues a leased page again, as if it had not been chosen.
-    func putBackUnfetched(_ id: RequestID) {
-        frontier.fetchEnded(id, sentAt: nil)
-        frontier.putBack(id)
     }
 
     func countResponse(_ record: FetchRecord) { commitPath.countResponse(record, in: &statistics.counters) }

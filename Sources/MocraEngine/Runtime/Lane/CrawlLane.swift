@@ -11,6 +11,8 @@ import MocraFastPath
         /// With the time at which its module's rate limit lets it begin, if there is one.
         case page(RequestID, LoopInstant?)
         indirect case fail(RequestID, FetchFailure, wasTried: Bool)
+        /// Tells a page's step of a failure that has no retry.
+        indirect case report(RequestID, FetchFailure)
         case unfetched(RequestID)
         indirect case robots(RobotsTicket)
         indirect case lookup(WebURL, host: Int)
@@ -30,19 +32,16 @@ import MocraFastPath
     let commitPath: any CommitPath
     let policy: CommitPolicy
     let requestBuilder: FetchRequestBuilder
-    let reviewer: OutputReviewer
+    let pipeline: Pipeline
     private(set) var peers: [CrawlLane] = []
 
-    // The stages that a worker takes a job through. Each has the lane as its isolation.
+    // The parts that perform a worker's jobs. Each has the lane as its isolation.
     let generator: RequestGenerator
-    let pages: PageProcessor
     let fetcher: LaneFetcher
-    let sessions: SessionInspector
-    let renderer: RenderStage
     let subrequests: SubrequestClient
     let reachability: Reachability
     var robots: RobotsFetcher { RobotsFetcher(context: context) }
-    var logins: LoginHandler { LoginHandler(context: context) }
+    var pages: PageProcessor { PageProcessor(context: context) }
     var failures: FailureHandler { FailureHandler(context: context) }
     nonisolated var shards: ShardClient { ShardClient(context: context) }
 
@@ -51,10 +50,10 @@ import MocraFastPath
     var classifier: ResponseClassifier
     var statistics: LaneStatistics
     var blockedHosts = BlockedHostWatch()
-    /// How often a page was retried because the site rejected its session or login.
-    var authRetries: [RequestID: Int] = [:]
-    /// Leased inputs of a list whose step has failed, and which still need their rows.
-    var failedInputs: [(id: RequestID, failure: FetchFailure)] = []
+    /// Leased pages that have failed, and whose step must still hear of that.
+    var unreported: [(id: RequestID, failure: FetchFailure)] = []
+    /// How many stages can take no more pages for now.
+    var saturatedStages: Int = 0
     var workers: WorkerPool
     private var memory: MemoryBudget.Share?
     /// When the rate limit of its module lets the request that was chosen last begin.
@@ -72,7 +71,7 @@ import MocraFastPath
     /// Stored, because every actor hop reads it.
     nonisolated let unownedExecutor: UnownedSerialExecutor
 
-    init(_ lane: any DownloadLane, index: Int, context: RunContext) {
+    init(_ lane: any DownloadLane, index: Int, context: RunContext, features: [any Feature]) {
         let commitPath = context.storage.makeCommitPath(lane: index, context)
         let (limits, politeness) = (context.limits, context.politeness)
         self.lane = lane
@@ -81,8 +80,9 @@ import MocraFastPath
         self.context = context
         self.commitPath = commitPath
         policy = commitPath.policy
-        requestBuilder = FetchRequestBuilder(context)
-        reviewer = OutputReviewer(context)
+        let pipeline = Pipeline(features)
+        self.pipeline = pipeline
+        requestBuilder = FetchRequestBuilder(context, stages: pipeline.headers)
         frontier = FrontierMachine(
             limits.frontier, seenElsewhere: policy.buffersFrontier, restartedAt: politeness.restartedAt,
             places: politeness.addressPlaces, domains: politeness.domains, lane: index,
@@ -92,14 +92,11 @@ import MocraFastPath
         classifier = context.classifier
         statistics = LaneStatistics(context)
         generator = RequestGenerator(context)
-        pages = PageProcessor(context, policy: policy)
         fetcher = LaneFetcher(context)
-        sessions = SessionInspector(context)
-        renderer = RenderStage(context)
         subrequests = SubrequestClient(context)
         reachability = Reachability(context, lane)
         workers = WorkerPool(
-            limit: limits.workersMax, lanes: limits.laneCount, handover: context.part?.node.handover)
+            limit: limits.workersMax, lanes: limits.laneCount, handover: context.lifeCycle.handover)
         deadlines = ModuleDeadlines(lane, timeoutMs: limits.moduleTimeoutMs, pulse: pulse)
         hostAlarm = LaneAlarm(lane)
         memory = context.queueMemory.map(MemoryBudget.Share.init)
@@ -138,7 +135,7 @@ import MocraFastPath
         commitPath.stop()
         isStopping = true
         fetcher.dismissWaitingPages(on: self)
-        while let input = failedInputs.popLast() { frontier.putBack(input.id) }
+        while let page = unreported.popLast() { settle(attempt(page.id), .putBack()) }
         context.coordinator.laneStopped()
     }
 
@@ -185,11 +182,11 @@ import MocraFastPath
     }
 
     private var mayStartJobs: Bool {
-        !isStopping && !context.isPaused && !renderer.isFull && !reachability.holdsBack
+        !isStopping && !context.isPaused && saturatedStages == 0 && !reachability.holdsBack
     }
 
     private func hasWork() -> Bool {
-        if generator.hasNext || !failedInputs.isEmpty { return true }
+        if generator.hasNext || !unreported.isEmpty { return true }
         guard let readyAt = frontier.readyAt else { return false }
         if readyAt <= LoopInstant.now() { return true }
         hostAlarm.set(at: readyAt)
@@ -227,17 +224,29 @@ import MocraFastPath
 
     @inline(never)
     private func perform(_ job: Job) async {
+        let page: Attempt
+        let verdict: Verdict
         switch job {
-        case .generate(let input): await generator.generate(input, on: self)
-        case .page(let id, let turn): await pages.crawl(id, at: turn, on: self)
-        case .fail(let id, let failure, let wasTried):
-            await failures.giveUp(id, failure, wasTried: wasTried, on: self)
-        case .unfetched(let id): await failures.endUnfetched(id, on: self)
-        case .robots(let ticket): await robots.fetch(ticket, on: self)
+        case .generate(let input): return await generator.generate(input, on: self)
+        case .robots(let ticket): return await robots.fetch(ticket, on: self)
         case .lookup(let url, let host):
             await reachability.lookUp(url, host: host, on: self)
-            pump()
+            return pump()
+        case .page(let id, let turn):
+            page = attempt(id)
+            verdict = await pages.crawl(page, at: turn, on: self)
+        case .fail(let id, let failure, let wasTried):
+            page = attempt(id)
+            verdict = await failures.hostFailed(page, failure, wasTried: wasTried, on: self)
+        case .report(let id, let failure):
+            page = attempt(id)
+            verdict = await failures.giveUp(page, failure, wasTried: true, on: self)
+        case .unfetched(let id):
+            page = attempt(id)
+            verdict = await failures.endUnfetched(page, on: self)
         }
+        await pages.finish(page, verdict, on: self)
+        pump()
     }
 
     // MARK: Scheduling
@@ -260,8 +269,8 @@ import MocraFastPath
 
     private func chooseJob() -> Job? {
         if let input = generator.next() { return .generate(input) }
-        if let (id, failure) = failedInputs.popLast() { return .fail(id, failure, wasTried: true) }
         while true {
+            if let (id, failure) = unreported.popLast() { return .report(id, failure) }
             let now = LoopInstant.now()
             pacedTurn = nil
             let action =
@@ -283,11 +292,7 @@ import MocraFastPath
                 frontier.setAside(id)
                 setAside(pending)
             case .fetchRobots(let ticket): return .robots(ticket)
-            case .skip(let id, let reason):
-                if let failure = failures.failure(for: reason, of: id, on: self) {
-                    return .fail(id, failure, wasTried: true)
-                }
-                failures.skip(id, reason, on: self)
+            case .skip(let id, let reason): end(attempt(id), .filter(reason))
             case .fail(let id, let failure, let wasTried): return .fail(id, failure, wasTried: wasTried)
             case .lookup(let url, let host): return .lookup(url, host: host)
             case .wait(let instant):
@@ -316,7 +321,7 @@ import MocraFastPath
     private func takePageBudget(_ id: RequestID, at now: LoopInstant) -> Bool {
         if context.allowance?.take() == false {
             frontier.undoFirstStart(id)
-            frontier.putBack(id)
+            settle(attempt(id), .putBack())
             return false
         }
         classifier.errors.began(at: now)
@@ -327,12 +332,11 @@ import MocraFastPath
             filterUnstarted()
             for peer in peers where peer !== self { peer.post(.pageBudgetUsed) }
         case (.refused, .keepsRest):
-            putBackUnfetched(id)
+            settle(attempt(id), .putBack())
             isBudgetUsed = true
             return false
         case (.refused, .filtersRest):
-            frontier.fetchEnded(id, sentAt: nil)
-            commitPath.filter(id, .budget, on: self)
+            settle(attempt(id), .filter(.budget))
             filterUnstarted()
             return false
         }
@@ -391,18 +395,31 @@ import MocraFastPath
     private func abandonHungCalls() {
         for (worker, call) in deadlines.takeExpired() {
             var module: Int?
-            if case .page(let id, _, _, let turn?) = call, !isClosing {
+            if case .page(let page, _, let turn?) = call, !isClosing {
                 turn.leaveThread()
-                module = frontier.entry(id).payload.moduleIndex
+                module = page.module
             }
             workers.abandon(worker, parserThreadOf: module)
             if let module, let stop = context.errorWatch.keepsThread(module: module) { enforce(stop) }
             if let slot = call.mark { commitPath.clearMark(slot) }
-            if case .input(let input, _) = call, generator.endStream(of: input) { pump() }
-            failures.callExpired(call, on: self)
+            expire(call)
             context.coordinator.ended()
         }
         pump()
+    }
+
+    /// Retries or fails the work of a module call that has missed its deadline.
+    private func expire(_ call: ModuleCall) {
+        let timeout = HumanText.duration(ms: context.limits.moduleTimeoutMs)
+        let message =
+            "it did not return within \(timeout): limit what it waits for, or raise crawler.module_locker_ttl"
+        switch call {
+        case .input(let input, _):
+            if generator.endStream(of: input) { pump() }
+            if !isClosing { generator.inputFailed(input, .hang, message, on: self) }
+        case .page(let page, _, _): end(page, failures.moduleHung(page, message, on: self))
+        case .stage(let page, _, let onExpiry): end(page, onExpiry(message))
+        }
     }
 
     // MARK: Error limits

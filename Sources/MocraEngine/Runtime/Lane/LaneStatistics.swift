@@ -25,10 +25,9 @@ struct LaneStatistics {
     /// Counts a URL or a step input that ended with a failure.
     mutating func count(_ kind: ErrorKind) { counters.errors[kind, default: 0] += 1 }
 
-    mutating func count(_ output: NodeOutput) {
-        counters.skips.merge(output.skips) { $0 + $1 }
-        counters.warnings.add(contentsOf: output.warnings)
-    }
+    mutating func count(_ output: NodeOutput) { counters.skips.merge(output.skips) { $0 + $1 } }
+
+    mutating func count(_ gaps: PageGaps) { counters.warnings.add(contentsOf: gaps.warnings) }
 
     mutating func count(_ errors: [StepError]) {
         for error in errors {

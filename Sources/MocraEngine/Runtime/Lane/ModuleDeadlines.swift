@@ -3,17 +3,14 @@ import MocraFastPath
 /// What a worker has handed to module code. `mark` is its slot from `CommitPath.mark`.
 enum ModuleCall: Sendable {
     /// A page, which may have to wait for a parser thread.
-    case page(RequestID, FetchRecord, mark: Int?, turn: ParserTurn?)
-    /// The failure that a URL ended with.
-    case failure(RequestID, FetchRecord, mark: Int?)
+    case page(Attempt, mark: Int?, turn: ParserTurn?)
     indirect case input(StepInput, mark: Int?)
-    /// A login, with the page that waits for it.
-    case login(RequestID)
+    /// Module code that a stage runs for a page, with the verdict for a missed deadline.
+    indirect case stage(Attempt, mark: Int?, @Sendable (String) -> Verdict)
 
     var mark: Int? {
         switch self {
-        case .page(_, _, let mark, _), .failure(_, _, let mark), .input(_, let mark): mark
-        case .login: nil
+        case .page(_, let mark, _), .stage(_, let mark, _), .input(_, let mark): mark
         }
     }
 }
@@ -57,7 +54,7 @@ struct ModuleDeadlines {
         var expired: [(worker: Int, call: ModuleCall)] = []
         for (worker, call) in calls.writeOff(at: now) {
             // The time that a page waited for a parser thread does not count.
-            if case .page(_, _, _, let turn?) = call, !isClosing {
+            if case .page(_, _, let turn?) = call, !isClosing {
                 let deadline = (turn.begunAt ?? now).advanced(byMs: timeoutMs)
                 if deadline > now {
                     calls.began(call, worker: worker, lostAt: deadline)

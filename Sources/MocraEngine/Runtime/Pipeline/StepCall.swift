@@ -7,32 +7,27 @@ final class StepCall: Sendable {
     let module: Int
     let node: Int
     /// If false, the step's `handleStatus` is called.
-    private let parses: Bool
-    private let context: ParseContext
+    let parses: Bool
+    let context: ParseContext
     private let modules: [CompiledModule]
-    private let reviewer: OutputReviewer
+    private let stages: [any OutputStage]
 
     init(
         module: Int, node: Int, parses: Bool, _ context: ParseContext, _ modules: [CompiledModule],
-        _ reviewer: OutputReviewer
+        _ stages: [any OutputStage]
     ) {
         (self.module, self.node, self.parses) = (module, node, parses)
-        (self.context, self.modules, self.reviewer) = (context, modules, reviewer)
-    }
-
-    /// Whether the step needs the text of a PDF.
-    var readsPDFs: Bool {
-        parses && context.isInScope && modules[module].nodes[node].rules?.readsPDFs == true
+        (self.context, self.modules, self.stages) = (context, modules, stages)
     }
 
     func run(_ response: borrowing Response) async throws -> NodeOutput {
         let body = parses ? modules[module].nodes[node].parse : modules[module].nodes[node].handleStatus
         var output = try await body(response, context)
         try checkSelectors(response, &output)
-        if response.request.has(.holdsSession), response.isSuccess {
-            await reviewer.flow.startSteps(after: response, &output, module: module, node: node, context)
+        for stage in stages where stage.waits(for: response) {
+            await stage.complete(&output, of: response, self)
         }
-        reviewer.review(&output, of: response, module: module, node: node)
+        for stage in stages { stage.review(&output, of: response, self) }
         return output
     }
 

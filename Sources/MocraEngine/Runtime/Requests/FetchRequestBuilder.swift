@@ -1,36 +1,28 @@
 import MocraFastPath
 
 /// Turns a queued request into what the downloader sends, with its module's headers, cookies and limits.
-final class FetchRequestBuilder: Sendable {
+final class FetchRequestBuilder {
     private let modules: [CompiledModule]
     private let coordinator: RunCoordinator
     private let sessions: RunSessions
     private let review: PageReview
-    private let hasArchive: Bool
-    private let recrawl: Recrawl?
+    private let readsAllBodies: Bool
+    private let stages: [any HeaderStage]
 
-    init(_ context: RunContext) {
+    init(_ context: RunContext, stages: [any HeaderStage]) {
         modules = context.modules
         coordinator = context.coordinator
         sessions = context.sessions
         review = context.urlRules.review
-        hasArchive = context.archive != nil
-        recrawl = context.recrawl
+        readsAllBodies = context.plan.recordsResponses
+        self.stages = stages
     }
 
     /// - Parameter isPaced: Whether the host has a delay between requests.
-    func request(for pending: PendingRequest, isPaced: Bool, isLogin: Bool = false) -> FetchRequest {
+    func request(for pending: PendingRequest, isPaced: Bool, isPage: Bool = true) -> FetchRequest {
         let request = pending.request
         let module = pending.moduleIndex
         var headers = request.headers
-        if !isLogin, modules[module].login != nil,
-            coordinator.isStartOrigin(request.url.origin, module: pending.moduleIndex)
-        {
-            let fields = sessions.logins.headers(pending.moduleIndex)
-            let names = Set(fields.map { $0.name.lowercased() })
-            headers.removeAll { names.contains($0.name.lowercased()) }
-            headers += fields
-        }
         for field in modules[module].headers {
             let name = field.name.lowercased()
             if request.headers.contains(where: { $0.name.lowercased() == name }) { continue }
@@ -43,12 +35,12 @@ final class FetchRequestBuilder: Sendable {
             headers.append(field)
         }
         if let field = request.idempotencyField { headers.append(field) }
+        for stage in stages where isPage { stage.addHeaders(to: &headers, of: pending) }
         if request.url.isSecure || !request.has(.fallback) { sessions.addCookies(to: &headers, of: pending) }
-        recrawl?.addValidators(to: &headers, of: pending)
         var fetch = FetchRequest(request.url, method: request.method, headers: headers, body: request.body)
         fetch.timeoutMs = request.timeoutMs ?? modules[module].timeoutMs
         fetch.bodyBytesMax = modules[module].nodes[pending.nodeIndex].bodyBytesMax
-        if fetch.bodyBytesMax == nil, !hasArchive {
+        if fetch.bodyBytesMax == nil, !readsAllBodies {
             fetch.mediaBytesMax = review.mediaBytesMax(for: modules[module])
         }
         fetch.usesSearchDomains = coordinator.isSeedHost(request.url.host)

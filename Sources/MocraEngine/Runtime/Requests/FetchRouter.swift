@@ -28,9 +28,8 @@ final class FetchRouter: Sendable {
         self.timeoutMs = timeoutMs
     }
 
-    var renderer: (any PageRenderer)? {
-        guard case .registered(let downloader) = downloaders[RenderJob.rendererName] else { return nil }
-        return downloader as? any PageRenderer
+    func downloader(named name: String) -> (any NamedDownloader)? {
+        if case .registered(let downloader) = downloaders[name] { downloader } else { nil }
     }
 
     /// The pool for a module's fetches. A robots.txt has no module, and uses any pool so that it does not

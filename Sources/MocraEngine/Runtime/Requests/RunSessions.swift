@@ -1,11 +1,9 @@
 import MocraFastPath
 
-/// The cookie jars, session pools and logins that a run's lanes share.
+/// The cookie jars and session pools that a run's lanes share.
 final class RunSessions: Sendable {
     /// Nil if no module has sessions.
     let cookies: SessionCookies?
-    let logins: LoginKeeper
-    let loginWatch: LoginWatch
     /// By module: whether it sends cookies from the start.
     let hasSession: [Bool]
 
@@ -13,22 +11,13 @@ final class RunSessions: Sendable {
     /// By module. Nil for a module with one session or none.
     private let pools: [SessionPoolKeeper?]
 
-    init(_ modules: [CompiledModule], cookies: SessionCookies?, marks: RunMarks) {
+    init(_ modules: [CompiledModule], cookies: SessionCookies?) {
         self.modules = modules
         self.cookies = cookies
-        logins = LoginKeeper(moduleCount: modules.count)
         hasSession = modules.indices.map {
             cookies?.isUsed[$0] == true || modules[$0].headers.contains(where: \.isCookie)
         }
-        loginWatch = LoginWatch(modules, hasSession: hasSession, marks: marks)
         pools = SessionPoolKeeper.all(of: modules, cookies)
-    }
-
-    /// The module's own login, or the one that a step has submitted for the request's session.
-    func login(for page: PendingRequest) -> (any Login)? {
-        let module = page.moduleIndex
-        guard loginWatch.isWatched[module] else { return nil }
-        return modules[module].login ?? (page.request.session == nil ? logins.adopted(module) : nil)
     }
 
     // MARK: Cookies

@@ -73,7 +73,8 @@ struct RobotsFetcher: Sendable {
         -> RobotsCache.Response?
     {
         lane.statistics.inFlight -= 1
-        context.archive?.add(download, fetchRequest(ticket, on: lane))
+        // No page waits for these writes.
+        _ = lane.pipeline.received(download, for: fetchRequest(ticket, on: lane))
         lane.frontier.robotsFetchEnded(
             ticket, sentAt: download.timing.requestLeft(before: .now()), isSpared: download.origin == .cache)
         let answer = answer(download, ticket.url)
@@ -132,7 +133,8 @@ struct RobotsFetcher: Sendable {
     {
         guard let shard = lane.shards.otherShard(for: ticket.url) else {
             return try await lane.fetcher.fetch(
-                fetchRequest(ticket, on: lane), of: nil, requested: departure(of: ticket, on: lane), on: lane)
+                lane.pipeline.sending(fetchRequest(ticket, on: lane)), of: nil,
+                requested: departure(of: ticket, on: lane), on: lane)
         }
         return try await lane.shards.fetch(
             .robots(url: ticket.url.href), in: shard, timeoutMs: context.limits.frontier.robotsTimeoutMs,
@@ -143,7 +145,7 @@ struct RobotsFetcher: Sendable {
     func fetchForOtherShard(_ url: WebURL, on lane: isolated CrawlLane) async throws(FetchError) -> Download {
         let seat = context.politeness.sharedHosts.map { SharedHostsSeat($0.hosts) }
         let download = try await lane.fetcher.fetch(
-            fetchRequest(url, on: lane), of: nil, seat: seat, requested: nil, on: lane)
+            lane.pipeline.sending(fetchRequest(url, on: lane)), of: nil, seat: seat, requested: nil, on: lane)
         if let waitMs = RetryAfter.waitMs(status: download.status, download.header("retry-after")) {
             lane.hold(url, forMs: waitMs, from: .now())
         }

@@ -1,5 +1,4 @@
 import MocraFastPath
-import Synchronization
 
 /// The parts of a run that all its lanes use. Whatever changes in them is thread-safe.
 final class RunContext: Sendable {
@@ -16,7 +15,7 @@ final class RunContext: Sendable {
     let urlRules: URLRules
     let sessions: RunSessions
     let fetchRouter: FetchRouter
-    let rendering: RunRendering
+    let marks: RunMarks
     /// By lane. Empty if the run has not borrowed its loops.
     let fetchSlots: [FetchSlots]
     /// Nil without a shared runtime.
@@ -41,8 +40,6 @@ final class RunContext: Sendable {
     /// The sinks that take items.
     let sinks: [any Sink]
     let routing: SinkRouting
-    /// The sinks that take raw responses. Nil in most runs.
-    let archive: RunArchive?
 
     let parserPool: ParserPool
     let cache: ModuleCache
@@ -50,17 +47,13 @@ final class RunContext: Sendable {
     let laneWatch = LaneWatch()
     /// Whether the run stays open until every approval is decided.
     let waitsForDecisions: Bool
-    /// Nil unless the engine crawls one shard of the run.
-    let part: RunPart?
+    let lifeCycle: any RunLifeCycle
     /// Set for a shard of a run that has a page budget.
     let allowance: PageAllowance?
     /// Set for a shard of a run with module code.
     let crashWatch: CrashWatch?
-    /// Set with `part`.
+    /// Set for a shard.
     let shardCalls: ShardCalls?
-    /// Set if a module tracks changes.
-    var recrawl: Recrawl? { openedRecrawl.load() }
-    private let openedRecrawl: AtomicLazyReference<Recrawl> = AtomicLazyReference()
 
     /// - Parameters:
     ///   - state: Nil for an in-memory run.
@@ -70,48 +63,46 @@ final class RunContext: Sendable {
         events: EventBus
     ) {
         precondition(laneCount > 0, "a downloader needs a lane")
-        let (configuration, modules, part) = (plan.configuration, plan.modules, options.part)
+        let (configuration, modules, lifeCycle) = (plan.configuration, plan.modules, options.lifeCycle)
         let (frontier, download) = (configuration.frontier, configuration.download)
         var system = SystemRandomNumberGenerator()
-        (self.plan, self.modules, self.part) = (plan, modules, part)
+        (self.plan, self.modules, self.lifeCycle) = (plan, modules, lifeCycle)
         (fetchRouter, routing, cache) = (plan.fetchRouter, plan.routing, plan.cache)
         run = state?.opening.run ?? options.run ?? RunIdentifier(using: &system)
         account = options.history.account
         steps = StepNumbering(modules, stored: state?.opening.modules)
         // A page counts once it has ended, so those that the last process had only begun are free.
-        let pagesMax = frontier.maxPages.map { max(0, $0 - (state?.fetched ?? 0)) }
+        let budget = frontier.maxPages.map { lifeCycle.pageBudget(limit: $0, used: state?.fetched ?? 0) }
         let coordinator = RunCoordinator(
-            laneCount: laneCount, moduleCount: modules.count, pagesMax: part == nil ? pagesMax : nil,
+            laneCount: laneCount, moduleCount: modules.count, pagesMax: budget?.own,
             bytesMax: frontier.maxBytes.map { $0 - (state?.opening.counts.receivedBytes ?? 0) },
             seedIndexes: modules.map(\.scope.seedIndex))
         for (index, module) in modules.enumerated() {
             coordinator.addStartOrigins(module.trustedOrigins, module: index)
         }
         self.coordinator = coordinator
-        archive = RunArchive(plan.sinks, configuration, isDurable: state != nil)
         let politeness = RunPoliteness(
             configuration, modules, options,
-            robotsCache: Self.robotsCache(plan, options, archive == nil ? loops : nil),
+            robotsCache: Self.robotsCache(plan, options, plan.recordsResponses ? nil : loops),
             restartedAt: state?.hostsLeftAt)
         self.politeness = politeness
         let listOverrides = ListInputs.defaultOverrides(modules, configuration)
         limits = RunLimits(
-            configuration, laneCount: laneCount, part: part,
+            configuration, laneCount: laneCount, lifeCycle,
             obeysRobots: modules.indices.contains(where: politeness.obeysRobots),
             failsHostsEarly: !listOverrides.isEmpty)
-        let itemSinks = RunArchive.others(plan.sinks)
+        let itemSinks = plan.itemSinks
         let storage: RunStorage =
             state.map {
                 .persistent($0.durableRun(itemSinks, plan.routing, options.tracer, coordinator), $0.board)
             }
             ?? .inMemory(WorkflowKeeper())
         (self.storage, sinks) = (storage, itemSinks)
-        let marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
+        marks = RunMarks(state?.opening.marks ?? []) { storage.putMeta($0, [1], host: "") }
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
-        sessions = RunSessions(modules, cookies: cookies, marks: marks)
+        sessions = RunSessions(modules, cookies: cookies)
         urlRules = URLRules(plan, sessions, state)
-        rendering = RunRendering(download, modules, plan.fetchRouter)
         (fetchSlots, queueMemory) = (loops?.slots ?? [], options.runtime?.queueMemory)
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
         telemetry = RunTelemetry(
@@ -129,15 +120,9 @@ final class RunContext: Sendable {
         (seed, waitsForDecisions) = (options.seed ?? system.next(), options.waitsForDecisions)
         fence = options.lease.map { RunFence($0, coordinator) }
         errorWatch = ErrorWatch(configuration.crawler, modules)
-        allowance = part == nil || pagesMax == nil ? nil : PageAllowance(used: state?.fetched ?? 0)
-        crashWatch = state?.crashWatch
-        shardCalls = part.map { ShardCalls($0, modules.count, configuration.crawler) }
-    }
-
-    /// Opens the history of modules that track changes. Call it before the lanes are created.
-    func openRecrawl(_ options: RunOptions) async throws(EngineError) {
-        guard let recrawl = try await Recrawl.open(self, options, plan.configuration) else { return }
-        _ = openedRecrawl.storeIfNil(recrawl)
+        (allowance, crashWatch, shardCalls) = (
+            budget?.allowance, state?.crashWatch, lifeCycle.makeCalls(plan)
+        )
     }
 
     /// The shared runtime's robots.txt cache, for requests that are sent the way this run sends them. A run
@@ -152,18 +137,26 @@ final class RunContext: Sendable {
         }
         let client = RobotsCache.Client(
             cache: cache, scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil)))
-        options.part?.node.robots?.add(to: client)
+        options.lifeCycle.inheritedRobots?.add(to: client)
         return client
     }
 
-    /// A sharded run begins in its home shard, so it counts as resumed in the others.
-    var hooks: ModuleHooks {
-        plan.hooks(run: run, isResumed: politeness.restartedAt != nil || part?.shards.isHome == false)
+    func hasStep(where isMatch: (StepRules) -> Bool) -> Bool {
+        modules.contains { $0.nodes.contains { $0.rules.map(isMatch) == true } }
+    }
+
+    /// Whether a module's hosts and the operator's URL patterns include the URL.
+    func isInScope(_ url: WebURL, module: Int, isSeed: Bool) -> Bool {
+        let filter = limits.frontier.filter
+        return
+            (modules[module].scope.allows(url.host)
+            || urlRules.seedScope?.allows(url, module: module) == true)
+            && (isSeed || filter.isEmpty || filter.allows(url))
     }
 
     /// Whether lanes must start no new work for now.
     var isPaused: Bool {
-        storage.isPaused || allowance?.usage.isBlocked == true || part?.onlyDelivers == true
+        storage.isPaused || allowance?.usage.isBlocked == true || !lifeCycle.startsWork
     }
 
     /// The store of a persistent run, for the engine. Lanes use their `CommitPath`.

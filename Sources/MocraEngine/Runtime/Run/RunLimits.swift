@@ -14,15 +14,15 @@ final class RunLimits: Sendable {
     /// The same for all lanes of all runs of a runtime together.
     let runtimeURLsMax: Int
 
-    /// - Parameter part: A shard divides its loop and the memory budget with the node's other shards.
     init(
-        _ configuration: EngineConfiguration, laneCount: Int, part: RunPart?, obeysRobots: Bool,
+        _ configuration: EngineConfiguration, laneCount: Int, _ lifeCycle: any RunLifeCycle,
+        obeysRobots: Bool,
         failsHostsEarly: Bool = false
     ) {
         let budgetBytes = configuration.frontier.memoryBudgetMb << 20
-        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / (part?.node.sharers ?? 1))
-        let loops = part == nil ? laneCount : configuration.loopCount
-        let (poolSize, share) = (configuration.poolSize(loops: loops), part?.share(loops: loops) ?? .whole)
+        let memoryBytes = max(min(budgetBytes, 4 << 20), budgetBytes / lifeCycle.sharers)
+        let (loops, share) = lifeCycle.loops(laneCount: laneCount, configuration)
+        let poolSize = configuration.poolSize(loops: loops)
         self.laneCount = laneCount
         fetch = configuration.download.fetch
         workersMax = share.of(min(poolSize, RunContext.workersLimit))

@@ -55,10 +55,8 @@ public struct RunOptions: Sendable, Equatable {
         self.startsAgain = startsAgain
     }
 
-    /// A module with the limits that it shares with other engines.
-    func paced(_ module: CompiledModule, by download: DownloadConfiguration) -> CompiledModule {
-        guard let part else { return module.paced(by: download, paces) }
-        return module.paced(by: download, part.node.limits, run: part.run)
+    var lifeCycle: any RunLifeCycle {
+        if let part { ShardLifeCycle(part: part) } else { StandaloneLifeCycle(paces: paces) }
     }
 
     public static func == (left: RunOptions, right: RunOptions) -> Bool {

@@ -19,6 +19,8 @@ final class RunPlan: Sendable {
     /// With the run's task, their rate limits and their middleware.
     let modules: [CompiledModule]
     let sinks: [any Sink]
+    /// Those of `sinks` that take items. The others take raw responses.
+    let itemSinks: [any Sink]
     let routing: SinkRouting
     let fetchRouter: FetchRouter
     /// The modules' `context.cache`. A local one persists if the run does.
@@ -32,14 +34,20 @@ final class RunPlan: Sendable {
             directory: configuration.channel.backend == .rocksdb ? directory : nil)
         modules = try parts.modules.map { module throws(EngineError) in
             let middleware = parts.middleware.filter { $0.modules?.contains(module.name) ?? true }
-            return options.paced(try module.starting(with: options.task), by: configuration.download)
-                .behind(middleware.map(\.0), cache)
+            return options.lifeCycle.paced(
+                try module.starting(with: options.task), by: configuration.download
+            )
+            .behind(middleware.map(\.0), cache)
         }
         (self.configuration, self.cache, sinks, routing) = (configuration, cache, parts.sinks, parts.routing)
+        itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }
         fetchRouter = FetchRouter(
             modules, downloaders: parts.downloaders, proxies: parts.proxies,
             timeoutMs: configuration.download.fetch.timeoutMs)
     }
+
+    /// Whether a sink takes raw responses, so that every body and robots.txt must be fetched whole.
+    var recordsResponses: Bool { itemSinks.count < sinks.count }
 
     /// The only host that the modules' scopes name. Further lanes would have nothing to do for such a run.
     var soleHost: Substring? {

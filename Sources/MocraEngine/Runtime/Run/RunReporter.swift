@@ -4,6 +4,7 @@ import MocraFastPath
 struct RunReporter: Sendable {
     let lanes: [CrawlLane]
     let context: RunContext
+    let features: [any Feature]
     let startedAt: LoopInstant
 
     func progress() async -> RunProgress {
@@ -21,7 +22,7 @@ struct RunReporter: Sendable {
             progress.counters.warnings.add(contentsOf: durable.outbox.warnings)
         }
         context.durable?.intake?.tell(&progress)
-        context.recrawl?.report(to: &progress)
+        for feature in features { feature.report(to: &progress) }
         for case let source as any WarningSource in context.sinks {
             progress.counters.warnings.add(contentsOf: source.warnings)
         }
@@ -55,11 +56,10 @@ struct RunReporter: Sendable {
         for stop in context.errorWatch.heldStops.reversed() {
             summary.progress.notices.insert(stop.notice(.moduleMaxErrors, context.modules), at: 0)
         }
-        // A shard sees only some of the run's pages.
-        // So does a recrawl that skips the pages that were not modified.
-        let seesAll = context.part == nil && progress.changes?.notModified ?? 0 == 0
+        // Pages that were not modified were not parsed.
+        let pagesMin = progress.changes?.notModified ?? 0 == 0 ? context.lifeCycle.selectorPagesMin : 100
         summary.progress.counters.warnings.add(
-            contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: seesAll ? 1 : 100))
+            contentsOf: context.telemetry.selectorWatch.warnings(pagesMin: pagesMin))
         if progress.seedsUnread > 0 {
             summary.progress.counters.warnings.add(
                 .seedsUnread(

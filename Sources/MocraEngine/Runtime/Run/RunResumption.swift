@@ -44,7 +44,7 @@ struct RunResumption: Sendable {
                 held.values.count { state.frontier.modules.isRegistered($0.task.node) })
         }
         // A shard pauses meanwhile, and its rows come from a journal with checksums.
-        if queued <= Self.rowsCountedMax, context.part == nil {
+        if queued <= Self.rowsCountedMax, !context.lifeCycle.isReplicated {
             try FrontierReader(state.frontier).checkRowCount(queued)
         }
         return try opening.tasks()
@@ -60,11 +60,7 @@ struct RunResumption: Sendable {
         }
         if queued > 0 { for lane in lanes { lane.post(.frontier(.resumed)) } }
         for (place, task) in tasks { try restore(task, at: place) }
-        if let part = context.part, let outbox = state.frontier.outbox.remote?.outbox {
-            part.resumed(context, outbox, bytesMax: context.plan.configuration.frontier.maxBytes)
-        } else {
-            coordinator.removeOutstanding(1)
-        }
+        context.lifeCycle.resumed(context)
     }
 
     private func restore(_ task: StoredTask, at place: StoredTask.Place) throws(StoreError) {

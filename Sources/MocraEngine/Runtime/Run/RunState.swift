@@ -76,6 +76,7 @@ struct RunStateOpener {
     /// Which of a shared store's threads the first lane uses.
     let firstThread: Int
 
+    private var lifeCycle: any RunLifeCycle { options.lifeCycle }
     private var configuration: EngineConfiguration { plan.configuration }
 
     /// Nil for an in-memory run.
@@ -143,7 +144,7 @@ struct RunStateOpener {
             ordersByDepth: configuration.frontier.strategy == .breadth)
         (frontier.trace, frontier.settingsVersions) = (options.trace, options.settingsVersions)
         frontier.maxURLLength = configuration.frontier.maxURLLength
-        frontier.seen.bytesMax = max(2 << 20, seenBytesMax / (options.part?.node.sharers ?? 1))
+        frontier.seen.bytesMax = max(2 << 20, seenBytesMax / lifeCycle.sharers)
         return frontier
     }
 
@@ -153,26 +154,13 @@ struct RunStateOpener {
         let names = SinkNames(beside: store, below: options.dataRoot)
         let opening = try RunOpening(
             store, modules, newRun: options.run ?? RunIdentifier(using: &system), names,
-            separatesWork: options.part?.separatesWork ?? true,
-            storesHostLogs: options.part?.storesHostLogs ?? true)
+            separatesWork: lifeCycle.separatesWork, storesHostLogs: lifeCycle.storesHostLogs)
         let frontier = makeFrontier(opening)
         let syncMode: StoreSyncMode = configuration.store.syncMode == .async ? .async : .fsync
         let writer = StoreWriter(store, syncMode: syncMode, diskGuard: intake?.diskGuard, thread: firstThread)
         do throws(StoreError) {
             try opening.absent.requireNoPartialImport(in: store.path)
-            if let part = options.part {
-                let steps = opening.modules.digest
-                let outbox = try ShardOutbox(
-                    run: part.run, part.shards, steps: steps, sequenceBase: part.linkBase, store: store
-                ) { changes in
-                    // Rows that stay are sent again by the next engine, and skipped by their receiver.
-                    writer.submit {
-                        $0.append(contentsOf: changes)
-                    } then: { _ in
-                    }
-                }
-                frontier.outbox.remote = RemoteShards(map: part.shards, outbox: outbox)
-            }
+            frontier.outbox.remote = try lifeCycle.remoteShards(opening, writer)
             // With several lanes, another store thread's rows could reach the disk first. A crash in module
             // code is counted in its input's row.
             let inputs = try await opening.prepare(
@@ -184,7 +172,7 @@ struct RunStateOpener {
             }
             try await LostNodes(frontier)?.bury(writer)
             let (board, restedMs, counted) = try await board(opening, writer, frontier)
-            let watchesCrashes = options.part != nil && options.hasCode
+            let watchesCrashes = lifeCycle.isReplicated && options.hasCode
             let crashWatch = watchesCrashes ? try await CrashWatch(writer, frontier, except: counted) : nil
             let sessions = try await SessionCookies.restored(
                 modules, isDefault: configuration.download.enableSession, from: store, writer)
@@ -227,9 +215,8 @@ struct RunStateOpener {
         let file: LeaseFile
         let owner: LeaseFile.Owner
         if let runtime = options.runtime {
-            let shard = UInt64(options.part.map { $0.shards.own + 1 } ?? 0)
             file = runtime.leases
-            owner = .init(high: opening.run.high, low: opening.run.low ^ shard << 48)
+            owner = .init(high: opening.run.high, low: opening.run.low ^ lifeCycle.markOwner << 48)
         } else {
             file = try LeaseFile(path: configuration.node.dataDirectory + "/leases")
             owner = .init()
@@ -238,7 +225,7 @@ struct RunStateOpener {
         try await opening.countDeaths(remains, writer, frontier)
         let goneMs = remains.idleSince.map { WallClockInstant.now().milliseconds - $0.milliseconds } ?? 0
         // Another node may have had the shard since this one did.
-        let restedMs = options.part?.node.idleSince.milliseconds(to: .now()) ?? Int(max(0, goneMs))
+        let restedMs = lifeCycle.idleSince?.milliseconds(to: .now()) ?? Int(max(0, goneMs))
         let counted = remains.epoch == opening.countedEpoch ? [] : remains.marks
         return (LeaseBoard(file, owner: owner), restedMs, counted)
     }

@@ -26,13 +26,13 @@ struct WorkflowDriver: Sendable {
 
     // MARK: The end of a run
 
-    /// Makes the run start `rest` before it completes.
-    func startRestBeforeCompletion() {
+    /// Makes the run start `rest` before it completes, and then its features' remaining work.
+    func startRestBeforeCompletion(_ features: [any Feature]) {
         let rest = rest
         let isEmpty = Atomic(false)
         // A concurrent check must find the inputs of the first one counted.
         let check = Mutex(())
-        let continuesPass: @Sendable () -> Bool = { context.recrawl?.sweep.continuePass() ?? false }
+        let continuesPass: @Sendable () -> Bool = { features.contains { $0.continueRun() } }
         context.coordinator.beforeCompletion {
             let rest = rest.without(context.errorWatch.heldModules)
             switch context.storage {

@@ -113,7 +113,4 @@ package final class RunPart: Sendable {
         )
         live.withLock { $0 = state }
     }
-
-    /// - Parameter loops: The node's.
-    func share(loops: Int) -> LoopShare { LoopShare(lanes: (node.sharers + loops - 1) / loops) }
 }

@@ -6,35 +6,10 @@ struct ShardClient: Sendable {
 
     let context: RunContext
 
-    /// Waits until this shard may sign in, and returns true. Otherwise it ends this shard's turn, with
-    /// another shard's login, or with none because the lane is stopping.
-    func maySignIn(module: Int, on lane: isolated CrawlLane) async -> Bool {
-        guard let shared = context.shardCalls else { return true }
-        let request = shared.request(module: module)
-        while let reply = await call(shared.shards.home, request, timeoutMs: Self.decisionTimeoutMs, on: lane)
-        {
-            switch reply {
-            case .decision(.signIn): return true
-            case .decision(.use(let session)):
-                shared.use(session, module: module)
-                context.sessions.logins.ended(module, session.headers.map { HeaderField($0.name, $0.value) })
-                return false
-            default: await pauseBetweenCalls()
-            }
-        }
-        context.sessions.logins.ended(module, nil)
-        return false
-    }
-
-    /// Passes this shard's login to the home shard.
-    func share(login headers: [HeaderField], module: Int, on lane: isolated CrawlLane) async {
-        guard let shared = context.shardCalls else { return }
-        let session = ShardCalls.Session(
-            id: .random(in: 0...UInt64.max), headers: headers.map { .init(name: $0.name, value: $0.value) })
-        shared.use(session, module: module)
-        _ = await call(
-            shared.shards.home, .signedIn(module: module, session), timeoutMs: Self.decisionTimeoutMs,
-            on: lane)
+    /// Asks the run's home shard for a decision. Nil if this lane stops first.
+    func callHome(_ request: ShardCalls.Call, on lane: isolated CrawlLane) async -> ShardCalls.Reply? {
+        guard let home = context.shardCalls?.shards.home else { return nil }
+        return await call(home, request, timeoutMs: Self.decisionTimeoutMs, on: lane)
     }
 
     /// The shard that must send a request, unless it is this one.
@@ -86,7 +61,7 @@ struct ShardClient: Sendable {
         do throws(FetchError) {
             switch request {
             case .login(let pending):
-                let response = try await lane.logins.send(pending, on: lane)
+                let response = try await SessionClient(context: context).send(pending, on: lane)
                 return ShardCalls.Reply(response.download)
             case .robots(let url):
                 return ShardCalls.Reply(try await lane.robots.fetchForOtherShard(url, on: lane))
@@ -103,12 +78,12 @@ struct ShardClient: Sendable {
         while !lane.isStopping, let shared = context.shardCalls {
             lane.preconditionIsolated()
             if let reply = await shared.call(shard, call, timeoutMs: timeoutMs) { return reply }
-            await pauseBetweenCalls()
+            await Self.pauseBetweenCalls()
         }
         return nil
     }
 
-    private func pauseBetweenCalls() async {
+    static func pauseBetweenCalls() async {
         // The task is cancelled only when the lane has stopped, which ends the caller's loop.
         try? await Task.sleep(for: .milliseconds(100))
     }

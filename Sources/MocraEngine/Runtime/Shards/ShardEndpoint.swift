@@ -9,7 +9,9 @@ struct ShardEndpoint: Sendable {
 
     /// Nil unless the run is a shard's.
     init?(_ lanes: [CrawlLane], _ context: RunContext) {
-        guard let part = context.part, let durable = context.durable else { return nil }
+        guard let part = (context.lifeCycle as? ShardLifeCycle)?.part, let durable = context.durable else {
+            return nil
+        }
         (lane, self.context, self.part, self.durable) = (lanes[0], context, part, durable)
     }
 

@@ -35,7 +35,7 @@ final class StepRouter: Sendable {
         self.encodesInputs = encodesInputs
     }
 
-    func route(_ page: ParsedPage, from entry: RequestEntry<PendingRequest>) -> RoutedInputs {
+    func route(_ page: Attempt, from entry: RequestEntry<PendingRequest>) -> RoutedInputs {
         var routed = RoutedInputs()
         let module = entry.subject.payload.moduleIndex
         guard !page.output.dispatches.isEmpty || modules[module].hasFollowers else { return routed }
@@ -45,7 +45,7 @@ final class StepRouter: Sendable {
             for (ordinal, dispatch) in page.output.dispatches.enumerated() {
                 add(dispatch, .input(ordinal, of: identity), from: entry, to: &routed)
             }
-        } else if pending.fallsBackFor == 0, !page.output.hasRequests, page.redirect == nil,
+        } else if pending.fallsBackFor == 0, !page.output.hasRequests, page.next == nil,
             page.record.error == nil
         {
             routed.followers = modules[module].followers[pending.nodeIndex].map { follower($0, of: entry) }

@@ -85,7 +85,9 @@ final class SubrequestClient {
         OwnedAnswer, FetchError
     > {
         let context = lane.context
-        var (request, page, module) = (subrequest.request, subrequest.page, subrequest.module)
+        var (request, page, module) = (
+            lane.pipeline.sending(subrequest.request), subrequest.page, subrequest.module
+        )
         do throws(FetchError) {
             guard subrequest.kind != .downloader else {
                 if let fence = context.fence { request.maySend = { fence.holdsLease() } }
@@ -98,8 +100,8 @@ final class SubrequestClient {
             let download = try await lane.fetcher.fetchPage(
                 request, for: pending, saver: nil, requested: nil, on: lane)
             let answer = download.owned()
-            for receipt in context.archive?.add(download, awaiting: request) ?? [] {
-                guard let failure = await receipt.wait() else { continue }
+            for write in lane.pipeline.received(download, for: subrequest.request) {
+                guard let failure = await write() else { continue }
                 context.coordinator.end(.failed(.sink(failure)))
                 lane.stopRun()
                 throw FetchError.cancellation

@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Passes a page's work on to the requests that continue it: the next pages of its list, and the requests
 /// that read the search which it has left in the session.
-final class SearchFlow: Sendable {
+final class SearchFlow: OutputStage {
     /// More requests than this are entries of a list rather than parts of one result.
     private static let resultRequestsMax: Int = 8
     /// Two steps that submit each other's forms must still end.
@@ -11,7 +11,18 @@ final class SearchFlow: Sendable {
     private let ownership: RequestOwnership
     private let modules: [CompiledModule]
 
-    init(_ context: RunContext) { (ownership, modules) = (context.urlRules.ownership, context.modules) }
+    init(_ modules: [CompiledModule], _ ownership: RequestOwnership) {
+        (self.modules, self.ownership) = (modules, ownership)
+    }
+
+    func waits(for response: borrowing Response) -> Bool {
+        response.request.holdsSearch && response.isSuccess
+    }
+
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
+        guard output.needsReview, !modules[call.module].isList else { return }
+        pass(on: response, to: &output, module: call.module, node: call.node)
+    }
 
     /// Gives the requests that continue the page its work. Others lose what they copied from its request.
     func pass(on response: borrowing Response, to output: inout NodeOutput, module: Int, node: Int) {
@@ -65,13 +76,10 @@ final class SearchFlow: Sendable {
 
     /// Turns the inputs that read a page's search into requests, while the session still holds it: the only
     /// input of the search, or those of rows that are addressed by their position.
-    @inline(never)
-    func startSteps(
-        after response: borrowing Response, _ output: inout NodeOutput, module: Int, node: Int,
-        _ context: ParseContext
-    ) async {
+    func complete(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) async {
         let (page, host) = (response.request, response.url.host)
-        guard page.holdsSearch, !output.dispatches.isEmpty else { return }
+        let (module, node, context) = (call.module, call.node, call.context)
+        guard !output.dispatches.isEmpty else { return }
         let isOnly = output.dispatches.count == 1 && !page.has(.nextPage)
         guard isOnly || response.links().contains(where: { ListURL.isPosition($0.url) }) else { return }
         let identity = URLFingerprint(high: page.work?.salt ?? 0, low: page.url.fingerprint.low)

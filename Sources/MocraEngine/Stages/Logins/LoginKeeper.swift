@@ -32,6 +32,8 @@ final class LoginKeeper: Sendable {
         var moments: [LoopInstant] = []
         /// Logins in a row that did not open the page for which they were.
         var vainCount = 0
+        /// The latest login under which a page was served.
+        var usedNumber: Int = 0
         var headers: [HeaderField] = []
         var adopted: (any Login)?
     }
@@ -98,10 +100,17 @@ final class LoginKeeper: Sendable {
         }
     }
 
-    /// Whether a login opened the page for which it was.
-    func helped(_ module: Int, _ hasHelped: Bool) {
-        entries.withLock { $0[module].vainCount = hasHelped ? 0 : $0[module].vainCount + 1 }
+    func served(_ module: Int, under turn: AccessMachine.Turn) {
+        entries.withLock { entries in
+            entries[module].usedNumber = max(entries[module].usedNumber, turn.number)
+            if turn.isOwn { entries[module].vainCount = 0 }
+        }
     }
+
+    func wasUsed(_ module: Int, number: Int) -> Bool { entries.withLock { $0[module].usedNumber >= number } }
+
+    /// A login did not open the page for which it was made.
+    func didNotHelp(_ module: Int) { entries.withLock { $0[module].vainCount += 1 } }
 
     /// A step has signed the module in, and `login` does so again.
     func adopt(_ login: any Login, _ module: Int) {

@@ -33,8 +33,8 @@ final class LoginWatch: Sendable {
     /// Of each collection in `State`.
     private static let entriesMax: Int = 1_024
 
-    /// By module: whether it can have a session at all.
-    let isWatched: [Bool]
+    /// By module: whether all its pages can have a session.
+    private let isWatched: [Bool]
     private let modules: [CompiledModule]
     private let marks: RunMarks
     private let state: Mutex<State> = Mutex(State())
@@ -49,6 +49,15 @@ final class LoginWatch: Sendable {
 
     // MARK: Sessions
 
+    /// Whether `watches` can be true for any page.
+    var mayWatch: Bool { isWatched.contains(true) || modules.contains { !$0.listsPages } }
+
+    /// Whether the page can have a session.
+    func watches(_ page: PendingRequest) -> Bool {
+        isWatched[page.moduleIndex]
+            || Self.bringsSession(page.request) && !modules[page.moduleIndex].listsPages
+    }
+
     /// Whether the page should have been served to a member.
     func expectsLogin(_ page: PendingRequest) -> Bool {
         let module = modules[page.moduleIndex]
@@ -58,7 +67,9 @@ final class LoginWatch: Sendable {
         }
         if module.login != nil || module.listsPages { return true }
         // A scraper's seed may lead to the form that it is about to submit.
-        return !page.isStart && (Self.beginsSignedIn(module) || marks.contains(mark(of: page)))
+        return !page.isStart
+            && (Self.beginsSignedIn(module) || Self.bringsSession(page.request)
+                || marks.contains(mark(of: page)))
     }
 
     func isLogin(_ request: Request) -> Bool {
@@ -80,6 +91,11 @@ final class LoginWatch: Sendable {
                 state.passwordNames.insert(passwordName)
             }
         }
+    }
+
+    /// Records a login form that no redirect has led to.
+    func sawExpectedForm(_ passwordField: HTMLNode, at url: WebURL) {
+        sawForm(at: url, passwordName: passwordField["name"], isLogin: LoginForm.isLoginURL(url))
     }
 
     /// A redirect's target has turned out not to be a login page.
@@ -111,7 +127,16 @@ final class LoginWatch: Sendable {
     }
 
     private static func beginsSignedIn(_ module: CompiledModule) -> Bool {
-        module.login != nil || !module.cookies.isEmpty || module.headers.contains(where: \.isCookie)
+        module.login != nil || !module.cookies.isEmpty || module.headers.contains(where: isSession)
+    }
+
+    /// A probe that has left its origin has lost the header.
+    private static func bringsSession(_ request: Request) -> Bool {
+        !request.isPlain && (request.headers.contains(where: isSession) || request.has(.loginProbe))
+    }
+
+    private static func isSession(_ field: HeaderField) -> Bool {
+        field.isCookie || field.name.lowercased() == "authorization"
     }
 
     /// A script such as `index.php` may serve the login form and everything else.

@@ -58,7 +58,7 @@ struct HistoryOpening {
         if !isResumed {
             header.beginPass(at: WallClockInstant.now().milliseconds)
             own = PassRow(prefix: keys.prefix, stamp: header.stamp, wasOvertaken: own != nil)
-            if options.lease != nil, options.part == nil,
+            if options.lease != nil, !context.lifeCycle.isReplicated,
                 await isElsewhere(keys, lastStamp, next: header.stamp)
             {
                 warnings.append(.historyElsewhere(module: module.name))
@@ -91,7 +91,7 @@ struct HistoryOpening {
 
     /// Nil unless the history may come from a backup. A shard's history is in its journal.
     private func incarnation() throws(StoreError) -> Incarnation? {
-        guard options.part == nil, configuration.channel.backend == .rocksdb else { return nil }
+        guard !context.lifeCycle.isReplicated, configuration.channel.backend == .rocksdb else { return nil }
         return try Incarnation(in: options.dataRoot ?? configuration.node.dataDirectory)
     }
 
@@ -113,7 +113,7 @@ struct HistoryOpening {
     private func definition(of module: CompiledModule) -> UInt64 {
         let parts: [String] = [
             "\(module.version)", module.definition, "\(configuration.download.render)",
-            (module.robots ?? configuration.politeness.robots).rawValue, "\(context.archive != nil)",
+            (module.robots ?? configuration.politeness.robots).rawValue, "\(context.plan.recordsResponses)",
             "\(module.changes?.writesUnchanged == true)",
         ]
         return HistoryKeys.hash(parts.joined(separator: "\0")).low

@@ -1,12 +1,10 @@
 import MocraFastPath
 import Synchronization
 
-/// The engine's hooks into the history of a run whose modules track changes.
+/// Compares the pages of modules that track changes with their history.
 ///
 /// Isolation: any thread.
-final class Recrawl: Sendable {
-    /// A change to the history, made within a commit. It returns the items to emit.
-    typealias Change = @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> ItemBatch
+final class Recrawl: Feature, HeaderStage, VerdictStage {
     typealias Edit = @Sendable (HistoryWriter) throws(StoreError) -> HistoryResult
 
     /// The links that one lane has replayed for pages that were not modified.
@@ -64,8 +62,13 @@ final class Recrawl: Sendable {
 
     // MARK: Pages
 
+    func addStages(to pipeline: Pipeline) {
+        pipeline.headers.append(self)
+        pipeline.verdict.append(self)
+    }
+
     /// Makes a page's request conditional if it can be.
-    func addValidators(to headers: inout [HeaderField], of page: PendingRequest) {
+    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
         guard page.place != nil, let pass = passes[page.moduleIndex] else { return }
         do throws(StoreError) {
             guard let validators = try pass.validators(for: page) else { return }
@@ -80,52 +83,51 @@ final class Recrawl: Sendable {
         }
     }
 
-    /// Returns the page to commit, which has no items, and the change that gives it those that changed.
-    func compare(_ parsed: ParsedPage, _ entry: RequestEntry<PendingRequest>, lane: Int) -> (
-        ParsedPage, Change?
-    ) {
-        let page = entry.payload
-        guard let pass = passes[page.moduleIndex], page.fallsBackFor == 0 else { return (parsed, nil) }
-        var output = parsed.output
-        var outcome = PageVisit.outcome(
-            of: parsed.record, wasParsed: output.validators != nil, isRedirected: parsed.redirect != nil)
-        // The item of a file that cannot be fetched still exists, and says what went wrong.
-        if pass.module.nodes[page.nodeIndex].rules?.reach == .itemFile, !output.items.isEmpty {
-            outcome = .content
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
+        guard let pass = passes[page.moduleIndex] else { return verdict }
+        // The next pass retries by itself.
+        attempt.mayRetryLater = false
+        let visit: PageVisit
+        switch verdict {
+        case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
+        case .deadLetter: visit = PageVisit(.failed, of: page, depth: depth, pass)
+        case .filter where !pass.module.listsPages || RepeatedRequest.dueTime(of: page) != nil:
+            visit = PageVisit(.refused, of: page, depth: depth, pass)
+        default: return verdict
         }
-        var visit = PageVisit(outcome, of: page, depth: entry.depth, pass)
-        if RepeatedRequest.dueTime(of: page) != nil, pass.revisits == nil {
-            output.removeWarnings { $0.code.hasPrefix("pagination_") }
+        attempt.changes.append(change(recording: visit, pass))
+        return verdict
+    }
+
+    /// Moves a page's items into its visit, whose commit emits those that have changed.
+    private func compare(_ attempt: Attempt, _ pass: HistoryPass) -> PageVisit {
+        let (page, depth) = (attempt.entry.payload, attempt.entry.depth)
+        var outcome = PageVisit.outcome(
+            of: attempt.record, wasParsed: attempt.output.validators != nil, isRedirected: attempt.next != nil
+        )
+        // The item of a file that cannot be fetched still exists, and says what went wrong.
+        if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }
+        var visit = PageVisit(outcome, of: page, depth: depth, pass)
+        if RepeatedRequest.dueTime(of: page) != nil, pass.revisits == nil, attempt.record.error == nil {
+            attempt.gaps.remove { $0.code.hasPrefix("pagination_") }
         }
         switch outcome {
         case .content, .permanentRedirect, .temporaryRedirect:
             var warnings: [CrawlWarning] = []
-            visit.add(output, isRendered: parsed.record.isRendered, pass, &warnings)
-            for warning in warnings { output.warn(warning) }
+            visit.isIncomplete = attempt.gaps.isIncomplete
+            visit.add(attempt.output, isRendered: attempt.isBodyReplaced, pass, &warnings)
+            for warning in warnings { attempt.gaps.add(warning) }
         case .notModified:
-            if let links = replay(&visit, depth: entry.depth, pass, lane: lane) {
-                output = links
+            if let links = replay(&visit, depth: depth, pass, lane: attempt.services.laneIndex) {
+                attempt.output = links
             } else {
                 visit.outcome = .failed
             }
         case .gone, .failed, .refused: break
         }
-        output.removeItems()
-        let rest = ParsedPage(parsed.id, output, parsed.record, redirect: parsed.redirect)
-        return (rest, change(recording: visit, pass))
-    }
-
-    /// Records a page that ends without its step: as a dead letter, or refused.
-    func pageEnded(_ entry: RequestEntry<PendingRequest>, hasFailed: Bool) {
-        let page = entry.payload
-        guard let pass = passes[page.moduleIndex],
-            hasFailed || !pass.module.listsPages || RepeatedRequest.dueTime(of: page) != nil
-        else { return }
-        let change = change(
-            recording: PageVisit(hasFailed ? .failed : .refused, of: page, depth: entry.depth, pass), pass)
-        durable.submit(host: entry.url.host) { frontier, batch throws(StoreError) in
-            _ = try change(frontier, &batch)
-        }
+        attempt.output.replaceItems(with: ItemBatch())
+        return visit
     }
 
     private func replay(_ visit: inout PageVisit, depth: Int, _ pass: HistoryPass, lane: Int) -> NodeOutput? {
@@ -158,15 +160,17 @@ final class Recrawl: Sendable {
         if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
     }
 
-    private func change(recording visit: PageVisit, _ pass: HistoryPass) -> Change {
+    private func change(recording visit: PageVisit, _ pass: HistoryPass) -> PageCommit.Change {
         change(host: visit.page.request.url.host, step: visit.itemStep, pass) { rows throws(StoreError) in
             try ChangeRecorder.record(visit, pass, rows)
         }
     }
 
-    private func change(host: Substring, step: Int, _ pass: HistoryPass, _ edit: @escaping Edit) -> Change {
+    private func change(host: Substring, step: Int, _ pass: HistoryPass, _ edit: @escaping Edit)
+        -> PageCommit.Change
+    {
         let partition = KeyLayout.lane(ofHost: host, count: writers.count)
-        return { [self] frontier, batch throws(StoreError) in
+        return { [self] frontier, batch, items throws(StoreError) in
             let rows = writers[partition]
             let result = try rows.change(&batch) { () throws(StoreError) in try edit(rows) }
             for warning in result.warnings { frontier.warn(warning, &batch) }
@@ -177,14 +181,19 @@ final class Recrawl: Sendable {
                 }
                 batch.put(.meta, Array("\(ChangeCountsRow.name)/\(partition)".utf8), total.bytes)
             }
-            var items = ItemBatch(lines: result.lines, count: result.itemCount)
+            items = ItemBatch(lines: result.lines, count: result.itemCount)
             items.source = ItemBatch.Source(run: run, page: ItemBatch.Source.changes, hasCrawlFields: false)
             items.source?.route = routing.route(ofStep: step, in: pass.module)
-            return items
         }
     }
 
     // MARK: The run
+
+    func start(_ lanes: [CrawlLane], _ context: RunContext) { sweep.start(self, lanes, context) }
+
+    func continueRun() -> Bool { sweep.continuePass() }
+
+    func stop() async { await sweep.stop() }
 
     func setWarnings(_ warnings: [CrawlWarning], module: Int) {
         sweepWarnings.withLock { $0[module] = warnings }
@@ -201,7 +210,7 @@ final class Recrawl: Sendable {
     /// Records that the sinks have all items so far. Otherwise the next pass emits them again.
     ///
     /// - Parameter wasInterrupted: The next pass may replace this one's output, and so repeats its items.
-    func markDelivered(wasInterrupted: Bool) async {
+    func itemsDelivered(wasInterrupted: Bool) async {
         var changes = StoreBatch()
         for case let pass? in passes where !wasInterrupted || pass.revisits != nil {
             // A later pass that has begun meanwhile owns the header.

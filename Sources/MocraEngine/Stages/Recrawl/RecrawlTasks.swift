@@ -36,8 +36,7 @@ final class RecrawlTasks: Sendable {
     private let state = Mutex(State())
 
     /// Call it before the run has any work.
-    func start(_ lanes: [CrawlLane], _ context: RunContext) {
-        guard let recrawl = context.recrawl else { return }
+    func start(_ recrawl: Recrawl, _ lanes: [CrawlLane], _ context: RunContext) {
         var sweepers: [HistorySweeper] = []
         var tasks: [Task<Void, Never>] = []
         for case (let module, let pass?) in recrawl.passes.enumerated() {
@@ -47,7 +46,7 @@ final class RecrawlTasks: Sendable {
                 if !pass.isPartial { sweepers.append(sweeper) }
                 continue
             }
-            guard context.part?.onlyDelivers != true else { continue }
+            guard context.lifeCycle.startsWork else { continue }
             // It is never dealt with, so only a stop or a limit ends the run.
             context.coordinator.addOutstanding(1)
             let feeder = RevisitFeeder(sweeper: sweeper, machine: machine)

@@ -2,7 +2,7 @@ import MocraFastPath
 import Synchronization
 
 /// A run's renderer, and what its lanes share about rendering.
-final class RunRendering: Sendable {
+final class RunRendering: Feature {
     /// A script or style sheet. Sessions do not share them, because they may be personalized.
     struct CodeKey: Hashable, Sendable {
         let module: Int
@@ -21,6 +21,7 @@ final class RunRendering: Sendable {
 
     private static let contactsMax: Int = 64
 
+    let context: RunContext
     let renderer: (any PageRenderer)?
     /// For the steps and requests that have none of their own.
     let mode: RenderMode
@@ -33,19 +34,48 @@ final class RunRendering: Sendable {
     /// By site: the other sites to which its pages have sent requests.
     private let contacts = Mutex(LRUCache<String, Set<String>>(bytesMax: 4 << 20))
 
-    init(_ download: DownloadConfiguration, _ modules: [CompiledModule], _ router: FetchRouter) {
-        (renderer, mode, userAgent) = (router.renderer, download.render, download.effectiveUserAgent)
-        isExpected =
+    /// Nil if no page can ask for a browser. Fails a run that is known to need one and has none.
+    init?(_ context: RunContext) throws(EngineError) {
+        let (download, modules) = (context.plan.configuration.download, context.modules)
+        let isExpected =
             download.render != .never
             || modules.contains { $0.nodes.contains { $0.rendering?.mode ?? .never != .never } }
+        guard isExpected || !modules.allSatisfy(\.isSiteCrawl) else { return nil }
+        let renderer = context.fetchRouter.downloader(named: RenderJob.rendererName) as? any PageRenderer
+        if isExpected, let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer {
+            throw Self.failure(reason)
+        }
+        (self.context, self.renderer, self.isExpected) = (context, renderer, isExpected)
+        (mode, userAgent) = (download.render, download.effectiveUserAgent)
     }
 
-    /// Fails a run that is known to need a browser and has none, before it fetches anything.
-    func check() throws(EngineError) {
-        guard isExpected, let reason = renderer.map(\.missingRequirement) ?? RenderJob.noRenderer else {
-            return
+    func addStages(to pipeline: Pipeline) {
+        let stage = RenderStage(self)
+        pipeline.document.append(stage)
+        pipeline.verdict.append(stage)
+    }
+
+    /// Sends a request of a page's browser.
+    func fetch(
+        _ request: FetchRequest, _ kind: RenderJob.RequestKind, for page: PendingRequest,
+        _ services: StageServices
+    )
+        async throws(FetchError) -> OwnedAnswer
+    {
+        let module = page.moduleIndex
+        if kind == .navigation, request.url.canonicalized() != page.request.url,
+            !context.isInScope(request.url, module: module, isSeed: false)
+        {
+            throw Subrequest.refusal("the page tried to navigate out of the crawl's scope")
         }
-        throw Self.failure(reason)
+        noteRequest(to: request.url, from: page.request.url)
+        let key = kind == .code ? CodeKey(request, module: module, session: page.request.session) : nil
+        if let key, let answer = cachedCode(key) { return answer }
+        let requestedAt = WallClockInstant.now()
+        let answer = try await services.fetch(
+            Subrequest(request, for: page.request, of: module, kind == .navigation ? .navigation : .resource))
+        if let key { cache(answer, for: key, requestedAt: requestedAt) }
+        return answer
     }
 
     static func failure(_ reason: String) -> EngineError {

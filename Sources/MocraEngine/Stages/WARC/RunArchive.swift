@@ -1,27 +1,70 @@
 import MocraFastPath
 
-/// The archives of a run, and what requests look like that were sent.
-struct RunArchive: Sendable {
+/// Sends a run's responses to its archives before their module sees them.
+///
+/// A page commits only after its record is written. A crash can therefore duplicate a record, but cannot lose
+/// one for a completed page.
+final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let sinks: [any ArchiveSink]
+    private let modules: [CompiledModule]
     private let userAgent: String
     private let acceptEncoding: String
 
-    /// Nil where no sink is one.
-    init?(_ all: [any Sink], _ configuration: EngineConfiguration, isDurable: Bool) {
-        sinks = all.compactMap { $0 as? any ArchiveSink }
-        guard !sinks.isEmpty else { return nil }
+    init?(_ context: RunContext) {
+        guard context.plan.recordsResponses else { return nil }
+        let configuration = context.plan.configuration
+        (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
         acceptEncoding = configuration.download.fetch.acceptEncoding
         let facts = [
             ("robots", configuration.politeness.robots.rawValue), ("http-header-user-agent", userAgent),
         ]
-        for sink in sinks { sink.begin(isDurable: isDurable, facts.map { ($0.0, $0.1) }) }
+        for sink in sinks { sink.begin(isDurable: context.durable != nil, facts.map { ($0.0, $0.1) }) }
     }
 
-    /// The sinks that take items.
-    static func others(_ sinks: [any Sink]) -> [any Sink] { sinks.filter { !($0 is any ArchiveSink) } }
+    func addStages(to pipeline: Pipeline) {
+        pipeline.decision.append(self)
+        pipeline.sideResponse.append(self)
+    }
 
-    func add(_ page: ArchivedPage, _ request: FetchRequest) -> [ArchiveReceipt] {
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        var facts = facts(of: attempt)
+        (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
+        if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
+        var page = response.archived()
+        page.isNotModified = response.status == 304 && modules[attempt.module].changes != nil
+        if page.isNotModified { facts.turn = .parse }
+        page.date = WallClockInstant(milliseconds: response.fetchedAt.milliseconds - Int64(response.fetchMs))
+        page.facts = facts.fields
+        attempt.writes += add(page, attempt.services.request(for: attempt.page))
+        return .next
+    }
+
+    func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
+        .Write]
+    {
+        var page = download.archived()
+        page.date = .now()
+        // Facts without a turn keep a replay from taking it for the page.
+        if let attempt { page.facts = facts(of: attempt).fields }
+        return add(page, request)
+    }
+
+    private func facts(of attempt: Attempt) -> ArchivedFacts {
+        let (page, module) = (attempt.page, modules[attempt.module])
+        var facts = ArchivedFacts()
+        facts.module = module.name
+        facts.notes = page.request.meta
+        facts.node = module.nodes[page.nodeIndex].key.name
+        facts.depth = attempt.entry.depth
+        facts.parent = page.parent?.href
+        facts.redirectChain = page.redirectChain.map(\.href)
+        facts.fetchMs = attempt.record.fetchMs
+        facts.wireBytes = attempt.record.wireBytes
+        return facts
+    }
+
+    private func add(_ page: ArchivedPage, _ request: FetchRequest) -> [Attempt.Write] {
         var page = page
         page.url = request.url.href
         page.isHead = request.method == "HEAD"
@@ -31,16 +74,20 @@ struct RunArchive: Sendable {
             // A downloader of the author's own may send what the fetch core refuses to.
             page.request = Array("\(request.method) \(request.url.requestTarget) HTTP/1.1\r\n\r\n".utf8)
         }
-        return sinks.map { $0.add(page) }
+        return sinks.map { sink -> Attempt.Write in
+            let receipt = sink.add(page)
+            return { await receipt.wait() }
+        }
     }
 
-    /// Adds a response that is not a page, such as a robots.txt. Nothing waits for its record.
-    func add(_ download: borrowing Download, _ request: FetchRequest) { _ = add(download, awaiting: request) }
-
-    /// As above, for a caller that waits.
-    func add(_ download: borrowing Download, awaiting request: FetchRequest) -> [ArchiveReceipt] {
-        var page = download.archived()
-        page.date = .now()
-        return add(page, request)
+    /// Which function of its step gets the response, now and in a replay.
+    private static func replayTurn(_ attempt: Attempt) -> ArchivedFacts.Turn? {
+        switch attempt.decision {
+        case .parse: .parse
+        case .redirect: .status
+        case .status(let isDeadLetter), .fail(_, let isDeadLetter):
+            isDeadLetter && attempt.services.policy.keepsDeadLetters ? nil : .status
+        case .skip, .retry, .retryLocally: nil
+        }
     }
 }

@@ -1,0 +1,117 @@
+import MocraFastPath
+
+/// The beginning and the end of an attempt.
+extension CrawlLane {
+    @inline(never)
+    func attempt(_ id: RequestID) -> Attempt {
+        Attempt(id, frontier.entry(id), stepRules(id), StageServices(self))
+    }
+
+    /// Runs the verdict phase.
+    @inline(never)
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        // A stage may have ended the page before its fetch.
+        if attempt.record.at.milliseconds == 0 { attempt.record.at = .now() }
+        var verdict = verdict
+        for stage in pipeline.verdict { verdict = stage.review(verdict, attempt) }
+        return verdict
+    }
+
+    /// Ends an attempt that has nothing to wait for.
+    func end(_ attempt: Attempt, _ verdict: Verdict) {
+        let verdict = review(verdict, attempt)
+        if case .commit = verdict { preconditionFailure("only a worker can commit a page") }
+        settle(attempt, verdict)
+    }
+
+    /// The one function that ends a page's lease. For `commit`, the commit path has already stored the page.
+    @inline(never)
+    func settle(_ attempt: Attempt, _ verdict: Verdict) {
+        let id = attempt.id
+        var verdict = verdict
+        attempt.isSettled = true
+        if frontier.entry(id).startedAt != nil { frontier.fetchEnded(id, sentAt: nil) }
+        if let failure = failureForStep(attempt, verdict) {
+            guard isStopping else {
+                statistics.count(attempt.gaps)
+                return unreported.append((id, failure))
+            }
+            verdict = .putBack()
+        }
+        switch verdict {
+        case .commit:
+            frontier.finish(id)
+            commitPath.released(attempt.page, &frontier)
+            context.coordinator.removeOutstanding(1)
+        case .retry(let afterMs, let cause, let blocksHost):
+            let now = LoopInstant.now()
+            if blocksHost { hold(attempt.url, forMs: afterMs, from: now) }
+            recordRetry(attempt, afterMs: afterMs, cause)
+            frontier.retry(id, notBefore: now.advanced(byMs: afterMs), after: cause)
+            guard context.errorWatch.isHeld(attempt.module) else { return }
+            frontier.leave(id)
+            setAside(attempt.entry.payload)
+        case .putBack(let instant): frontier.putBack(id, until: instant)
+        case .filter(let reason) where isRefetchForInputs(id):
+            settle(attempt, .deadLetter(.generate, reason.explanation))
+        case .filter(let reason):
+            statistics.count(attempt.gaps)
+            if attempt.page.isStart, attempt.entry.startedAt == nil || reason != .budget {
+                statistics.note(seed: attempt.url, skipped: reason)
+            }
+            commitPath.filter(attempt, reason, on: self)
+            frontier.refuse(id, reason)
+            commitPath.released(attempt.page, &frontier)
+        case .deadLetter(let kind, let message):
+            recordFailure(attempt, kind, message)
+            frontier.bury(id)
+            commitPath.released(attempt.page, &frontier)
+        case .failRun(let error):
+            settle(attempt, .putBack())
+            context.coordinator.end(.failed(error))
+            stopRun()
+        }
+    }
+
+    /// Reports a page's final failure, and counts it towards the error limits.
+    func countFailure(_ attempt: Attempt, _ kind: ErrorKind, _ message: String, isNoted: Bool) {
+        context.telemetry.events.tell(.failure(eventPage(attempt.id), kind, message: message))
+        statistics.count(kind)
+        checkErrorLimits(kind, module: attempt.module)
+        if isNoted { alert(attempt.url, kind, message) }
+    }
+
+    /// The verdict as a failure, for a step that would otherwise lose a row or an item with the page.
+    private func failureForStep(_ attempt: Attempt, _ verdict: Verdict) -> FetchFailure? {
+        guard let reach = attempt.rules?.reach, reach.carriesWork, !attempt.hasStepSeenFailure else {
+            return nil
+        }
+        switch verdict {
+        case .filter(let reason):
+            return FetchFailure(
+                kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
+                isRetryable: reason == .robots && lacksRobots(attempt.id))
+        case .deadLetter(let kind, let message) where reach == .listInput:
+            return FetchFailure(kind: kind, message: message, isRetryable: false)
+        default: return nil
+        }
+    }
+
+    private func recordRetry(_ attempt: Attempt, afterMs: Int, _ cause: RetryCause) {
+        let (module, error) = (context.modules[attempt.module].name, attempt.record.error)
+        if cause != .machine { statistics.counters.retries += 1 }
+        if let error { statistics.trouble = "\(attempt.url.host): \(error.rawValue)" }
+        commitPath.recordRetry(attempt.id, attempt.record, afterMs: afterMs, cause: cause, on: self)
+        statistics.meter.count(.retry(module: module, cause == .module ? .parse : .fetch, error))
+    }
+
+    private func recordFailure(_ attempt: Attempt, _ kind: ErrorKind, _ message: String) {
+        let (page, isInStep) = (eventPage(attempt.id), kind == .parse || kind == .hang)
+        attempt.record.error = kind
+        attempt.record.message =
+            isInStep ? "module \"\(page.module)\", step \"\(page.node)\": \(message)" : message
+        statistics.count(attempt.gaps)
+        countFailure(attempt, kind, attempt.record.message, isNoted: isInStep || attempt.page.isStart)
+        commitPath.fail(attempt, kind, on: self)
+    }
+}

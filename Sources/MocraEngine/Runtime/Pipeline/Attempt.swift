@@ -1,0 +1,83 @@
+import MocraFastPath
+
+/// One attempt at a leased page: everything that its stages read and write.
+///
+/// Guard of `@unchecked Sendable`: only the thread of the page's lane uses it.
+final class Attempt: @unchecked Sendable {
+    /// Waits for a write outside the store, and returns its error.
+    typealias Write = @Sendable () async -> SinkError?
+
+    let id: RequestID
+    /// The page as it was leased, with its depth and its retries so far.
+    let entry: RequestEntry<PendingRequest>
+    /// Those of the page's step.
+    let rules: StepRules?
+    let services: StageServices
+
+    // MARK: Request
+
+    /// The request to fetch. Changes before the fetch apply to this attempt and to its redirect.
+    var page: PendingRequest
+    /// Streams the body instead of buffering it.
+    var saver: BodySaver?
+    /// Nil before the fetch.
+    var sent: FetchRequest?
+    var startedAt: LoopInstant
+
+    // MARK: Response
+
+    /// What the crawl log will say.
+    var record: FetchRecord = FetchRecord(at: WallClockInstant(milliseconds: 0))
+    /// What the retry policy makes of the response. Stages of the decision phase may change it.
+    var decision: ResponseClassifier.Step = .parse
+    /// Whether the step reads more than the server's response, so that a 304 says nothing about its output.
+    var isBodyReplaced: Bool = false
+
+    // MARK: Result
+
+    var output: NodeOutput = NodeOutput()
+    /// The request that takes the page's place, such as the target of its redirect.
+    var next: PendingRequest?
+    /// They are dropped with an attempt that leaves the page queued.
+    var gaps: PageGaps = PageGaps()
+    /// Rows for the commit that ends the page. An in-memory run ignores them.
+    var changes: [PageCommit.Change] = []
+    /// The page ends only after these. If one fails, so does the run.
+    var writes: [Write] = []
+    /// Whether `--retry-failed` may queue the page again after a transient failure.
+    var mayRetryLater: Bool = true
+    /// Called after the commit, with the URLs to which this page was the first to link.
+    var onDiscovery: (([WebURL]) -> Void)?
+
+    /// Whether the step's `handleFailure` was called.
+    var hasStepSeenFailure: Bool = false
+    /// Set by `CrawlLane.settle`. A worker whose module has missed its deadline finds it set.
+    var isSettled: Bool = false
+
+    init(
+        _ id: RequestID, _ entry: RequestEntry<PendingRequest>, _ rules: StepRules?, _ services: StageServices
+    ) {
+        (self.id, self.entry, self.rules, self.services) = (id, entry, rules, services)
+        page = entry.payload
+        startedAt = entry.startedAt ?? LoopInstant(nanoseconds: 0)
+    }
+
+    var url: WebURL { entry.url }
+    /// The index of the page's module in `RunContext.modules`.
+    var module: Int { page.moduleIndex }
+    var host: HostControl { services.host(of: id) }
+    /// False only for a step that reaches beyond its module's scope.
+    var isInScope: Bool { rules?.reach != .beyondScope || services.isInScope(id) }
+}
+
+/// What a stage remembers about the pages of one lane, across phases or attempts.
+///
+/// A page's note is overwritten when the frontier reuses its slot, so a stage need not remove it.
+struct PageNotes<Note> {
+    private var notes: [UInt32: (generation: UInt32, note: Note)] = [:]
+
+    subscript(id: RequestID) -> Note? {
+        get { notes[id.slot].flatMap { $0.generation == id.generation ? $0.note : nil } }
+        set { notes[id.slot] = newValue.map { (id.generation, $0) } }
+    }
+}

@@ -1,0 +1,157 @@
+import MocraFastPath
+
+/// Fetches a leased page, and tells the frontier and the statistics how that went.
+struct PageFetcher: Sendable {
+    let context: RunContext
+
+    /// Waits for the module's rate limit and concurrency limit. False if the run stopped meanwhile.
+    @inline(never)
+    func enterModuleLimits(_ attempt: Attempt, at turn: LoopInstant?, on lane: isolated CrawlLane) async
+        -> Bool
+    {
+        if let turn, turn > attempt.startedAt {
+            // A cancelled task does not sleep, and its fetch fails.
+            try? await Task.sleep(for: .nanoseconds(turn.nanoseconds - attempt.startedAt.nanoseconds))
+            attempt.startedAt = .now()
+        }
+        guard let places = context.modules[attempt.module].places else { return true }
+        guard await places.take() else { return false }
+        attempt.startedAt = .now()
+        guard lane.dismissesWaitingPages else { return true }
+        places.leave()
+        return false
+    }
+
+    /// For a page that ends before `fetch`.
+    func leaveModuleLimits(_ attempt: Attempt) { context.modules[attempt.module].places?.leave() }
+
+    /// Pass an error to `failed`.
+    @inline(never)
+    func fetch(_ attempt: Attempt, on lane: isolated CrawlLane) async throws(FetchError) -> Response {
+        let request = begin(attempt, on: lane)
+        // A named downloader is the author's code, which may end the process.
+        let slot = attempt.page.request.downloader == nil ? nil : await lane.mark(attempt.id)
+        defer {
+            leaveModuleLimits(attempt)
+            if let slot { lane.commitPath.clearMark(slot) }
+        }
+        if attempt.usesOwnPath {
+            try lane.reachability.checkAddress(of: request.url, host: attempt.entry.host, on: lane)
+        }
+        let download = try await lane.fetcher.fetchPage(
+            request, for: attempt.page, saver: attempt.saver, requested: departure(of: attempt.id, on: lane),
+            on: lane)
+        return fetched(download, from: request.url, attempt, on: lane)
+    }
+
+    @inline(never)
+    private func begin(_ attempt: Attempt, on lane: isolated CrawlLane) -> FetchRequest {
+        context.telemetry.events.tell(.request(lane.eventPage(attempt.id)))
+        lane.statistics.counters.requests += 1
+        if attempt.entry.starts == 1 { lane.statistics.meter.began(module: attempt.module) }
+        lane.statistics.inFlight += 1
+        let request = lane.pipeline.sending(
+            lane.requestBuilder.request(for: attempt.page, isPaced: lane.frontier.isPaced(attempt.id)),
+            for: attempt)
+        attempt.sent = request
+        return request
+    }
+
+    /// Frees the host's slot and accounts for a download.
+    @inline(never)
+    private func fetched(
+        _ download: consuming Download, from url: WebURL, _ attempt: Attempt, on lane: isolated CrawlLane
+    ) -> Response {
+        let (id, now, timing) = (attempt.id, LoopInstant.now(), download.timing)
+        let (host, module) = (attempt.entry.host, attempt.module)
+        lane.statistics.inFlight -= 1
+        if attempt.usesOwnPath {
+            lane.reachability.responded(
+                download, url, host: host, module: module, startedAt: attempt.startedAt, at: now, on: lane)
+        }
+        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
+        if download.origin == .cache {
+            lane.frontier.spared(id)
+        } else {
+            lane.frontier.fetchEnded(
+                id, sentAt: timing.requestLeft(before: now), HostReport(download, at: now))
+        }
+        notePenalty(host, before: penaltyMs, on: lane)
+        // Behind proxies all hosts would seem to be at one address.
+        if context.fetchRouter.proxies(of: module) == nil {
+            lane.frontier.found(host, at: download.remoteAddress)
+        }
+        if !context.coordinator.takeBytes(download.wireBytes) { lane.stopRun(.maxBytes) }
+        var fetchMs = attempt.startedAt.milliseconds(to: now)
+        // The wait for another run at the same host is not the host's time.
+        if context.politeness.sharedHosts != nil, timing.totalUs > 0 {
+            fetchMs = min(fetchMs, (timing.totalUs + 500) / 1_000)
+        }
+        lane.statistics.hostTimings.record(host, fetchMs: fetchMs, at: now)
+        lane.statistics.meter.fetched(timing)
+        let response = Response(
+            download, pending: attempt.page, depth: attempt.entry.depth, fetchMs: fetchMs,
+            fetchedAt: .now(), robotsPolicy: context.politeness.pageRobots[module])
+        // The host asked for the pause, whatever becomes of this URL.
+        if let waitMs = response.retryAfterMs { lane.hold(attempt.url, forMs: waitMs, from: now) }
+        lane.pump()
+        attempt.record = FetchRecord(response)
+        context.telemetry.events.tell(
+            .response(
+                lane.eventPage(id), status: attempt.record.status, bytes: attempt.record.bytes,
+                fetchMs: fetchMs))
+        return response
+    }
+
+    @inline(never)
+    func failed(_ attempt: Attempt, _ error: FetchError, on lane: isolated CrawlLane) async -> Verdict {
+        let (id, host, failure, now) = (
+            attempt.id, attempt.entry.host, FetchFailure(error), LoopInstant.now()
+        )
+        lane.statistics.inFlight -= 1
+        if failure.kind == .dns { lane.statistics.meter.count(.lookupFailure) }
+        // A request with effects may have arrived, so only its retry policy may send it again.
+        let mayRepeat =
+            attempt.page.request.isSafe || failure.isConnectFailure
+            || [.dns, .proxy, .internal].contains(failure.kind)
+        if attempt.usesOwnPath, mayRepeat, let url = attempt.sent?.url,
+            await lane.reachability.isOurFault(
+                error, url, host: host, module: attempt.module, startedAt: attempt.startedAt, on: lane)
+        {
+            lane.frontier.fetchEnded(id, sentAt: now)
+            return .putBack(until: Reachability.retryTime())
+        }
+        let penaltyMs = lane.frontier.hosts[host].politeness.penaltyMs
+        // The request may have left at any time, so the delay counts from now.
+        lane.frontier.fetchEnded(id, sentAt: now, HostReport(failure, at: now))
+        notePenalty(host, before: penaltyMs, on: lane)
+        lane.pump()
+        attempt.record = FetchRecord(failure, fetchMs: attempt.startedAt.milliseconds(to: now), at: .now())
+        return await lane.failures.fetchFailed(attempt, failure, on: lane)
+    }
+
+    /// Tells the frontier when the page's request has left. Nil for a host without a delay.
+    @inline(never)
+    private func departure(of id: RequestID, on lane: isolated CrawlLane) -> (@Sendable () -> Void)? {
+        guard lane.frontier.isPaced(id) else { return nil }
+        return { [weak lane] in
+            lane?.assumeIsolated { lane in
+                lane.frontier.requestLeft(id, at: .now())
+                lane.pump()
+            }
+        }
+    }
+
+    /// Records a host's adaptive delay if it has grown from `penaltyMs`, or has returned to zero.
+    private func notePenalty(_ host: Int, before penaltyMs: Int, on lane: isolated CrawlLane) {
+        let currentMs = lane.frontier.hosts[host].politeness.penaltyMs
+        guard currentMs > penaltyMs || currentMs == 0 && penaltyMs > 0 else { return }
+        let name = lane.frontier.hosts[host].name
+        lane.commitPath.updateHost(name, &lane.frontier) { $0.penaltyMs = currentMs }
+    }
+}
+
+extension Attempt {
+    /// Whether the run's own client sends it, over the resolver and the proxies that the run has.
+    fileprivate var usesOwnPath: Bool { page.request.downloader == nil && sent?.proxy == .asConfigured }
+}

@@ -1,0 +1,75 @@
+import MocraFastPath
+
+/// The enabled stages of one lane, by phase. A page meets the phases in this order.
+///
+/// Isolation: the lane that owns it, except for output stages.
+final class Pipeline {
+    /// The page is leased, and nothing has been sent.
+    var beforeFetch: [any FetchStage] = []
+    var headers: [any HeaderStage] = []
+    var send: [any SendStage] = []
+    /// In place of the next four phases, for a page without a response.
+    var failure: [any FailureStage] = []
+    /// Every response, before the retry policy.
+    var response: [any ResponseStage] = []
+    /// After the retry policy, with `Attempt.decision`.
+    var decision: [any ResponseStage] = []
+    /// A redirect, with `Attempt.next`.
+    var redirect: [any ResponseStage] = []
+    /// A successful response, before its step parses it.
+    var document: [any ResponseStage] = []
+    var output: [any OutputStage] = []
+    /// Every attempt, however it ends.
+    var verdict: [any VerdictStage] = []
+    /// Outside a page's path.
+    var sideResponse: [any SideResponseStage] = []
+
+    init(_ features: [any Feature]) {
+        for feature in features { feature.addStages(to: self) }
+    }
+
+    func prepare(_ attempt: Attempt) async -> Verdict? {
+        for stage in beforeFetch {
+            switch stage.prepare(attempt) {
+            case .next: break
+            case .end(let verdict): return verdict
+            case .wait:
+                if let verdict = await stage.wait(before: attempt) { return verdict }
+                attempt.startedAt = .now()
+            }
+        }
+        return nil
+    }
+
+    func run(_ phase: [any ResponseStage], _ response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        for stage in phase {
+            switch stage.inspect(response, attempt) {
+            case .next: break
+            case .end(let verdict): return verdict
+            case .wait: if let verdict = await stage.wait(with: &response, attempt) { return verdict }
+            }
+        }
+        return nil
+    }
+
+    func failed(_ error: FetchFailure, _ attempt: Attempt) async -> Verdict? {
+        for stage in failure {
+            if let verdict = await stage.failed(error, attempt) { return verdict }
+        }
+        return nil
+    }
+
+    func sending(_ request: consuming FetchRequest, for attempt: Attempt? = nil) -> FetchRequest {
+        for stage in send { stage.send(&request, for: attempt) }
+        return request
+    }
+
+    func received(
+        _ download: borrowing Download, for request: @autoclosure () -> FetchRequest,
+        _ attempt: Attempt? = nil
+    ) -> [Attempt.Write] {
+        var writes: [Attempt.Write] = []
+        for stage in sideResponse { writes += stage.received(download, for: request(), attempt) }
+        return writes
+    }
+}

@@ -1,0 +1,114 @@
+import MocraFastPath
+
+/// Applies the retry policy to a response.
+struct ResponsePolicy: Sendable {
+    /// Many rate limits count the requests of one second.
+    private static let rateLimitMs: (hostPause: Int, backoffMax: Int) = (1_000, 3_000)
+
+    let context: RunContext
+
+    /// Accounts for a response whose page a stage has ended before the policy saw it.
+    @inline(never)
+    func intercepted(
+        _ response: borrowing Response, _ verdict: Verdict, _ attempt: Attempt, on lane: isolated CrawlLane
+    ) {
+        guard !attempt.isSettled else { return }
+        if case .commit = verdict { lane.countResponse(attempt.record) }
+        let writes = lane.pipeline.received(
+            response.download, for: attempt.services.request(for: attempt.page), attempt)
+        attempt.writes += writes
+    }
+
+    /// Sets the attempt's decision: that of the retry policy, unless its inputs or its host call for another.
+    @inline(never)
+    func decide(_ response: borrowing Response, _ attempt: Attempt, on lane: isolated CrawlLane) {
+        let (id, now, status, retryAfterMs) = (
+            attempt.id, LoopInstant.now(), response.status, response.retryAfterMs
+        )
+        let (progress, random) = (lane.attempts(id), lane.random.next())
+        let verdict = lane.classifier.answered(
+            status, redirectTarget: response.redirectTarget, retryAfterMs: retryAfterMs, progress,
+            random: random, at: now)
+        var step = verdict.step
+        switch step {
+        case .status where lane.isRefetchForInputs(id) && attempt.record.error != nil:
+            step = .status(isDeadLetter: true)
+        case .fail(let failure, _) where lane.isRefetchForInputs(id):
+            step = .fail(failure, isDeadLetter: true)
+        case .retry(let afterMs, blocksHost: true)
+        where status == 429 && retryAfterMs == nil && lane.adaptsToRateLimit(of: id):
+            // The host still serves pages and its delay adapts, so neither needs the whole backoff.
+            lane.hold(attempt.url, forMs: Self.rateLimitMs.hostPause, from: now)
+            step = .retry(afterMs: min(afterMs, Self.rateLimitMs.backoffMax), blocksHost: false)
+        default: break
+        }
+        if let block = lane.blockedHosts.check(id, status: status, step, &lane.frontier, at: now) {
+            // The host returns 403 for everything.
+            attempt.gaps.add(
+                .hostBlocked(attempt.url, count: block.pageCount, isPersistent: lane.keepsDeadLetter(id)))
+            lane.hold(attempt.url, forMs: block.pauseMs, from: now)
+            lane.deadLetter(block.committedPages)
+            step = .status(isDeadLetter: true)
+        }
+        attempt.decision = step
+        guard verdict.isAlert else { return }
+        if case .fail(let failure, _) = step {
+            lane.alert(attempt.url, failure.kind, failure.message)
+        } else {
+            lane.alert(attempt.url, attempt.record.error, Self.message(status))
+        }
+    }
+
+    /// Acts on the decision. Returns nil if the page's step gets the response.
+    @inline(never)
+    func apply(to response: inout Response, _ attempt: Attempt, on lane: isolated CrawlLane) -> Verdict? {
+        // A page that is fetched again for its module's sake was counted.
+        let (isFirst, status) = (attempt.entry.moduleRetries == 0, response.status)
+        var verdict: Verdict?
+        switch attempt.decision {
+        case .retry(let afterMs, let blocksHost):
+            return .retry(afterMs: afterMs, cause: .target, blocksHost: blocksHost)
+        case .retryLocally(let afterMs): return .retry(afterMs: afterMs, cause: .machine)
+        case .skip(let reason): return .filter(reason)
+        case .parse:
+            lane.statistics.trouble = nil
+            if isFirst { lane.countResponse(attempt.record) }
+        case .redirect(let target):
+            attempt.next = RedirectRules(context: context).follow(
+                attempt.page, status: status, to: target, &attempt.gaps)
+        case .status(let isDeadLetter):
+            if isDeadLetter, lane.keepsDeadLetter(attempt.id), let kind = attempt.record.error {
+                verdict = .deadLetter(kind, Self.message(status))
+                break
+            }
+            lane.countResponse(attempt.record)
+            if attempt.page.isStart, status >= 400 { lane.alert(attempt.url, nil, Self.message(status)) }
+        case .fail(let failure, let isDeadLetter):
+            attempt.gaps.add(.tooManyRedirects(attempt.url, limit: lane.classifier.maxRedirects))
+            if isDeadLetter, lane.keepsDeadLetter(attempt.id) {
+                verdict = .deadLetter(failure.kind, failure.message)
+                break
+            }
+            lane.countResponse(attempt.record)
+            lane.statistics.count(failure.kind)
+            if attempt.page.isStart { lane.alert(attempt.url, failure.kind, failure.message) }
+            (response.failure, attempt.record) = (failure, FetchRecord(failure, of: attempt.record))
+        }
+        if isFirst { lane.statistics.meter.answered(response, module: attempt.module) }
+        return verdict
+    }
+
+    private static func message(_ status: Int) -> String { "the server returned status \(status)" }
+}
+
+extension Response {
+    var retryAfterMs: Int? { isSuccess ? nil : RetryAfter.waitMs(status: status, header("retry-after")) }
+}
+
+extension RetryAfter {
+    /// The wait that a response asks for. The header counts only with status 429 or 503.
+    static func waitMs(status: Int, _ field: String?) -> Int? {
+        guard status == 429 || status == 503, let field else { return nil }
+        return waitMs(field, now: .now())
+    }
+}

@@ -1,0 +1,86 @@
+import MocraFastPath
+
+/// What a stage may ask of its lane. None of it ends a lease.
+///
+/// Isolation: the synchronous members need the lane's thread, on which stages run.
+struct StageServices: Sendable {
+    private let lane: CrawlLane
+
+    init(_ lane: CrawlLane) { self.lane = lane }
+
+    // MARK: The lane's state
+
+    var laneIndex: Int { lane.index }
+    var policy: CommitPolicy { lane.policy }
+    var isStopping: Bool { lane.assumeIsolated { $0.isStopping } }
+    var isClosing: Bool { lane.assumeIsolated { $0.isClosing } }
+
+    /// Whether a page that still waits for something should stay queued instead.
+    func dismissesWaitingPages() async -> Bool { await lane.dismissesWaitingPages }
+
+    func host(of id: RequestID) -> HostControl { HostControl(lane, id) }
+
+    func isInScope(_ id: RequestID) -> Bool { lane.assumeIsolated { $0.isInScope(id) } }
+
+    /// Changes the run's counters, whatever becomes of the page.
+    func count(_ change: @Sendable (inout LaneStatistics) -> Void) {
+        lane.assumeIsolated { change(&$0.statistics) }
+    }
+
+    func save(_ cookies: CookieChanges) { lane.assumeIsolated { $0.commitPath.save(cookies) } }
+
+    func stopRun() { lane.assumeIsolated { $0.stopRun() } }
+
+    /// Backpressure: the lane starts no job from a call with true until the matching call with false.
+    func setSaturated(_ isSaturated: Bool) {
+        lane.assumeIsolated { lane in
+            lane.saturatedStages += isSaturated ? 1 : -1
+            lane.pump()
+        }
+    }
+
+    // MARK: Module code
+
+    /// Runs a module's code under its deadline. Nil if it missed that: the page has then been settled with
+    /// the result of `onExpiry`, which gets the reason.
+    ///
+    /// - Parameter blamesPage: Whether a crash of the process meanwhile counts against the page.
+    func callModule<Value>(
+        for attempt: Attempt, blamesPage: Bool, onExpiry: @escaping @Sendable (String) -> Verdict,
+        _ body: () async throws -> Value
+    ) async -> Result<Value, any Error>? {
+        let mark = blamesPage ? await lane.mark(attempt.id) : nil
+        begin(.stage(attempt, mark: mark, onExpiry))
+        let result: Result<Value, any Error>
+        do {
+            result = .success(try await body())
+        } catch {
+            result = .failure(error)
+        }
+        return await lane.endCall() ? result : nil
+    }
+
+    private func begin(_ call: ModuleCall) { lane.assumeIsolated { $0.deadlines.begin(call) } }
+
+    // MARK: Requests
+
+    /// A page's request with its current headers and cookies.
+    func request(for page: PendingRequest) -> FetchRequest {
+        lane.assumeIsolated { $0.requestBuilder.request(for: page, isPaced: false) }
+    }
+
+    /// Sends a request under its host's robots.txt and limits.
+    func fetch(_ subrequest: Subrequest) async throws(FetchError) -> OwnedAnswer {
+        try await SubrequestClient.fetch(subrequest, from: lane)
+    }
+
+    /// Sends a request at once, with its session's cookies, and follows its redirects.
+    func fetchInSession(_ page: PendingRequest) async throws(FetchError) -> Response {
+        try await SessionClient(context: lane.context).fetch(page, on: lane)
+    }
+
+    /// Asks the home shard of a sharded run. Nil if the lane stops first.
+    func callHomeShard(_ call: ShardCalls.Call) async -> ShardCalls.Reply? {
+        await lane.shards.callHome(call, on: lane)
+    }
+}

@@ -1,0 +1,94 @@
+import MocraFastPath
+
+/// An optional capability of a run. It holds what the lanes share, and adds its stages to each of them.
+///
+/// Isolation: any thread.
+protocol Feature: AnyObject, Sendable {
+    /// Called once per lane. A stage without state of its own can be the feature itself.
+    func addStages(to pipeline: Pipeline)
+
+    /// Starts background work, before the run has any pages.
+    func start(_ lanes: [CrawlLane], _ context: RunContext)
+    /// A persistent run has no work left. Returns true if the feature has added some.
+    func continueRun() -> Bool
+    /// Ends the background work, after the lanes have closed.
+    func stop() async
+    /// The sinks have all items of the run.
+    func itemsDelivered(wasInterrupted: Bool) async
+    func report(to progress: inout RunProgress)
+}
+
+extension Feature {
+    func start(_ lanes: [CrawlLane], _ context: RunContext) {}
+    func continueRun() -> Bool { false }
+    func stop() async {}
+    func itemsDelivered(wasInterrupted: Bool) async {}
+    func report(to progress: inout RunProgress) {}
+}
+
+/// Changes a page's request, or ends the page without a fetch.
+protocol FetchStage: AnyObject {
+    func prepare(_ attempt: Attempt) -> StageResult
+    /// Called if `prepare` returns `wait`. Nil continues.
+    func wait(before attempt: Attempt) async -> Verdict?
+}
+
+extension FetchStage {
+    func wait(before attempt: Attempt) async -> Verdict? { nil }
+}
+
+/// Adds header fields to a page's request. It may be called several times for one attempt.
+protocol HeaderStage: AnyObject {
+    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest)
+}
+
+/// Changes a request last. These changes are not recorded anywhere.
+protocol SendStage: AnyObject {
+    /// - Parameter attempt: Nil for robots.txt, and for the requests that stages and downloaders make.
+    func send(_ request: inout FetchRequest, for attempt: Attempt?)
+}
+
+/// Sees a failed fetch before the retry policy, unless this machine or its network was at fault.
+protocol FailureStage: AnyObject {
+    func failed(_ failure: FetchFailure, _ attempt: Attempt) async -> Verdict?
+}
+
+/// Reads a response before its step does.
+protocol ResponseStage: AnyObject {
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult
+    /// Called if `inspect` returns `wait`. It may replace the response. Nil continues.
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict?
+}
+
+extension ResponseStage {
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? { nil }
+}
+
+/// Changes a step's output while its response is still available. Its warnings become the page's gaps.
+///
+/// Isolation: the step's thread, which is not the lane's for a large page. It therefore gets no `Attempt`.
+protocol OutputStage: AnyObject, Sendable {
+    /// Whether `complete` must be called, which happens before any stage's `review`.
+    func waits(for response: borrowing Response) -> Bool
+    func complete(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) async
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall)
+}
+
+extension OutputStage {
+    func waits(for response: borrowing Response) -> Bool { false }
+    func complete(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) async {}
+}
+
+/// Sees how an attempt ends, before anything is committed.
+protocol VerdictStage: AnyObject {
+    /// Returns the verdict, or another in its place. It must not turn any other into `commit`.
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict
+}
+
+/// Sees the responses that do not reach the decision phase: robots.txt, subrequests, and those that a stage
+/// has intercepted.
+protocol SideResponseStage: AnyObject {
+    /// - Parameter attempt: Set for an intercepted response.
+    func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
+        .Write]
+}

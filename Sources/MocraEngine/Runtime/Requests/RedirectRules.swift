@@ -1,0 +1,46 @@
+import MocraFastPath
+
+/// Decides whether a redirect's target may be a duplicate, and extends the scope where a seed redirects.
+struct RedirectRules: Sendable {
+    let context: RunContext
+
+    /// The request that a redirect leads to.
+    ///
+    /// With cookies, a page may redirect to itself or to an earlier URL and then differ, so it is fetched
+    /// again, up to `max_redirects` times.
+    ///
+    /// - Parameter page: As it was sent, with its session, which the target expects.
+    func follow(_ page: PendingRequest, status: Int, to target: WebURL, _ gaps: inout PageGaps)
+        -> PendingRequest
+    {
+        var next = Redirects.follow(page, status: status, to: target)
+        let (module, cookies) = (page.moduleIndex, context.sessions.cookies)
+        if cookies?.applies(to: target, module: module) == true {
+            if next.redirectChain.contains(target) { next.request.dontFilter = true }
+        } else if next.redirectChain.contains(target) {
+            // After a POST the same URL is another request.
+            if page.request.method == next.request.method { gaps.add(.redirectLoop(target)) }
+        } else if PageReview.isCookieNotice(target),
+            cookies?.gates[module]?.setCookie(next.redirectChain) == true
+        {
+            gaps.add(.cookieGate(next.redirectChain[0]))
+        }
+        if context.modules[module].isList { return ListInputs.continuing(next) }
+        if page.isStart {
+            followSeed(next.redirectChain[0], to: target, on: page.request.url, module: module)
+        }
+        // Other work waits for this page, even if it has moved to a URL that the crawl has seen.
+        if page.fallsBackFor > 0
+            || context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true
+        {
+            next.request.dontFilter = true
+        }
+        return next
+    }
+
+    /// Extends the scope to the target of a seed's redirect. The row is written before the page's commit.
+    func followSeed(_ seed: WebURL, to target: WebURL, on page: WebURL, module: Int) {
+        guard let row = context.urlRules.seedScope?.follow(seed, to: target, module: module) else { return }
+        context.storage.putMeta(row.key, row.value, host: page.host)
+    }
+}

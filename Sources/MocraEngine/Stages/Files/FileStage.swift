@@ -1,0 +1,44 @@
+/// Streams the bodies that a step saves to their files, and converts the documents that it reads.
+final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
+    private let context: RunContext
+
+    init?(_ context: RunContext) {
+        guard context.hasStep(where: { $0.saving != nil || $0.readsPDFs }) else { return nil }
+        self.context = context
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.beforeFetch.append(self)
+        pipeline.document.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    func prepare(_ attempt: Attempt) -> StageResult {
+        guard let rules = attempt.rules, let saving = rules.saving(for: context.account),
+            rules.savesBeyondScope || attempt.isInScope
+        else { return .next }
+        let coordinator = context.coordinator
+        attempt.saver = BodySaver(
+            saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
+            context.limits.fetch,
+            fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
+            isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
+        return .next
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        attempt.rules?.readsPDFs == true && attempt.isInScope ? .wait : .next
+    }
+
+    /// Documents may have to wait for each other, which is not the module's time.
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        await response.loadPDFText()
+        return nil
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        // A second attempt at an item's file would repeat the item.
+        if attempt.rules?.reach == .itemFile { attempt.mayRetryLater = false }
+        return verdict
+    }
+}

@@ -1,0 +1,26 @@
+/// In a link check, gives up a host that limits its rate, unless it is the crawled site and the wait is
+/// short. Its URLs are then unverified.
+final class LinkCheckStage: Feature, ResponseStage {
+    private static let waitMsMax: Int = 60_000
+
+    /// By module.
+    private let checksLinks: [Bool]
+
+    init?(_ context: RunContext) {
+        checksLinks = context.modules.map { $0.nodes[0].rules?.reach == .beyondScope }
+        guard checksLinks.contains(true) else { return nil }
+    }
+
+    func addStages(to pipeline: Pipeline) { pipeline.decision.append(self) }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        let waitMs = response.retryAfterMs
+        guard response.status == 429 || waitMs != nil, checksLinks[attempt.module],
+            waitMs ?? 0 > Self.waitMsMax || !attempt.isInScope
+        else { return .next }
+        attempt.host.abandon(
+            FetchFailure(kind: .http429, message: "the host limits requests", isRetryable: false))
+        attempt.decision = .status(isDeadLetter: false)
+        return .next
+    }
+}

@@ -1,0 +1,51 @@
+import MocraFastPath
+
+/// Signs modules in, and notices when a session has expired.
+final class Logins: Feature, HeaderStage {
+    let context: RunContext
+    let keeper: LoginKeeper
+    let watch: LoginWatch
+
+    init?(_ context: RunContext) {
+        watch = LoginWatch(context.modules, hasSession: context.sessions.hasSession, marks: context.marks)
+        guard watch.mayWatch else { return nil }
+        (self.context, keeper) = (context, LoginKeeper(moduleCount: context.modules.count))
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        let stage = LoginStage(self)
+        pipeline.beforeFetch.append(stage)
+        pipeline.headers.append(self)
+        pipeline.response.append(stage)
+        pipeline.decision.append(LoginStage.Decision(stage))
+        pipeline.redirect.append(LoginStage.Redirect(stage))
+        pipeline.verdict.append(stage)
+    }
+
+    func addHeaders(to headers: inout [HeaderField], of page: PendingRequest) {
+        guard context.modules[page.moduleIndex].login != nil,
+            context.coordinator.isStartOrigin(page.request.url.origin, module: page.moduleIndex)
+        else { return }
+        let fields = keeper.headers(page.moduleIndex)
+        let names = Set(fields.map { $0.name.lowercased() })
+        headers.removeAll { names.contains($0.name.lowercased()) }
+        headers += fields
+    }
+
+    /// The module's own login, or the one that a step has submitted for the request's session.
+    func login(for page: PendingRequest) -> (any Login)? {
+        context.modules[page.moduleIndex].login
+            ?? (page.request.session == nil ? keeper.adopted(page.moduleIndex) : nil)
+    }
+
+    /// A step has submitted a login, which is repeated when the session expires.
+    func adopt(_ page: PendingRequest) {
+        watch.signedIn(by: page)
+        let module = context.modules[page.moduleIndex]
+        // Shards agree only on logins that every one of them knows.
+        guard module.login == nil, page.request.session == nil, module.sessionPool == nil,
+            context.shardCalls == nil
+        else { return }
+        keeper.adopt(RepeatedLogin(formPage: page.parent, submission: page.request), page.moduleIndex)
+    }
+}

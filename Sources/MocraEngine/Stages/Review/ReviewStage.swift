@@ -1,0 +1,79 @@
+import MocraFastPath
+
+/// Finds the gaps that any page can have, and removes session ids from its links.
+final class ReviewStage: Feature, OutputStage, VerdictStage {
+    private let context: RunContext
+    private let modules: [CompiledModule]
+
+    init(_ context: RunContext) { (self.context, modules) = (context, context.modules) }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.output.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
+        guard output.needsReview else { return }
+        let (module, review) = (call.module, context.urlRules.review)
+        let hasOwnLimit = modules[module].nodes[call.node].bodyBytesMax != nil
+        if response.isTruncated, !hasOwnLimit {
+            let readsAll = modules[module].media != .unread || context.plan.recordsResponses
+            review.reportTruncation(&output, of: response, readsAllTypes: readsAll)
+        }
+        // The rest is about links.
+        guard !modules[module].isList else { return }
+        let usesCookies = context.sessions.cookies?.isUsed[module] == true
+        if !usesCookies { review.removeSessionIDs(&output, of: response) }
+        let hasData = !modules[module].listsPages && !(output.items.isEmpty && output.dispatches.isEmpty)
+        if !hasData, !hasOwnLimit, let need = PageReview.need(of: response, output: output) {
+            switch need {
+            case .javaScript: if response.rendering == nil { output.warn(.needsJavaScript(response.url)) }
+            case .cookies: if !usesCookies { output.warn(.cookieGate(response.url)) }
+            }
+        }
+        guard response.parent == nil, modules[module].listsPages, output.hasRequests,
+            let refresh = response.page.links.first(where: { $0.kind == .metaRefresh })
+        else { return }
+        RedirectRules(context: context).followSeed(
+            response.redirectChain.first ?? response.url, to: refresh.url, on: response.url, module: module)
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        var gap: CrawlWarning?
+        switch verdict {
+        case .commit where attempt.record.error != nil && attempt.next == nil:
+            gap = self.gap(of: attempt, attempt.record, isRecorded: !attempt.output.items.isEmpty)
+        case .deadLetter(let kind, let message):
+            var record = attempt.record
+            (record.error, record.message) = (kind, message)
+            gap = self.gap(of: attempt, record, isRecorded: true)
+        default: break
+        }
+        if let gap { attempt.gaps.add(gap) }
+        return verdict
+    }
+
+    /// The gap that a failed sitemap or page leaves.
+    ///
+    /// - Parameter isRecorded: Whether an item or a dead letter shows the failure.
+    private func gap(of attempt: Attempt, _ record: FetchRecord, isRecorded: Bool) -> CrawlWarning? {
+        guard let kind = record.error else { return nil }
+        let page = attempt.entry.payload
+        if let warning = SiteSitemap.warning(for: page.request, record) { return warning }
+        let (request, isMissing) = (page.request, record.status == 404 || record.status == 410)
+        // A counter finds the end of a list by running past it.
+        if request.has(.guessed), isMissing || request.has(.expectsEnd) && kind == .http4xx { return nil }
+        // These have an item for the failure.
+        if modules[page.moduleIndex].listsPages || attempt.rules?.reach.carriesWork == true { return nil }
+        if request.has(.nextPage) || page.parent.map({ ListURL.isPage(request.url, ofListAt: $0) }) == true {
+            guard request.has(.nextPage) || !isMissing else { return nil }
+            let reason = record.status >= 300 ? "status \(record.status)" : kind.rawValue
+            return .nextPageFailed(request.url, reason: reason)
+        }
+        // A broken link loses nothing, but a request for an item loses that item.
+        guard !isRecorded,
+            !isMissing || request.has(.search) || (request.work?.salt ?? 0) != 0 || !request.isSafe
+        else { return nil }
+        return .pagesFailed(request.url, kind)
+    }
+}

@@ -1,0 +1,27 @@
+extension RunPlan {
+    /// The features of a run. Within a phase, their stages run in this order. One that is off is nil.
+    func features(_ context: RunContext, _ options: RunOptions) async throws(EngineError) -> [any Feature] {
+        let all: [(any Feature)?] = [
+            CookieStage(context),
+            MiddlewareStage(context),
+            SessionPools(context),
+            Logins(context),
+            ReviewStage(context),
+            Forms(context),
+            LinkCheckStage(context),
+            RunArchive(context),
+            try RunRendering(context),
+            Traps(context),
+            FileStage(context),
+            // These two read the final verdict and all gaps, so a new feature goes above them.
+            GapReportStage(context),
+            try await Recrawl.open(context, options, configuration),
+        ]
+        return all.compactMap(\.self)
+    }
+}
+
+extension CompiledModule {
+    /// Whether it only follows links, with no requests of an author's making.
+    var isSiteCrawl: Bool { middleware == nil && nodes[0].type == ObjectIdentifier(SitePage.self) }
+}

@@ -1,0 +1,16 @@
+/// Stores the cookies that a response sets. They commit with its page.
+final class CookieStage: Feature, ResponseStage {
+    private let sessions: RunSessions
+
+    init?(_ context: RunContext) {
+        guard context.sessions.cookies != nil else { return nil }
+        sessions = context.sessions
+    }
+
+    func addStages(to pipeline: Pipeline) { pipeline.response.append(self) }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        attempt.record.cookies = sessions.takeCookies(response, module: attempt.module)
+        return .next
+    }
+}

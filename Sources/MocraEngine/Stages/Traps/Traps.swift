@@ -1,0 +1,106 @@
+import MocraFastPath
+
+/// Notices parts of a site that generate URLs without new content.
+final class Traps: Feature {
+    private let guardsTraps: Bool
+
+    /// A list follows no links.
+    init?(_ context: RunContext) {
+        guard !context.modules.allSatisfy(\.isList) else { return nil }
+        guardsTraps = context.limits.frontier.guardsTraps
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.document.append(FilterStage())
+        guard guardsTraps else { return }
+        let stage = TrapStage()
+        pipeline.document.append(stage)
+        pipeline.verdict.append(stage)
+    }
+}
+
+private final class FilterStage: ResponseStage {
+    private var watch: FilterWatch = FilterWatch()
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        if let warning = watch.read(response) { attempt.services.count { $0.warn(warning) } }
+        return .next
+    }
+}
+
+/// Shows a host's `TrapGuardMachine` the pages that it asks for, and stores the URLs that it refuses.
+private final class TrapStage: ResponseStage, VerdictStage {
+    /// A larger page would hold the lane for more than a millisecond, and no trap makes them.
+    private static let bodyBytesMax: Int = 1 << 20
+
+    /// The pages that have been read. Those without new text have a value.
+    private var repetitions: PageNotes<TrapGuardMachine.Repetition?> = PageNotes()
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard attempt.entry.isTextWanted, case .none = repetitions[attempt.id] else { return .next }
+        let (url, parent, text) = (attempt.url, attempt.page.parent, Self.text(of: response))
+        let reading = attempt.host.update { $0.traps?.read(url, text, parent: parent) }
+        repetitions[attempt.id] = .some(reading?.repetition)
+        Self.store(reading?.finding, attempt.host)
+        return .next
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        switch verdict {
+        case .commit where attempt.entry.isTextWanted: watchLinks(of: attempt)
+        case .filter(.trap) where attempt.rules?.reach.carriesWork != true:
+            attempt.gaps.add(.trap(attempt.url, isPersistent: attempt.services.policy.isResumable))
+            guard let key = attempt.page.place?.key else { break }
+            let candidate = FrontierCandidate(attempt.entry)
+            attempt.changes.append { frontier, batch, _ in
+                DeferredURLs(frontier: frontier).add(candidate, at: key, &batch)
+            }
+        default: break
+        }
+        return verdict
+    }
+
+    /// Tells the guard if a page without new text turns out to have discovered URLs.
+    private func watchLinks(of attempt: Attempt) {
+        guard case let repetition?? = repetitions[attempt.id], let parent = attempt.page.parent else {
+            return
+        }
+        let (url, depth, host) = (attempt.url, attempt.entry.depth, attempt.host)
+        attempt.onDiscovery = { discovered in
+            let shape = URLShape(url)
+            // A trap may alternate between the names of one site.
+            guard discovered.contains(where: { $0.host == url.host || URLShape($0) == shape }) else { return }
+            Self.store(
+                host.update { $0.traps?.generated(by: url, repetition, parent: parent, depth: depth) }, host)
+        }
+    }
+
+    /// An empty text counts as new.
+    private static func text(of response: borrowing Response) -> PageText {
+        guard response.isHTML, response.bodyBytes <= bodyBytesMax else { return PageText() }
+        return response.withBody { body in
+            unsafe body.withUnsafeBytes { bytes in
+                unsafe PageText(bytes.bindMemory(to: UInt8.self).span, of: response.url)
+            }
+        }
+    }
+
+    private static func store(_ finding: TrapGuardMachine.Finding?, _ host: HostControl) {
+        guard let finding else { return }
+        host.store { host in
+            switch finding {
+            case .closed(let shape):
+                host.closedShapes.append(shape)
+                host.suspects[shape] = nil
+            case .suspected(let shapes):
+                for (shape, repeats) in shapes {
+                    if repeats < TrapGuardMachine.findingGap {
+                        host.suspects[shape] = nil
+                    } else if host.suspects[shape] != nil || host.suspects.count < StoredHost.suspectsMax {
+                        host.suspects[shape] = repeats
+                    }
+                }
+            }
+        }
+    }
+}
