@@ -26,9 +26,25 @@ __attribute__((constructor)) static void disable_exit_handler(void) {
 // Loaded once a process: it takes 30 ms.
 static X509_STORE *system_store;
 
+// As X509_STORE_set_default_paths, which also searches the CA directory as an OSSL_STORE. That finds the same
+// files, but lists the whole directory for each intermediate of each handshake.
+static bool add_default_paths(X509_STORE *store) {
+    const char *directory = secure_getenv(X509_get_default_cert_dir_env());
+    // It may be a URI, which only an OSSL_STORE can read.
+    if (directory != NULL && directory[0] != '/') return X509_STORE_set_default_paths(store) == 1;
+    X509_LOOKUP *file = X509_STORE_add_lookup(store, X509_LOOKUP_file());
+    X509_LOOKUP *hashed = X509_STORE_add_lookup(store, X509_LOOKUP_hash_dir());
+    if (file == NULL || hashed == NULL) return false;
+    // A system may have only one of the two.
+    (void)X509_LOOKUP_load_file_ex(file, NULL, X509_FILETYPE_DEFAULT, tls_library(), NULL);
+    (void)X509_LOOKUP_add_dir(hashed, NULL, X509_FILETYPE_DEFAULT);
+    ERR_clear_error();
+    return true;
+}
+
 static void load_system_store(void) {
     system_store = X509_STORE_new();
-    if (system_store != NULL && X509_STORE_set_default_paths(system_store) != 1) {
+    if (system_store != NULL && !add_default_paths(system_store)) {
         X509_STORE_free(system_store);
         system_store = NULL;
     }
@@ -48,7 +64,7 @@ static int trust_system(SSL_CTX *openssl, bool alone, char *reason, size_t reaso
     bool trusted = system_store != NULL;
     // A store that gets revocation lists is not shared.
     if (trusted && alone)
-        trusted = SSL_CTX_set_default_verify_paths(openssl) == 1;
+        trusted = add_default_paths(SSL_CTX_get_cert_store(openssl));
     else if (trusted)
         SSL_CTX_set1_cert_store(openssl, system_store);
     if (trusted) return MOCRA_OK;
@@ -180,6 +196,7 @@ static int configure(mocra_tls_context *context, const mocra_tls_options *option
     if (options->legacy_servers) SSL_CTX_set_options(openssl, SSL_OP_LEGACY_SERVER_CONNECT);
     SSL_CTX_set_cert_cb(openssl, tls_certificate_wanted, NULL);
     int result = MOCRA_OK;
+    if (options->verify) SSL_CTX_set_cert_verify_callback(openssl, tls_chains_verify, context->chains);
     if (options->verify) result = trust(openssl, options, reason, reason_size);
     if (result == MOCRA_OK && (options->client_cert != NULL || options->client_key != NULL))
         result = use_certificate(openssl, options, reason, reason_size);
@@ -197,9 +214,11 @@ int mocra_tls_context_create(const mocra_tls_options *options, mocra_tls_context
     context->key_log = -1;
     context->verify = options->verify;
     context->sessions = tls_sessions_create();
-    context->openssl = SSL_CTX_new(TLS_client_method());
+    context->chains = tls_chains_create();
+    context->openssl =
+        SSL_CTX_new_ex(options->client_key == NULL ? tls_library() : NULL, NULL, TLS_client_method());
     int result = MOCRA_ERR_MEMORY;
-    if (context->openssl != NULL && context->sessions != NULL)
+    if (context->openssl != NULL && context->sessions != NULL && context->chains != NULL)
         result = configure(context, options, reason, reason_size);
     if (result != MOCRA_OK) {
         mocra_tls_context_destroy(context);
@@ -217,6 +236,7 @@ bool mocra_tls_options_name_files(const mocra_tls_options *options) {
 void mocra_tls_context_destroy(mocra_tls_context *context) {
     if (context == NULL) return;
     tls_sessions_destroy(context->sessions);
+    tls_chains_destroy(context->chains);
     SSL_CTX_free(context->openssl);
     if (context->key_log >= 0) close(context->key_log);
     free(context);

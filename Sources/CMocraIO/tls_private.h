@@ -2,6 +2,8 @@
 //   tls.c           one connection
 //   tls_context.c   what connections have in common: trust, files, secrets for debugging
 //   tls_sessions.c  sessions of earlier connections, by host and port
+//   tls_chains.c    certificate chains whose signatures are known to be right
+//   tls_library.c   the OpenSSL library context
 #ifndef MOCRA_TLS_PRIVATE_H
 #define MOCRA_TLS_PRIVATE_H
 
@@ -10,12 +12,14 @@
 #include "tls.h"
 
 typedef struct tls_sessions tls_sessions;
+typedef struct tls_chains tls_chains;
 
 struct mocra_tls_context {
     SSL_CTX *openssl;
     bool verify;
     int key_log;  // -1: none
     tls_sessions *sessions;
+    tls_chains *chains;
     mocra_tls_statistics statistics;
     // Connections that keep OpenSSL's record buffers, by last use.
     mocra_tls *warmest;
@@ -48,6 +52,17 @@ struct mocra_tls {
 int tls_session_came(SSL *openssl, SSL_SESSION *session);
 // tls.c: the server asks for a certificate. OpenSSL's callback.
 int tls_certificate_wanted(SSL *openssl, void *unused);
+
+// tls_library.c: a context that cannot read private keys. NULL, which is OpenSSL's default context, if that
+// is as fast or the host has configured other providers.
+OSSL_LIB_CTX *tls_library(void);
+
+// tls_chains.c
+// NULL when out of memory.
+tls_chains *tls_chains_create(void);
+void tls_chains_destroy(tls_chains *chains);
+// For SSL_CTX_set_cert_verify_callback, with the chains as its argument.
+int tls_chains_verify(X509_STORE_CTX *store, void *chains);
 
 // tls_sessions.c
 // NULL when out of memory.

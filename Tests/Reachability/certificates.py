@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""A chain that has been verified vouches for nothing else: certificates.py PATH_OF_MOCRA."""
+
+import json
+import os
+import socket
+import ssl
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import unittest
+from datetime import UTC, datetime, timedelta
+from functools import cache
+from ipaddress import ip_address, ip_network
+from pathlib import Path
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+MOCRA = os.path.abspath(sys.argv.pop(1))
+DAY = timedelta(days=1)
+
+
+class Certificate:
+    """A CA, or with `address` a server's certificate."""
+
+    def __init__(self, name, issuer=None, address=None, key=None, life=DAY, permits=None):
+        self.key = key or ec.generate_private_key(ec.SECP256R1())
+        self.name = x509.Name.from_rfc4514_string(f"CN={name}")
+        self.end = datetime.now(UTC) + life
+        signer = issuer or self
+        self.serial = x509.random_serial_number()
+        builder = x509.CertificateBuilder(
+            signer.name, self.name, self.key.public_key(), self.serial, self.end - 3 * DAY, self.end
+        ).add_extension(x509.BasicConstraints(address is None, None), True)
+        if address:
+            names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))])
+            builder = builder.add_extension(names, False)
+        if permits:
+            subtrees = [x509.IPAddress(ip_network(permits))]
+            builder = builder.add_extension(x509.NameConstraints(subtrees, None), True)
+        self.pem = builder.sign(signer.key, hashes.SHA256()).public_bytes(Encoding.PEM)
+        self.chain = self.pem + issuer.chain if issuer else b""
+
+    def leaf(self, address="127.0.0.1", **options):
+        return Certificate("leaf", self, address, **options)
+
+    def revoke(self, other):
+        now = datetime.now(UTC)
+        builder = x509.CertificateRevocationListBuilder(self.name, now - DAY, now + DAY)
+        entry = x509.RevokedCertificateBuilder(other.serial, now - DAY).build()
+        revoked = builder.add_revoked_certificate(entry).sign(self.key, hashes.SHA256())
+        return revoked.public_bytes(Encoding.PEM)
+
+
+class WarmCache(unittest.TestCase):
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.root = Certificate("root")
+        self.issuer = Certificate("issuer", self.root)
+
+    def serve(self, leaf, address, target):
+        """A server that redirects to `target`. `leaf` may be a function, which each connection calls."""
+        listener = self.enterContext(socket.create_server((address, 0)))
+        path = self.folder / f"{address}-{listener.getsockname()[1]}.pem"
+        status = f"302 Found\r\nLocation: {target}" if target else "200 OK"
+
+        def respond():
+            try:
+                with listener.accept()[0] as connection:
+                    own = leaf() if callable(leaf) else leaf
+                    key = own.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+                    path.write_bytes(key + own.chain)
+                    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+                    context.load_cert_chain(path)
+                    with context.wrap_socket(connection, server_side=True) as secure:
+                        secure.recv(4096)
+                        secure.sendall(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n".encode())
+            except OSError:
+                pass  # The client has refused the certificate.
+
+        threading.Thread(target=respond, daemon=True).start()
+        return f"https://{address}:{listener.getsockname()[1]}/"
+
+    def check(self, warm, leaf, expected, address="127.0.0.1", crl=None, store=None):
+        """One client accepts `warm`, and is then redirected to a server with `leaf`."""
+        second = self.serve(leaf, address, None)
+        (self.folder / "list").write_text(self.serve(warm, "127.0.0.1", second))
+        (self.folder / "root.pem").write_bytes(self.root.pem)
+        flags = "crawl --from list --list -o - --no-state --loops 1 --allow-private --robots ignore --delay 0"
+        flags += " --set crawler.request_max_retries=0 --set download_config.connect_timeout_ms=20000"
+        if store is None:
+            flags += " --ca-file root.pem"
+        if crl:
+            (self.folder / "crl.pem").write_bytes(crl)
+            flags += " --set download_config.crl_file=crl.pem"
+        done = subprocess.run(
+            [MOCRA, *flags.split()], cwd=self.folder, env=store or {}, capture_output=True, timeout=120
+        )
+        self.assertTrue(done.stdout, done.stderr)
+        row = json.loads(done.stdout)
+        self.assertEqual(row["url"], second, row)
+        self.assertIn(expected, row.get("message") or str(row["status"]))
+
+    def test_valid_chains(self):
+        warm = self.issuer.leaf()
+        keys = [rsa.generate_private_key(65537, 2048), ed25519.Ed25519PrivateKey.generate()]
+        deeper = Certificate("deeper", self.issuer).leaf()
+        for leaf in [warm, deeper, *(self.issuer.leaf(key=key) for key in keys)]:
+            self.check(warm, leaf, "200")
+
+    def test_wrong_name(self):
+        leaf = self.issuer.leaf()
+        self.check(leaf, leaf, "mismatch", address="127.0.0.2")
+
+    def test_forged_leaf_of_a_known_issuer(self):
+        forger = Certificate("issuer")
+        forger.chain = self.issuer.chain
+        self.check(self.issuer.leaf(), forger.leaf(), "signature")
+
+    def test_known_leaf_under_a_forged_issuer(self):
+        warm, again = self.issuer.leaf(), self.issuer.leaf()
+        forged = Certificate("issuer", Certificate("root"), key=self.issuer.key)
+        again.key, again.chain = warm.key, warm.pem + forged.chain
+        self.check(warm, again, "signature")
+
+    def test_known_leaf_as_an_issuer(self):
+        warm = self.issuer.leaf()
+        self.check(warm, Certificate("below", warm, "127.0.0.1"), "invalid CA")
+
+    def test_name_constraints_above_a_known_issuer(self):
+        issuer = Certificate("lower", Certificate("upper", self.root, permits="127.0.0.1/32"))
+        self.check(issuer.leaf(), issuer.leaf("127.0.0.2"), "subtree", address="127.0.0.2")
+
+    def test_revocation(self):
+        leaf, lower = self.issuer.leaf(), Certificate("lower", self.issuer)
+        self.check(self.issuer.leaf(), leaf, "revoked", crl=self.issuer.revoke(leaf))
+        self.check(leaf, lower.leaf(), "revoked", crl=self.issuer.revoke(lower))
+
+    def test_a_known_chain_expires(self):
+        life = timedelta(seconds=4)
+        for make in (
+            cache(lambda: self.issuer.leaf(life=life)),
+            cache(lambda: Certificate("lower", Certificate("brief", self.root, life=life)).leaf()),
+        ):
+            self.check(make, lambda make=make: time.sleep(life.seconds + 0.1) or make(), "expired")
+
+    def test_the_systems_file_and_directory(self):
+        other, directory = Certificate("other"), self.folder / "roots"
+        directory.mkdir()
+        (directory / "other.pem").write_bytes(other.pem)
+        subprocess.run(["openssl", "rehash", directory], check=True)
+        store = {"SSL_CERT_FILE": "root.pem", "SSL_CERT_DIR": str(directory)}
+        self.check(self.issuer.leaf(), other.leaf(), "200", store=store)
+        self.check(self.issuer.leaf(), other.leaf(), "issuer")
+
+
+if __name__ == "__main__":
+    unittest.main()
