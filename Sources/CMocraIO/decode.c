@@ -19,6 +19,7 @@ enum {
     GROW_BYTES_MIN = 4096,
     SCRATCH_BYTES = 16 * 1024,
     DECODERS_KEPT_MAX = 64,
+    GATHER_BYTES_MIN = 256 * 1024,
     GATHERED_KEPT_MAX = 64 * 1024,
 };
 
@@ -278,13 +279,21 @@ static int whole_decode(mocra_decoder *decoder, const uint8_t *data, size_t leng
     return status == MOCRA_OK ? stage_run(decoder, 0, data, length, out) : status;
 }
 
+// The largest body to hold encoded. Text shrinks to about a quarter, so a larger one is likely to be cut at
+// the limit, and streaming it ends the download sooner.
+static size_t gather_limit(const mocra_decoder_options *options) {
+    size_t limit = options->decoded_max / 4;
+    if (limit < GATHER_BYTES_MIN) return GATHER_BYTES_MIN;
+    return limit < MOCRA_DECODE_GATHER_BYTES_MAX ? limit : MOCRA_DECODE_GATHER_BYTES_MAX;
+}
+
 // Holds `data`, or begins to decode when the body is whole or turns out too large to be held.
 static int gather(mocra_decoder *decoder, const uint8_t *data, size_t length, mocra_bytes *out) {
     mocra_bytes *gathered = &decoder->gathered;
     uint64_t expected = decoder->options.expected;
     if (gathered->length == 0 && expected > 0 && length >= expected)
         return whole_decode(decoder, data, length, out);
-    if (length > MOCRA_DECODE_GATHER_BYTES_MAX - gathered->length) {
+    if (length > gather_limit(&decoder->options) - gathered->length) {
         int status = stages_begin(decoder);
         if (status == MOCRA_OK && gathered->length > 0)
             status = stage_run(decoder, 0, gathered->data, gathered->length, out);
@@ -320,7 +329,7 @@ int mocra_decoder_create(mocra_decoders *decoders, const mocra_decoder_options *
     decoder->failure = MOCRA_OK;
     decoder->ending = MOCRA_ENDING_BROKEN;
     decoder->stage_count = 0;
-    bool gathers = options->gather && options->expected <= MOCRA_DECODE_GATHER_BYTES_MAX &&
+    bool gathers = options->gather && options->expected <= gather_limit(options) &&
                    (options->coding == MOCRA_CODING_GZIP || options->coding == MOCRA_CODING_DEFLATE);
     decoder->mode = MODE_GATHER;
     int status = gathers ? MOCRA_OK : stages_begin(decoder);

@@ -10,16 +10,24 @@ import Glibc
 package enum TextDecoder {
     /// True when the bytes can be parsed as they are: well-formed UTF-8 without NUL.
     static func isCleanUTF8(_ text: Span<UInt8>) -> Bool {
-        let asciiCount = unsafe text.withUnsafeBufferPointer {
-            unsafe mocra_html_text_ascii_length($0.baseAddress, $0.count)
+        var rest = text
+        // The markup of a page in any language is ASCII, which is skipped many times faster than validated.
+        while true {
+            let asciiCount = unsafe rest.withUnsafeBufferPointer {
+                unsafe mocra_html_text_ascii_length($0.baseAddress, $0.count)
+            }
+            rest = rest.extracting(droppingFirst: asciiCount)
+            if rest.isEmpty { return true }
+            var end = min(64, rest.count)
+            while end < rest.count, rest[end] >= 0x80 { end = min(end + 64, rest.count) }
+            let piece = rest.extracting(first: end)
+            let hasNull = unsafe piece.withUnsafeBufferPointer {
+                unsafe memchr($0.baseAddress!, 0, $0.count) != nil
+            }
+            // Where the text is malformed has no use here: all of it is decoded again.
+            guard !hasNull, (try? UTF8Span(validating: piece)) != nil else { return false }
+            rest = rest.extracting(droppingFirst: end)
         }
-        let bytes = text.extracting(droppingFirst: asciiCount)
-        let hasNull = unsafe bytes.withUnsafeBufferPointer { buffer in
-            guard let address = buffer.baseAddress else { return false }
-            return unsafe memchr(address, 0, buffer.count) != nil
-        }
-        // Where the text is malformed has no use here: all of it is decoded again.
-        return !hasNull && (try? UTF8Span(validating: bytes)) != nil
     }
 
     /// What a text is in that nothing names. One that is UTF-8 but for a few bytes, or for NULs, is that.

@@ -11,7 +11,7 @@
 #include "mocra_error.h"
 
 // The largest encoded body that is gathered to be decoded in one go.
-#define MOCRA_DECODE_GATHER_BYTES_MAX (256u << 10)
+#define MOCRA_DECODE_GATHER_BYTES_MAX (2u << 20)
 
 // What one thread's decoders share and keep for the next body, so that steady traffic allocates nothing.
 typedef struct mocra_decoders mocra_decoders;
