@@ -3,6 +3,7 @@
 // RocksDB's own EncryptedFileSystem aborts on a file that is shorter than its header, and cannot open a log
 // that ends in zeros. The file classes here derive from the interfaces and not from the forwarding wrappers,
 // so that no call that a later RocksDB adds can bypass the cipher.
+#include "base_file_system.h"
 #include "key_stream.h"
 
 #include <algorithm>
@@ -144,7 +145,7 @@ class writable_file final : public FSWritableFile {
 class file_system final : public FileSystemWrapper {
   public:
     explicit file_system(const mocra_store_cipher &cipher)
-        : FileSystemWrapper(FileSystem::Default()), cipher(cipher) {}
+        : FileSystemWrapper(base_file_system()), cipher(cipher) {}
 
     const char *Name() const override {
         return "MocraEncryptedFileSystem";

@@ -1,6 +1,7 @@
 // RocksDB's options for our tables, and why they are as they are. The figures were measured with RocksDB 7.8.
 // Must not know what the tables' rows mean.
 
+import CMocraStoreCipher
 import CRocksDB
 
 /// The option objects of one opening. RocksDB copies what it needs, so they are freed once it is open.
@@ -51,9 +52,11 @@ import CRocksDB
         // What the C API has no function for: the journal of files (MANIFEST) keeps the closed logs and their
         // sizes, so that one that is missing or was cut is an error and not a silent hole.
         var message: UnsafeMutablePointer<CChar>?
-        let environment = options.key.map { ";env=" + StoreCipher($0).environment } ?? ""
+        let environment =
+            unsafe options.key.map { StoreCipher($0).environment }
+            ?? String(cString: mocra_store_plain_environment())
         unsafe rocksdb_get_options_from_string(
-            base, "track_and_verify_wals_in_manifest=true" + environment, result, &message)
+            base, "track_and_verify_wals_in_manifest=true;env=" + environment, result, &message)
         unsafe precondition(message == nil, "RocksDB does not know an option of its own")
 
         // Of the four ways to read a log only this one fits "nothing acknowledged is lost, and no damage goes
@@ -76,6 +79,8 @@ import CRocksDB
         // All files stay open: a missing one is found at the start, and a reader beside a live node keeps the
         // files that this removes.
         unsafe rocksdb_options_set_max_open_files(result, -1)
+        // By default, opening a store starts 15 threads for each of its tables.
+        unsafe rocksdb_options_set_max_file_opening_threads(result, 2)
         unsafe rocksdb_options_set_skip_stats_update_on_db_open(result, 1)
         unsafe rocksdb_options_set_stats_dump_period_sec(result, 0)
         unsafe rocksdb_options_set_stats_persist_period_sec(result, 0)

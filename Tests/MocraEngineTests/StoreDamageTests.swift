@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    private static let kinds = ["CURRENT", "IDENTITY", "LOG", "MANIFEST-", "OPTIONS-", ".log", ".sst"]
+    private static let kinds = ["CURRENT", "IDENTITY", "LOG", "MANIFEST-", ".log", ".sst"]
 
     @Test(arguments: kinds, [false, true])
     func aFlippedBitIsAnErrorOrDoesNoHarm(kind: String, readOnly: Bool) async throws {

@@ -24,6 +24,8 @@ const mocra_store_cipher *mocra_store_cipher_get(const uint8_t *prefix, const ui
 
 // The value for RocksDB's option `env`.
 const char *mocra_store_cipher_environment(const mocra_store_cipher *cipher);
+// The same for a store without encryption.
+const char *mocra_store_plain_environment(void);
 
 bool mocra_store_cipher_new_header(const mocra_store_cipher *cipher, uint8_t *header);
 
