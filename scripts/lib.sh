@@ -109,6 +109,11 @@ build_debug() { quiet build-debug swift build --build-tests "${build_options[@]}
 # - The toolset gives the packages that mocra depends on Package.swift's protection of actor hops.
 build_optimized_except() {
     local module options=(-c release --static-swift-stdlib --toolset "$root/scripts/release-toolset.json")
+    # These two shorten the start of a command. Packed relocations need glibc 2.36.
+    options+=(-Xlinker --no-export-dynamic)
+    if { say "glibc 2.36" && getconf GNU_LIBC_VERSION; } | sort -C -V; then
+        options+=(-Xlinker -zpack-relative-relocs)
+    fi
     for module in ${1//,/ }; do options+=(-Xswiftc "-DUNOPTIMIZED_$module"); done
     swift build "${options[@]}" "${build_options[@]}" "${@:2}"
 }
@@ -200,7 +205,7 @@ scrape_api_tests() { process_test ScrapeAPI/quick.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py; }
 outage_tests() { process_test Reachability/outages.py; }
-list_tests() { process_test Reachability/lists.py; }
+list_tests() { process_test Reachability/lists.py && process_test Reachability/certificates.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests

@@ -26,37 +26,47 @@ struct Mocra: AsyncParsableCommand {
               13  Forced to stop
             """,
         version: "mocra \(Engine.version)",
-        groupedSubcommands: [
-            CommandGroup(
-                name: "Crawling",
-                subcommands: [CrawlCommand.self, ScrapeCommand.self, FetchCommand.self, ReplayCommand.self]),
-            CommandGroup(
-                name: "Development",
-                subcommands: [
-                    NewCommand.self, CheckCommand.self, ParseCommand.self, ShellCommand.self,
-                    ConfigurationCommand.self, DemoSiteCommand.self,
-                ]),
-            CommandGroup(
-                name: "Crawl state",
-                subcommands: [
-                    WhyCommand.self, LogCommand.self, DeadLetterCommand.self, SuspensionCommand.self,
-                ]),
-            CommandGroup(
-                name: "Node",
-                subcommands: [
-                    RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
-                    RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
-                    AccountsCommand.self, ClusterCommand.self, RegionsCommand.self, ServeCommand.self,
-                    MCPCommand.self,
-                ]),
-            CommandGroup(
-                name: "Maintenance",
-                subcommands: [
-                    BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
-                    MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self, EncryptionCommand.self,
-                    DecryptCommand.self,
-                ]),
-        ])
+        groupedSubcommands: namedCommand.map { [CommandGroup(name: "", subcommands: [$0])] } ?? groups)
+
+    /// The parser inspects every command that it is given, which would be a sixth of a short command's time.
+    private static var namedCommand: (any ParsableCommand.Type)? {
+        let name = CommandLine.arguments.dropFirst().first
+        return groups.lazy.flatMap(\.subcommands).first {
+            name != nil && $0.configuration.commandName == name
+        }
+    }
+
+    private static let groups: [CommandGroup] = [
+        CommandGroup(
+            name: "Crawling",
+            subcommands: [CrawlCommand.self, ScrapeCommand.self, FetchCommand.self, ReplayCommand.self]),
+        CommandGroup(
+            name: "Development",
+            subcommands: [
+                NewCommand.self, CheckCommand.self, ParseCommand.self, ShellCommand.self,
+                ConfigurationCommand.self, DemoSiteCommand.self,
+            ]),
+        CommandGroup(
+            name: "Crawl state",
+            subcommands: [
+                WhyCommand.self, LogCommand.self, DeadLetterCommand.self, SuspensionCommand.self,
+            ]),
+        CommandGroup(
+            name: "Node",
+            subcommands: [
+                RunCommand.self, StatusCommand.self, TopCommand.self, ModulesCommand.self,
+                RunsCommand.self, DispatchCommand.self, PauseCommand.self, ResumeCommand.self,
+                AccountsCommand.self, ClusterCommand.self, RegionsCommand.self, ServeCommand.self,
+                MCPCommand.self,
+            ]),
+        CommandGroup(
+            name: "Maintenance",
+            subcommands: [
+                BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
+                MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self, EncryptionCommand.self,
+                DecryptCommand.self,
+            ]),
+    ]
 }
 
 @main

@@ -51,7 +51,7 @@ struct PostgresFailure: Error, Equatable {
         while true {
             let attempt = try PostgresConnection(dsn.text, timeoutMs: timeoutMs, isLeft: isLeft)
             // Includes what libpq took from the environment and the service file.
-            let effective = unsafe PostgresDSN(taking: PQconninfo(attempt.connection))
+            let effective = unsafe PostgresDSN(taking: libpq.PQconninfo(attempt.connection))
             var limitMs =
                 effective.hostCount > 1 ? min(failoverMs, timeoutMs / effective.hostCount) : timeoutMs
             if let seconds = effective.parameters["connect_timeout"].flatMap({ Int32($0) }), seconds > 0 {
@@ -70,14 +70,14 @@ struct PostgresFailure: Error, Equatable {
     }
 
     private init(_ info: String, timeoutMs: Int, isLeft: @escaping () -> Bool) throws(PostgresFailure) {
-        guard let connection = unsafe PQconnectStart(info) else {
+        guard let connection = unsafe libpq.PQconnectStart(info) else {
             throw PostgresFailure(message: "out of memory while connecting")
         }
         unsafe self.connection = connection
         self.timeoutMs = timeoutMs
         self.isLeft = isLeft
         // What a server remarks is nothing for standard error.
-        unsafe PQsetNoticeProcessor(connection, { _, _ in }, nil)
+        _ = unsafe libpq.PQsetNoticeProcessor(connection, { _, _ in }, nil)
     }
 
     /// The server that libpq is trying.
@@ -85,45 +85,47 @@ struct PostgresFailure: Error, Equatable {
         func text(_ value: UnsafeMutablePointer<CChar>?) -> String {
             unsafe value.map { unsafe String(cString: $0) } ?? ""
         }
-        return unsafe (text(PQhost(connection)), text(PQport(connection)), text(PQhostaddr(connection)))
+        return unsafe (
+            text(libpq.PQhost(connection)), text(libpq.PQport(connection)), text(libpq.PQhostaddr(connection))
+        )
     }
 
     /// - Parameter limitMs: Applies to each address separately.
     private func connect(limitMs: Int) throws(PostgresFailure) {
         // Verbose messages are the only source of a connection error's SQLSTATE.
-        _ = unsafe PQsetErrorVerbosity(connection, PQERRORS_VERBOSE)
+        _ = unsafe libpq.PQsetErrorVerbosity(connection, PQERRORS_VERBOSE)
         var (start, current) = (ContinuousClock.now, server)
         var wanted = PGRES_POLLING_WRITING
         var timeout: PostgresFailure?
         while wanted != PGRES_POLLING_OK {
-            guard wanted != PGRES_POLLING_FAILED, unsafe PQstatus(connection) != CONNECTION_BAD else {
+            guard wanted != PGRES_POLLING_FAILED, unsafe libpq.PQstatus(connection) != CONNECTION_BAD else {
                 throw timeout ?? connectFailure()
             }
             if server != current { (start, current, timeout) = (.now, server, nil) }
             do throws(PostgresFailure) {
                 try wait(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, since: start, limitMs: limitMs)
             } catch {
-                guard error.isTimeout, timeout == nil, unsafe PQstatus(connection) == CONNECTION_STARTED
+                guard error.isTimeout, timeout == nil, unsafe libpq.PQstatus(connection) == CONNECTION_STARTED
                 else {
                     throw error
                 }
                 // Aborting the TCP handshake makes libpq try the host's next address.
                 timeout = error
-                _ = unsafe shutdown(PQsocket(connection), Int32(SHUT_RDWR))
+                _ = unsafe shutdown(libpq.PQsocket(connection), Int32(SHUT_RDWR))
             }
-            wanted = unsafe PQconnectPoll(connection)
+            wanted = unsafe libpq.PQconnectPoll(connection)
         }
-        _ = unsafe PQsetErrorVerbosity(connection, PQERRORS_DEFAULT)
-        guard unsafe PQsetnonblocking(connection, 1) == 0 else { throw failure() }
+        _ = unsafe libpq.PQsetErrorVerbosity(connection, PQERRORS_DEFAULT)
+        guard unsafe libpq.PQsetnonblocking(connection, 1) == 0 else { throw failure() }
     }
 
     /// Recognises the failures that a retry cannot fix: authentication, unknown database, no CONNECT grant.
     private func connectFailure() -> PostgresFailure {
-        if unsafe PQconnectionNeedsPassword(connection) == 1 {
+        if unsafe libpq.PQconnectionNeedsPassword(connection) == 1 {
             return PostgresFailure(
                 state: "28P01", message: "the server requires a password; add it to the DSN")
         }
-        let lines = unsafe String(cString: PQerrorMessage(connection)).split(separator: "\n")
+        let lines = unsafe String(cString: libpq.PQerrorMessage(connection)!).split(separator: "\n")
         for state in ["28P01", "28000", "3D000", "42501"] {
             guard let line = lines.first(where: { $0.contains(":  \(state): ") }) else { continue }
             return PostgresFailure(state: state, message: "\(line); check the DSN")
@@ -131,7 +133,7 @@ struct PostgresFailure: Error, Equatable {
         return failure()
     }
 
-    deinit { unsafe PQfinish(connection) }
+    deinit { unsafe libpq.PQfinish(connection) }
 
     /// Runs one statement, which is a transaction of its own.
     ///
@@ -140,27 +142,27 @@ struct PostgresFailure: Error, Equatable {
         let start = ContinuousClock.now
         guard send(statement, parameters) else { throw failure() }
         while true {
-            let left = unsafe PQflush(connection)
+            let left = unsafe libpq.PQflush(connection)
             if left == 0 { break }
             guard left > 0 else { throw failure() }
             // The server may have something to say before it reads on.
             try wait(POLLIN | POLLOUT, since: start)
-            guard unsafe PQconsumeInput(connection) == 1 else { throw failure() }
+            guard unsafe libpq.PQconsumeInput(connection) == 1 else { throw failure() }
         }
         var value: String?
         var found: PostgresFailure?
         while true {
-            while unsafe PQisBusy(connection) == 1 {
+            while unsafe libpq.PQisBusy(connection) == 1 {
                 try wait(POLLIN, since: start)
-                guard unsafe PQconsumeInput(connection) == 1 else { throw failure() }
+                guard unsafe libpq.PQconsumeInput(connection) == 1 else { throw failure() }
             }
-            guard let result = unsafe PQgetResult(connection) else { break }
-            defer { unsafe PQclear(result) }
-            switch unsafe PQresultStatus(result) {
+            guard let result = unsafe libpq.PQgetResult(connection) else { break }
+            defer { unsafe libpq.PQclear(result) }
+            switch unsafe libpq.PQresultStatus(result) {
             case PGRES_COMMAND_OK: break
             case PGRES_TUPLES_OK:
-                if unsafe PQntuples(result) > 0, unsafe PQgetisnull(result, 0, 0) == 0 {
-                    value = unsafe PQgetvalue(result, 0, 0).map { unsafe String(cString: $0) }
+                if unsafe libpq.PQntuples(result) > 0, unsafe libpq.PQgetisnull(result, 0, 0) == 0 {
+                    value = unsafe libpq.PQgetvalue(result, 0, 0).map { unsafe String(cString: $0) }
                 }
             default: found = unsafe found ?? failure(of: result)
             }
@@ -180,7 +182,7 @@ struct PostgresFailure: Error, Equatable {
         }
         return unsafe bytes.withUnsafeBufferPointer { buffer in
             let values = unsafe starts.map { start in unsafe buffer.baseAddress.map { unsafe $0 + start } }
-            return unsafe PQsendQueryParams(
+            return unsafe libpq.PQsendQueryParams(
                 connection, statement, Int32(parameters.count), nil, values, nil, nil, 0) == 1
         }
     }
@@ -196,7 +198,7 @@ struct PostgresFailure: Error, Equatable {
                 throw PostgresFailure(message: "no response within \(timeoutMs) ms", isTimeout: true)
             }
             guard !isLeft() else { throw PostgresFailure(message: "the server did not respond in time") }
-            var entry = pollfd(fd: unsafe PQsocket(connection), events: Int16(events), revents: 0)
+            var entry = pollfd(fd: unsafe libpq.PQsocket(connection), events: Int16(events), revents: 0)
             let ready = unsafe poll(&entry, 1, Int32(min(leftMs, 200)))
             if ready > 0 { return }
             guard ready == 0 || errno == EINTR else {
@@ -206,15 +208,15 @@ struct PostgresFailure: Error, Equatable {
     }
 
     private func failure() -> PostgresFailure {
-        unsafe PostgresFailure(message: Self.line(PQerrorMessage(connection)))
+        unsafe PostgresFailure(message: Self.line(libpq.PQerrorMessage(connection)))
     }
 
     private func failure(of result: OpaquePointer) -> PostgresFailure {
         // PG_DIAG_SQLSTATE, a macro that is no constant in Swift.
-        let state = unsafe PQresultErrorField(result, Int32(UInt8(ascii: "C")))
+        let state = unsafe libpq.PQresultErrorField(result, Int32(UInt8(ascii: "C")))
         return unsafe PostgresFailure(
             state: state.map { unsafe String(cString: $0) } ?? "",
-            message: Self.line(PQresultErrorMessage(result)))
+            message: Self.line(libpq.PQresultErrorMessage(result)))
     }
 
     /// libpq's texts have several lines, the first of which says most.

@@ -8,6 +8,9 @@ struct PostgresDSN {
 
     /// Reads a URI, or `key=value` pairs on one or more lines. Without a file, libpq's environment applies.
     init(path: String?) throws(TextFileError) {
+        if let failure = PostgresLibrary.shared.failure {
+            throw TextFileError(path: "Postgres", reason: failure)
+        }
         guard let path else { return }
         let file = try TextFile(path: path)
         for (index, line) in file.entries.enumerated() {
@@ -36,7 +39,7 @@ struct PostgresDSN {
     /// Takes ownership of an option array from libpq.
     init(taking options: UnsafeMutablePointer<PQconninfoOption>?) {
         guard var option = unsafe options else { return }
-        defer { unsafe PQconninfoFree(options) }
+        defer { unsafe libpq.PQconninfoFree(options) }
         while let keyword = unsafe option.pointee.keyword {
             if let value = unsafe option.pointee.val {
                 let name = unsafe String(cString: keyword)
@@ -84,7 +87,7 @@ struct PostgresDSN {
     }
 
     private static func parse(_ text: String) -> [String: String]? {
-        guard let options = unsafe PQconninfoParse(text, nil) else { return nil }
+        guard let options = unsafe libpq.PQconninfoParse(text, nil) else { return nil }
         return unsafe PostgresDSN(taking: options).parameters
     }
 
