@@ -66,6 +66,7 @@ final class ItemFile: Sendable {
         self.options = options
         let files = options.rotateBytes.map { _ in NumberedFiles(path) }
         self.files = files
+        try files?.requireNoOtherWriter()
         let number = files.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
         let file = try Self.open(files?.path(number) ?? path, appending: appending, options)
         place = files?.place ?? file.place

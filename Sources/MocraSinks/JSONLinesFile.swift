@@ -49,7 +49,7 @@ public final class JSONLinesFile: Sendable {
     /// Opens the output. A file is created if it is missing; unless `appending`, what it holds is replaced by
     /// the first write, or by a close without one, so that a start that fails leaves it as it was.
     ///
-    /// Errors: `SinkError.cannotOpen`, for a directory too.
+    /// Errors: `SinkError.cannotOpen`, also for a directory, or to replace another process's open output.
     public convenience init(
         path: String, appending: Bool = false, bufferBytes: Int = 256 << 10, stallTimeoutMs: Int? = nil
     ) throws(SinkError) {
@@ -99,6 +99,9 @@ public final class JSONLinesFile: Sendable {
                 descriptor: descriptor, wholeBytes: isRegular ? status.st_size : 0,
                 isReplaced: appending || !isRegular || status.st_size == 0,
                 isUntouched: status.st_size == 0))
+        guard isRegular else { return }
+        WriterMark.set(on: descriptor)
+        if !appending { try WriterMark.requireNoOther(at: path) }
     }
 
     deinit {
@@ -154,7 +157,8 @@ public final class JSONLinesFile: Sendable {
     /// Truncates the file to a length that `commit` returned, and appends from there. Call it before the
     /// first write.
     ///
-    /// Errors: `changed` when the file is shorter than that, or no regular file.
+    /// Errors: `changed` when the file is shorter than that, or no regular file; `cannotOpen` while another
+    /// process writes it.
     public func rewind(to length: UInt64) throws(SinkError) {
         try state.withLock { state throws(SinkError) in
             if let failure = state.failure { throw failure }
@@ -162,6 +166,7 @@ public final class JSONLinesFile: Sendable {
             guard isRegular, let offset = off_t(exactly: length), offset <= state.wholeBytes else {
                 throw .changed(path: path, committed: length)
             }
+            try WriterMark.requireNoOther(at: path)
             if let code = truncate(state, to: offset) { throw Self.error(code, path: path) }
             state.wholeBytes = offset
             state.isReplaced = true

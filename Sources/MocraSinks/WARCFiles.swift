@@ -57,6 +57,7 @@ package struct WARCFiles: ~Copyable {
     /// Errors: `SinkError`; `unfit` for a file that is no archive, or damaged before its end.
     package init(path: String, appending: Bool, _ options: Options) throws(SinkError) {
         let numbered = options.rotateBytes.map { _ in NumberedFiles(path) }
+        try numbered?.requireNoOtherWriter()
         let number = numbered.map { appending ? $0.numbers().last ?? 1 : 1 } ?? 0
         let place = numbered?.path(number) ?? path
         let file = try Self.open(place, appending: appending)

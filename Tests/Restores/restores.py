@@ -8,6 +8,7 @@ import argparse
 import json
 import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -132,6 +133,29 @@ def test_a_restored_crawl_and_its_original_write_apart(lab: Lab) -> None:
     mocra(lab, "crawl", shop.seed, *FAST, "--state", "two", "-o", output, "--max-pages", "3", code=4)
     assert "output_restored" not in mocra(lab, "crawl", "--resume", "two", "--max-pages", "100")
     assert sorted(urls(output.read_bytes())) == sorted(shop.pages())
+
+
+def check_second_writer(lab: Lab, name: str, *flags: str) -> None:
+    shop, other, out = Shop(lab, 8), Shop(lab, 2), lab.directory / name
+    out.mkdir()
+    command = ["crawl", *FAST, *flags, "-o", out / name, "--state"]
+    with ThreadPoolExecutor() as pool, stalled(shop, after=6) as reached:
+        first = pool.submit(mocra, lab, *command, f"{name}.first", shop.seed)
+        assert reached.wait(60)
+        if flags:
+            wait_until("a rotation", lambda: list(out.glob("*-00002.*")))
+        said = mocra(lab, *command, f"{name}.second", other.seed, code=1)
+        assert "another process is writing it" in said, said
+    first.result()
+    written = b"".join(files(out).values()).decode()
+    assert all(url in written for url in shop.pages()) and other.origin not in written
+
+
+def test_a_second_crawl_leaves_the_file_of_a_running_one_alone(lab: Lab) -> None:
+    for name in ("items.jsonl", "items.csv", "pages.warc"):
+        check_second_writer(lab, name)
+    for name in ("rotated.jsonl", "rotated.warc"):
+        check_second_writer(lab, name, "--rotate", "1024")
 
 
 def test_the_first_pass_after_a_restore_corrects_the_sinks(lab: Lab) -> None:
@@ -373,6 +397,7 @@ QUICK = [
     test_a_restored_node_leaves_earlier_files_and_parts_alone,
     test_a_restored_run_continues_without_its_file,
     test_a_restored_crawl_and_its_original_write_apart,
+    test_a_second_crawl_leaves_the_file_of_a_running_one_alone,
     test_the_first_pass_after_a_restore_corrects_the_sinks,
     test_a_directory_expires_only_its_own_backups,
 ]
