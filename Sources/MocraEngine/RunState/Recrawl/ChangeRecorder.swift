@@ -123,7 +123,8 @@ struct ChangeRecorder {
         (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete)
         (page.hasContent, page.hasLinks) = (visit.outcome == .content, visit.hasLinks)
         (page.validators, page.inputDigest) = (visit.validators, pass.inputDigest(of: visit.page))
-        for item in visit.items { try record(item) }
+        let source = visit.items.isEmpty ? nil : try ItemSource(visit, page, pass)
+        for item in visit.items { try record(item, from: source) }
         if result.itemCount > 0 {
             page.sentAt = now
         } else if pass.isUndelivered(page.sentAt) {
@@ -150,16 +151,21 @@ struct ChangeRecorder {
         page.trailDigest = digest
     }
 
-    private mutating func record(_ found: PageVisit.Item) throws(StoreError) {
+    private mutating func record(_ found: PageVisit.Item, from source: ItemSource?) throws(StoreError) {
         let (key, listsPages) = (itemKey(found.key), pass.module.listsPages)
         let stored: ItemRow? = try rows.row(key)
         var item = stored ?? ItemRow(createdAt: now)
-        let exists = stored != nil && item.kind != .removed
+        let exists = item.revision > 0 && item.kind != .removed
         if exists, item.seenAt == now {
             guard item.digest != found.digest else { return }
             page.validators = Validators()
             if !listsPages { result.warnings.append(.itemKeyConflict(page.url, module: pass.module.name)) }
             return
+        }
+        func line(_ kind: ChangeItem.Kind, previous: ChangeItem? = nil) -> [UInt8] {
+            found.members.line(
+                kind, id: item.id(key: found.key), previous: previous,
+                source: source?.json(isKeyed: found.isKeyed))
         }
         markSeen(&item)
         if !exists || item.digest != found.digest {
@@ -168,13 +174,12 @@ struct ChangeRecorder {
             item.beginRevision(pass)
             (item.sentAt, hasChanged) = (now, true)
             item.json = listsPages ? Self.json(url: page.url) : found.line
-            result.emit(
-                item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))
+            result.emit(item.kind, line(item.kind, previous: previous))
         } else if pass.isUndelivered(item.sentAt) {
             item.sentAt = now
-            result.emit(item.kind, found.members.line(item.kind, id: item.id(key: found.key)))
+            result.emit(item.kind, line(item.kind))
         } else if pass.module.changes?.writesUnchanged == true {
-            result.emit(.unchanged, found.members.line(.unchanged, id: item.id(key: found.key)))
+            result.emit(.unchanged, line(.unchanged))
         } else {
             result.counts.unchanged += 1
         }
@@ -205,7 +210,7 @@ struct ChangeRecorder {
         pass.keys.row(.item, HistoryKeys.ID(host: visit.id.host, hash: hash))
     }
 
-    private static func json(url: String) -> [UInt8] {
+    static func json(url: String) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("url", url)
