@@ -188,24 +188,32 @@ actor PageNetwork {
         _ request: PausedRequest, _ url: WebURL, _ reason: String, isTransient: Bool = false,
         isByPolicy: Bool = false
     ) -> OwnedAnswer? {
-        // Other sites' trackers are refused, or reject their beacons, on every visit.
-        let isNeeded = isOwnSite(url) || isTransient || !isByPolicy && request.method == "GET"
-        if isNeeded, request.isForData || request.type == "Script" { lacksData = true }
+        // Other sites' trackers are refused on every visit.
+        let mayHaveContent = request.isForData || request.type == "Script" || request.type == "Document"
+        let isNeeded = mayHaveContent && (isOwnSite(url) || !isByPolicy)
+        if isNeeded { lacksData = true }
         if isTransient { transientFailure = "\(url.origin)\(url.path): \(reason)" }
         warn(
             "render_request_failed", at: url, "a request of a rendered page failed: \(reason)",
-            remedy: "check whether the page needs it")
+            remedy: "check whether the page needs it", isPerPath: isNeeded)
         return nil
     }
 
     /// The example has no query, which may hold a token.
-    private func warn(_ code: String, at url: WebURL, _ cause: String, remedy: String) {
-        let host = String(url.host)
-        guard warnings.count < 16, !warnings.contains(where: { $0.code == code && $0.subject == host })
+    ///
+    /// - Parameter isPerPath: If false, a host gets one warning of the code. A recrawl tells a new failure
+    ///   from a usual one by its path.
+    private func warn(
+        _ code: String, at url: WebURL, _ cause: String, remedy: String, isPerPath: Bool = false
+    ) {
+        let (host, example) = (String(url.host), url.origin + url.path)
+        guard warnings.count < (isPerPath ? 256 : 16),
+            !warnings.contains(where: {
+                $0.code == code && (isPerPath ? $0.example == example : $0.subject == host)
+            })
         else { return }
         warnings.append(
-            CrawlWarning(
-                code: code, subject: host, example: url.origin + url.path, cause: cause, remedy: remedy))
+            CrawlWarning(code: code, subject: host, example: example, cause: cause, remedy: remedy))
     }
 
     /// Errors are ignored: the page may have dropped the request, and the tab notices a lost browser.

@@ -170,17 +170,19 @@ def test_python_documentation_search(lab: Lab) -> None:
 
 
 def test_a_failed_data_request_removes_nothing(lab: Lab) -> None:
-    script = "for (const name of await (await fetch('/more')).json()) app.innerHTML += '<li>' + name"
+    # The first request fails on every visit, which must not prevent removals.
+    script = "await fetch('/robots.txt');"
+    script += "for (const name of await (await fetch('/more')).json()) app.innerHTML += '<li>' + name"
     site = Site(lab, {"/": page(script, "<ul id=app><li>oats<li>rye</ul>"), "/robots.txt": Reply(status=404)})
     step = {"key": "list", "render": "always", "each": "css:li", "fields": {"name": "xpath:."}}
     flag = module(lab, site.url, step, changes=True, item_key=["name"])
     changes = []
-    for reply in (data(["millet"]), data([]), Reply(status=403), data([])):
+    for reply in (data(["millet"]), Reply(status=403), Reply(status=403), data([]), data([])):
         site.routes["/more"] = reply
         run(lab, "crawl", *FAST, flag, "-o", "items.jsonl")
         changes.append([item["change"] for item in read_items(lab)])
     # A removal takes two passes that have read the whole list.
-    assert changes == [["new"] * 3, [], [], ["removed"]], changes
+    assert changes == [["new"] * 3, [], [], [], ["removed"]], changes
 
 
 def test_swift_requests_and_a_registered_downloader(lab: Lab) -> None:

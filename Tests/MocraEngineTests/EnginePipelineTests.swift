@@ -22,8 +22,9 @@ private struct Deciding: Middleware {
 private struct Titles: Spider {
     static let name = "titles"
     var field = HeaderField("Authorization", "Bearer 1")
-    var options: ModuleOptions { ModuleOptions(scope: .any) }
-    var start: [Request] { [signed("http://a.test/")] }
+    var options = ModuleOptions(scope: .any)
+    var seed: Request = "http://a.test/"
+    var start: [Request] { [signed(seed)] }
 
     func parse(_ page: borrowing Response, into output: inout Output<[String: String]>) throws {
         try output.emit(["title": page.title ?? ""])
@@ -38,7 +39,8 @@ private struct Titles: Spider {
 }
 
 @Suite(.timeLimit(.minutes(5))) struct EnginePipelineTests {
-    private let (site, home) = (FakeSite(), "http://a.test/")
+    private let site = FakeSite()
+    private let home = "http://a.test/"
 
     private func crawl(_ middleware: Deciding? = nil, _ spider: Titles = Titles(), turnMs: Int = 60_000)
         async throws -> (items: [String], summary: RunSummary)
@@ -90,6 +92,25 @@ private struct Titles: Spider {
         let last = try #require(site.visits.last)
         #expect(run.items.count == 1 && last.url == target)
         #expect(last.request.headers.contains(Titles().field) == (target == home))
+    }
+
+    @Test(arguments: ["scope", "credentials"]) func aRefusedReplacementIsADeadLetter(reason: String)
+        async throws
+    {
+        var spider = Titles()
+        if reason == "scope" {
+            spider.options.scope = CrawlScope(seeds: [spider.seed.url])
+        } else {
+            (spider.seed.method, spider.seed.body) = ("POST", Array("password=1".utf8))
+        }
+        let middleware = Deciding(onResponse: { _, _, attempt in
+            var request = attempt.request
+            request.url = try WebURL("http://b.test/")
+            return .replace(with: request)
+        })
+        let summary = try await crawl(middleware, spider).summary
+        #expect(summary.ledger.dead == 1 && site.count("http://b.test/") == 0)
+        #expect(summary.notices.contains { $0.message.contains(reason) })
     }
 
     @Test(arguments: [(false, 3), (true, 5)]) func endlessMiddlewareLeavesADeadLetter(

@@ -15,9 +15,12 @@ struct OneStepSpider: Spider {
 @Suite struct RecrawlDecisionTests {
     /// A pass at time 100 has read a list, which no longer has the item that it had at time 50.
     private struct Situation {
-        var (page, item) = (PageRow(url: "http://a.test/", step: "list"), ItemRow(createdAt: 1))
+        var page = PageRow(url: "http://a.test/", step: "list")
+        var item = ItemRow(createdAt: 1)
         var others: [PageRow] = []
-        var (header, options, isComplete) = (HistoryHeader(), ModuleOptions(), true)
+        var header = HistoryHeader()
+        var options = ModuleOptions()
+        var isComplete = true
 
         init() {
             (header.stamp, options.changes) = (100, ChangeTracking())
@@ -38,7 +41,7 @@ struct OneStepSpider: Spider {
 
         func verdict() throws -> RemovalMachine.Verdict {
             let pass = HistoryPass(
-                try CompiledModule(OneStepSpider(options: options)), account: "",
+                try CompiledModule(SpiderModule(spider: OneStepSpider(options: options))), account: "",
                 HistoryReader(store: MemoryStore(), keys: HistoryKeys(prefix: [])), header, scope: 0,
                 isPartial: false, confirmsRemovals: false, restoredAt: 0)
             var machine = RemovalMachine(pass, at: 100, isComplete: isComplete, confirms: false)

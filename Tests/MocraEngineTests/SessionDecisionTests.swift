@@ -11,7 +11,7 @@ import Testing
 
     /// The rows are one crawl, in which the watch learns the site.
     @Test func signsOfAnExpiredSession() throws {
-        let module = try CompiledModule(OneStepSpider())
+        let module = try CompiledModule(SpiderModule(spider: OneStepSpider()))
         let watch = LoginWatch([module], hasSession: [false], marks: RunMarks([]) { _ in })
         func row(
             _ path: String, from source: String? = nil, _ status: Int, _ content: String,
@@ -46,6 +46,8 @@ import Testing
         try row("/logout", 302, "/login", .ordinary)
         try row("/guest", 302, "/login", .ordinary) { $0.request.headers = [] }
         try row("/seed", 302, "/login", .ordinary) { $0.parent = nil }
+        try row("/second-seed", 302, "/login", .loggedOut) { $0.parent = nil }
+        try row("/basic", 302, "/login", .ordinary) { $0.request.headers[0].value = "Basic YTpi" }
         for (content, sign) in [(Self.form, SessionInspector.Sign.rejected), ("<p>Hello", .signedIn)] {
             try row("/login", 200, content, sign) {
                 ($0.request.method, $0.request.work) = ("POST", RequestWork(.login))
@@ -76,7 +78,7 @@ import Testing
     }
 
     @Test func requestsThatContinueASearch() throws {
-        let modules = [try CompiledModule(OneStepSpider())]
+        let modules = [try CompiledModule(SpiderModule(spider: OneStepSpider()))]
         let flow = SearchFlow(modules, RequestOwnership(modules, hasSession: [true], isEnabled: true))
         let table:
             [(page: String, traits: RequestWork.Traits, link: String, continues: Bool, repeats: Bool)] = [

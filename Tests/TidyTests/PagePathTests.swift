@@ -11,7 +11,7 @@ import Testing
         "Runtime/Commit/PageCommit",
     ]
     private static let featureWords = [
-        "login", "loggedout", "signin", "auth", "search", "render", "browser", "recrawl", "history",
+        "login", "loggedout", "signin", "auth", "search", "form", "render", "browser", "recrawl", "history",
         "validator",
         "file", "saving", "pdf", "linkcheck", "warc", "archive", "trap",
     ]
@@ -21,7 +21,9 @@ import Testing
         let path = source.path.dropFirst(root.count)
         return source.violations("page path", in: source.code) { line in
             if core.contains(where: path.hasPrefix),
-                let word = featureWords.first(where: line.lowercased().contains)
+                let word = featureWords.first(
+                    where: line.lowercased().replacing("fileprivate", with: "").replacing("perform", with: "")
+                        .contains)
             {
                 return "\"\(word)\" belongs in a stage"
             }

@@ -20,8 +20,8 @@ public struct FetchVerdict: Sendable {
     /// The next middleware decides, and finally the retry policy.
     public static var keep: FetchVerdict { FetchVerdict(action: .keep) }
 
-    /// Fetches the page again after `delay`, which is limited to a day. That uses one of its retries. A page
-    /// that has none left becomes a dead letter.
+    /// Fetches the page again after `delay`, which is limited to a day. That uses one of its retries. When
+    /// none is left, an error ends as the retry policy says, and any other response becomes a dead letter.
     public static func retry(after delay: Duration = .zero) -> FetchVerdict {
         FetchVerdict(action: .retry(delay))
     }

@@ -13,8 +13,7 @@ public import MocraFastPath
 /// }
 /// try engine.use(OnlyWithPrice(), for: ["shop"])
 /// ```
-/// The default implementations do nothing. An error that they throw fails the page, like an error in its
-/// module.
+/// The default implementations do nothing. An error that they throw fails the page.
 ///
 /// Isolation: as for nodes. Cost: none where no middleware is used; items are read again where one is.
 public protocol Middleware: Sendable {

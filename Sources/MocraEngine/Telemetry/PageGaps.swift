@@ -1,17 +1,21 @@
+import MocraFastPath
+
 /// What may be missing from one page, and why. The page's step and any stage add to it.
 ///
 /// It commits with the page, as warnings of the run.
 package struct PageGaps: Sendable {
     package private(set) var warnings: [CrawlWarning] = []
-    private var lacksContent: Bool = false
+    /// A digest of the gaps that were added with `mayLackContent`, or 0. A page may always have the same
+    /// ones.
+    private(set) var doubts: UInt64 = 0
 
     /// Whether the page may have items or links that the run has not seen.
-    var isIncomplete: Bool { lacksContent || warnings.contains(where: \.meansMissedPages) }
+    var isIncomplete: Bool { warnings.contains(where: \.meansMissedPages) }
 
-    /// - Parameter lacksContent: True makes the page incomplete whatever the warning's code.
-    mutating func add(_ warning: CrawlWarning, lacksContent: Bool = false) {
+    /// - Parameter mayLackContent: True keeps a recrawl from removing items that go missing with this gap.
+    mutating func add(_ warning: CrawlWarning, mayLackContent: Bool = false) {
         warnings.append(warning)
-        if lacksContent { self.lacksContent = true }
+        if mayLackContent { doubts &+= URLFingerprint(Array((warning.code + warning.example).utf8).span).low }
     }
 
     mutating func remove(where isRemoved: (CrawlWarning) -> Bool) { warnings.removeAll(where: isRemoved) }
@@ -21,7 +25,7 @@ extension CrawlWarning {
     private static let missedPageCodes: Set<String> = [
         "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json", "login_rejected",
         "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
-        "render_blank", "render_capture", "render_replaced", "render_skipped", "render_unsettled",
+        "render_replaced", "render_skipped",
         "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
         "sitemap_unreadable", trapCode,
     ]

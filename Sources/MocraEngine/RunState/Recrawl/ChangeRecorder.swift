@@ -120,9 +120,16 @@ struct ChangeRecorder {
 
     private mutating func recordContent() throws(StoreError) {
         let listsPages = pass.module.listsPages
-        (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete)
+        let keysDigest: UInt64 = listsPages ? 0 : visit.items.reduce(0) { $0 &+ $1.key.low }
+        let inputDigest = pass.inputDigest(of: visit.page) ^ visit.doubts
+        // Gaps are harmless if the page has always had them, or if they came without a change to its items.
+        let isTrusted =
+            visit.doubts == 0 || inputDigest == page.inputDigest || page.readAt == 0 || pass.confirmsRemovals
+            || !page.isFailing && keysDigest == page.keysDigest && keysDigest != 0
+        if isTrusted { page.inputDigest = inputDigest }
+        (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete || !isTrusted)
         (page.hasContent, page.hasLinks) = (visit.outcome == .content, visit.hasLinks)
-        (page.validators, page.inputDigest) = (visit.validators, pass.inputDigest(of: visit.page))
+        page.validators = visit.validators
         let source = visit.items.isEmpty ? nil : try ItemSource(visit, page, pass)
         for item in visit.items { try record(item, from: source) }
         if result.itemCount > 0 {
@@ -130,7 +137,6 @@ struct ChangeRecorder {
         } else if pass.isUndelivered(page.sentAt) {
             page.sentAt = 0
         }
-        let keysDigest: UInt64 = listsPages ? 0 : visit.items.reduce(0) { $0 &+ $1.key.low }
         if keysDigest != page.keysDigest, page.keysDigest != 0 { (page.isList, hasChanged) = (true, true) }
         if visit.items.count > 1 || visit.page.request.has(.nextPage) { page.isList = true }
         page.keysDigest = keysDigest

@@ -109,7 +109,7 @@ struct PageRow: HistoryRow, Sendable {
     /// A `FrontierRow`. Empty if the request must not be repeated on its own.
     var request: [UInt8] = []
     var validators = Validators()
-    /// Everything but the response that the page's output depended on.
+    /// Everything but the response that the page's output depended on, including its usual gaps.
     var inputDigest: UInt64 = 0
     var trailDigest: UInt64 = 0
     var keysDigest: UInt64 = 0

@@ -38,6 +38,8 @@ struct PageVisit: Sendable {
     var hasLinks = false
     /// Whether its gaps may hide items or links. Set it before `add`.
     var isIncomplete = false
+    /// As `PageGaps.doubts`. Set it before `add`.
+    var doubts: UInt64 = 0
     /// The `lastmod` times of a sitemap or feed, for pages of the same host.
     var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
 
@@ -61,6 +63,8 @@ struct PageVisit: Sendable {
     static func outcome(of record: FetchRecord, wasParsed: Bool, isRedirected: Bool) -> Outcome {
         switch record.status {
         case 200..<300 where wasParsed: .content
+        // Middleware has replaced the request.
+        case let status where isRedirected && !Redirects.statuses.contains(status): .temporaryRedirect
         case 304: .notModified
         case 404, 410: .gone
         case 301 where isRedirected, 308 where isRedirected: .permanentRedirect
@@ -86,7 +90,7 @@ struct PageVisit: Sendable {
                 .map { (pass.id(of: Request($0.url), step: 0), $0.lastModified.milliseconds) }
         }
         // A duplicate must be read again, in case its original goes away.
-        guard outcome == .content, !isRendered, !isIncomplete, output.skips[.dropped] == nil,
+        guard outcome == .content, !isRendered, !isIncomplete, doubts == 0, output.skips[.dropped] == nil,
             module.changes?.writesUnchanged != true,
             HistoryPass.mayBeConditional(page.request), let found = output.validators,
             !found.isEmpty || pass.revisits != nil

@@ -60,6 +60,13 @@ extension CrawlLane {
         }
     }
 
+    /// Those of the pages that the run's scope and limits allow.
+    func admissible(_ pages: [(page: PendingRequest, depth: Int)]) -> [FrontierStore.Found] {
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        return frontier.admission.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })
+            .filter { $0.refusal == nil }
+    }
+
     /// As `CommitPath.add`.
     func add(
         _ urls: [WebURL], module: Int, node: Int, refetches: Bool

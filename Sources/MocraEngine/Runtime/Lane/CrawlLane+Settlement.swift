@@ -83,7 +83,7 @@ extension CrawlLane {
 
     /// The verdict as a failure, for a step that would otherwise lose a row or an item with the page.
     private func failureForStep(_ attempt: Attempt, _ verdict: Verdict) -> FetchFailure? {
-        guard let reach = attempt.rules?.reach, reach.carriesWork, !attempt.hasStepSeenFailure else {
+        guard attempt.rules?.reach.carriesWork == true, !attempt.hasStepSeenFailure else {
             return nil
         }
         switch verdict {
@@ -91,7 +91,7 @@ extension CrawlLane {
             return FetchFailure(
                 kind: ErrorKind(rawValue: reason.rawValue) ?? .scope, message: reason.explanation,
                 isRetryable: reason == .robots && lacksRobots(attempt.id))
-        case .deadLetter(let kind, let message) where reach == .listInput:
+        case .deadLetter(let kind, let message) where !keepsDeadLetter(attempt.id):
             return FetchFailure(kind: kind, message: message, isRetryable: false)
         default: return nil
         }

@@ -59,6 +59,8 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
 
     func prepare(_ attempt: Attempt) -> StageResult {
         guard logins.watch.watches(attempt.page) else { return .next }
+        // A link check also visits other sites, whose login forms say nothing about its session.
+        guard attempt.isInScope || attempt.page.request.has(.loginProbe) else { return .next }
         let page = attempt.entry.payload
         notes[attempt.id] = Note(refusals: notes[attempt.id]?.refusals ?? 0)
         if context.urlRules.ownership.isEnabled, logins.watch.isLogin(page.request) {

@@ -26,6 +26,8 @@ final class LoginWatch: Sendable {
         /// Pages that had a login form when it was expected.
         var forms: Set<String> = []
         var passwordNames: Set<String> = []
+        /// By module.
+        var firstSeeds: [Int: WebURL] = [:]
         /// Recent redirect targets: the first page that was sent there, or nil for an ordinary target.
         var targets: [URLFingerprint: URLFingerprint?] = [:]
     }
@@ -66,10 +68,18 @@ final class LoginWatch: Sendable {
             return false
         }
         if module.login != nil || module.listsPages { return true }
-        // A scraper's seed may lead to the form that it is about to submit.
-        return !page.isStart
-            && (Self.beginsSignedIn(module) || Self.bringsSession(page.request)
-                || marks.contains(mark(of: page)))
+        let hasSession = Self.beginsSignedIn(module) || Self.bringsSession(page.request)
+        guard page.isStart else { return hasSession || marks.contains(mark(of: page)) }
+        // A scraper's first seed may lead to the form that it is about to submit. Further ones would be lost
+        // there as duplicates.
+        return hasSession && !isFirstSeed(source, of: page.moduleIndex)
+    }
+
+    private func isFirstSeed(_ url: WebURL, of module: Int) -> Bool {
+        state.withLock { state in
+            if state.firstSeeds[module] == nil { state.firstSeeds[module] = url }
+            return state.firstSeeds[module] == url
+        }
     }
 
     func isLogin(_ request: Request) -> Bool {
@@ -135,8 +145,10 @@ final class LoginWatch: Sendable {
         !request.isPlain && (request.headers.contains(where: isSession) || request.has(.loginProbe))
     }
 
+    /// A password does not expire.
     private static func isSession(_ field: HeaderField) -> Bool {
-        field.isCookie || field.name.lowercased() == "authorization"
+        field.isCookie
+            || field.name.lowercased() == "authorization" && !field.value.lowercased().hasPrefix("basic ")
     }
 
     /// A script such as `index.php` may serve the login form and everything else.

@@ -2,6 +2,8 @@ import MocraFastPath
 
 /// Shows the author's middleware each fetch, and turns its answer into a verdict.
 final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, FailureStage {
+    /// The kind of a response that middleware rejects despite its status. It blames the site, not the module.
+    private static let rejection: ErrorKind = .http5xx
     private static let delayMax: Duration = .seconds(86_400)
 
     private let context: RunContext
@@ -78,11 +80,13 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
         services.isClosing ? .putBack() : .deadLetter(kind, "middleware: \(reason)")
     }
 
-    private func retry(_ attempt: Attempt, after delay: Duration) -> Verdict {
+    private func retry(_ attempt: Attempt, after delay: Duration) -> Verdict? {
         let limit = attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
         guard attempt.entry.retries < limit else {
+            // The retry policy knows how an error ends.
+            guard attempt.record.error == nil else { return nil }
             return .deadLetter(
-                attempt.record.error ?? .parse,
+                Self.rejection,
                 "middleware asked for more than \(limit) retries: see crawler.request_max_retries")
         }
         return .retry(afterMs: max(.zero, min(delay, Self.delayMax)).millisecondsRoundedUp, cause: .target)
@@ -116,7 +120,25 @@ final class MiddlewareStage: Feature, FetchStage, SendStage, ResponseStage, Fail
                 Redirects.isBoundToOrigin($0.name) && page.request.headers.contains($0)
             }
         }
+        if let reason = refusal(of: next, replacing: attempt) {
+            return .deadLetter(
+                attempt.record.error ?? Self.rejection,
+                "middleware: the replacement \(next.request.url.href) \(reason)")
+        }
         attempt.next = next
         return .commit
+    }
+
+    private func refusal(of next: PendingRequest, replacing attempt: Attempt) -> String? {
+        let (request, original) = (next.request, attempt.page.request)
+        if attempt.rules?.reach ?? .scope == .scope,
+            !context.isInScope(request.url, module: attempt.module, isSeed: next.isStart)
+        {
+            return "is outside the module's scope"
+        }
+        guard request.url.origin != original.url.origin, !request.body.isEmpty, request.body == original.body,
+            original.meta[Redirects.boundBodyKey] != nil || LoginForm.hasPassword(original)
+        else { return nil }
+        return "would send credentials to another origin"
     }
 }

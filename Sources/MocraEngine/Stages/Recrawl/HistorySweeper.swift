@@ -42,7 +42,7 @@ struct HistorySweeper: Sendable {
     /// - Parameter again: Whether pages are queued that this run has fetched before.
     func queue(_ pages: [(page: PendingRequest, depth: Int)], again: Bool) async throws(StoreError) -> Int {
         guard !pages.isEmpty, let durable = context.durable else { return 0 }
-        let found = await allowed(pages, on: lanes[0])
+        let found = await lanes[0].admissible(pages)
         return found.isEmpty ? 0 : try await durable.add(found, known: 0, isAgain: again).newCount
     }
 
@@ -211,13 +211,5 @@ struct HistorySweeper: Sendable {
             try await visit(host)
             previous = host
         }
-    }
-
-    private func allowed(
-        _ pages: [(page: PendingRequest, depth: Int)], on lane: isolated CrawlLane
-    ) -> [FrontierStore.Found] {
-        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
-        return lane.frontier.admission.withRefusals(pages.map { builder.candidate($0.page, depth: $0.depth) })
-            .filter { $0.refusal == nil }
     }
 }

@@ -92,6 +92,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         switch verdict {
         case .commit where page.fallsBackFor == 0: visit = compare(attempt, pass)
         case .deadLetter: visit = PageVisit(.failed, of: page, depth: depth, pass)
+        case .filter where attempt.gaps.doubts != 0: visit = PageVisit(.failed, of: page, depth: depth, pass)
         case .filter where !pass.module.listsPages || RepeatedRequest.dueTime(of: page) != nil:
             visit = PageVisit(.refused, of: page, depth: depth, pass)
         default: return verdict
@@ -115,7 +116,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         switch outcome {
         case .content, .permanentRedirect, .temporaryRedirect:
             var warnings: [CrawlWarning] = []
-            visit.isIncomplete = attempt.gaps.isIncomplete
+            (visit.isIncomplete, visit.doubts) = (attempt.gaps.isIncomplete, attempt.gaps.doubts)
             visit.add(attempt.output, isRendered: attempt.isBodyReplaced, pass, &warnings)
             for warning in warnings { attempt.gaps.add(warning) }
         case .notModified:

@@ -5,6 +5,10 @@ import Synchronization
 ///
 /// Isolation: the lane that owns it.
 final class RenderStage: ResponseStage, VerdictStage {
+    private static let doubtfulCodes: Set<String> = [
+        "render_blank", "render_capture", "render_no_button", "render_unsettled",
+    ]
+
     private let rendering: RunRendering
     /// The pages that are in a browser or wait for one.
     private var pageCount: Int = 0
@@ -128,7 +132,10 @@ final class RenderStage: ResponseStage, VerdictStage {
         } catch {
             return .failRun(.sink(error))
         }
-        for warning in page.warnings { attempt.gaps.add(warning, lacksContent: page.lacksData) }
+        for warning in page.warnings {
+            attempt.gaps.add(
+                warning, mayLackContent: page.lacksData || Self.doubtfulCodes.contains(warning.code))
+        }
         attempt.isBodyReplaced = true
         let isSettled = page.result.isSettled
         attempt.services.count { $0.meter.count(.render(isSettled ? .settled : .unsettled)) }
