@@ -59,6 +59,10 @@ private struct Titles: Spider {
         return (sink.lines, summary)
     }
 
+    @Test func theAdvisedDescriptorLimitIsAboveTheCurrentOne() {
+        #expect(EngineError.descriptors(limit: 20_000, open: 19_990).description.contains("ulimit -n 40000"))
+    }
+
     @Test func middlewareRetriesAnyResponse() async throws {
         site.set(home, .status(404), .page(title: "Busy"), .page(title: "Oats"))
         let seen = Locked<[[Int]]>([])

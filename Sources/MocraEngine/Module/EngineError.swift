@@ -48,7 +48,7 @@ extension EngineError: CustomStringConvertible {
                 + " the module"
         case .descriptors(let limit, let open):
             "the open file limit is \(limit) and \(open) files are open, which leaves none for"
-                + " connections: raise the limit (ulimit -n 1024)"
+                + " connections: raise the limit (ulimit -n \(max(1_024, 2 * min(limit, 1 << 29))))"
         case .alreadyRun: "the engine has already run: create a new one for each run"
         }
     }
