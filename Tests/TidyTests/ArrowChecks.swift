@@ -141,7 +141,8 @@ enum ArrowChecks {
         (
             "openssl/",
             [
-                "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c",
+                "Sources/CMocraIO/tls.c", "Sources/CMocraIO/tls_context.c", "Sources/CMocraIO/tls_chains.c",
+                "Sources/CMocraIO/tls_library.c",
                 "Sources/CMocraIO/tls_private.h", "Sources/System/COpenSSL/shim.h",
                 "Sources/CMocraClients/client_tls.c", "Sources/CMocraClients/client_tls.h",
                 "Sources/CMocraCipher/cipher.c", "Sources/CMocraStoreCipher/key_stream.cpp",

@@ -22,7 +22,8 @@ import Testing
         return source.violations("page path", in: source.code) { line in
             if core.contains(where: path.hasPrefix),
                 let word = featureWords.first(
-                    where: line.lowercased().replacing("fileprivate", with: "").replacing("perform", with: "")
+                    where: line.replacing("forMs", with: "").lowercased().replacing("fileprivate", with: "")
+                        .replacing("perform", with: "")
                         .contains)
             {
                 return "\"\(word)\" belongs in a stage"
