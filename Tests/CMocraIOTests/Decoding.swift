@@ -30,7 +30,7 @@ struct Decoding {
     /// False: the body was cut by whoever received it.
     var whole = true
 
-    private let guarded = GuardedBytes(capacity: 1 << 20)
+    private let guarded = GuardedBytes(capacity: 2 * Int(MOCRA_DECODE_GATHER_BYTES_MAX))
     private let decoders = Decoders()
 
     init(

@@ -54,6 +54,19 @@ struct EmbeddingGuideTests {
             }
         }
         try engine.use(OnlyWithPrice(), for: ["shop"])
+        struct Persistent: Middleware {
+            func fetched(_ page: borrowing Response, _ attempt: FetchAttempt) async throws -> FetchVerdict {
+                page.title == "Busy" ? .retry(after: .seconds(5 << attempt.retries)) : .keep
+            }
+
+            func failed(_ failure: FetchFailure, _ attempt: FetchAttempt) async throws -> FetchVerdict {
+                var request = attempt.request
+                guard request.url.host == "shop.example" else { return .keep }
+                request.url = try WebURL("https://mirror.example" + request.url.requestTarget)
+                return .replace(with: request)
+            }
+        }
+        try engine.use(Persistent())
     }
 
     @Test(

@@ -56,7 +56,7 @@ private struct Titles: Spider {
         if let middleware { try engine.use(middleware) }
         try engine.add(sink)
         let summary = try await engine.crawl(downloader: FakeDownloader(site))
-        return (sink.lines, summary)
+        return (sink.lines.map { $0.replacing(/,"_mocra_id":"[^"]*"/, with: "") }, summary)
     }
 
     @Test func theAdvisedDescriptorLimitIsAboveTheCurrentOne() {
