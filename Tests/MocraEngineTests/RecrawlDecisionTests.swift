@@ -43,7 +43,7 @@ struct OneStepSpider: Spider {
             let pass = HistoryPass(
                 try CompiledModule(SpiderModule(spider: OneStepSpider(options: options))), account: "",
                 HistoryReader(store: MemoryStore(), keys: HistoryKeys(prefix: [])), header, scope: 0,
-                isPartial: false, confirmsRemovals: false, restoredAt: 0, hasUpsertTables: false)
+                isPartial: false, confirmsRemovals: false, restoredAt: 0)
             var machine = RemovalMachine(pass, at: 100, isComplete: isComplete, confirms: false)
             for (index, row) in ([page] + others).enumerated() {
                 machine.add(row, HistoryKeys.ID(host: 1, hash: URLFingerprint(high: 0, low: UInt64(index))))

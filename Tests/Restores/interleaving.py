@@ -31,7 +31,9 @@ class Scenario:
         self.node = lab.node("node", {"modules": [keyed_module(self.shop)], "sinks": sinks})
         self.node.environment = environment(minio.endpoint)
         self.node.start()
-        self.backups: list[str] = []
+        # The products that the node's history is sure to have had, and the same for each backup by its name.
+        self.known: set[str] = set()
+        self.backups: dict[str, set[str]] = {}
         # The rows that the appending sinks have been seen to hold, by their file, object or table.
         self.delivered: Counter[tuple[str, str]] = Counter()
         self.contents: dict[str, Item] = {}
@@ -48,19 +50,22 @@ class Scenario:
     def run_pass(self) -> None:
         self.dispatch()
         self.finish()
+        self.known |= self.shop.products().keys()
 
     def back_up(self) -> None:
-        self.backups.append(backup_name(stream(self.lab, self.node.data, self.destination)))
+        self.backups[backup_name(stream(self.lab, self.node.data, self.destination))] = set(self.known)
 
     def restore(self) -> None:
-        name = self.rng.choice(self.backups)
+        name = self.rng.choice(list(self.backups))
         self.abandon()
         restore(self.lab, self.node, self.destination, "--at", name)
+        self.known = set(self.backups[name])
 
     def wipe(self) -> None:
         self.abandon()
         self.node.wipe()
         self.node.start()
+        self.known = set()
 
     def kill(self) -> None:
         self.node.kill()
@@ -119,9 +124,10 @@ class Scenario:
         products, prices = self.shop.products(), current_prices(self.lab)
         assert products.items() <= prices.items(), f"after one pass: {products.items() - prices.items()}"
         self.run_pass()
+        # A history cannot remove an item that only a lost incarnation has seen.
         prices = current_prices(self.lab)
-        assert prices == products, f"after two passes: {prices.items() ^ products.items()}"
-        assert len(table(self.lab.directory / "current.sqlite")) == len(products), "a product has two rows"
+        remaining = {url: price for url, price in prices.items() if url in self.known}
+        assert remaining == products, f"after two passes: {remaining.items() ^ products.items()}"
 
 
 def scenario(seed: int) -> Callable[[Lab], None]:

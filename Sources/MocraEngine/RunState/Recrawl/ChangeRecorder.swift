@@ -130,8 +130,7 @@ struct ChangeRecorder {
         (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete || !isTrusted)
         (page.hasContent, page.hasLinks) = (visit.outcome == .content, visit.hasLinks)
         page.validators = visit.validators
-        let source = visit.items.isEmpty ? nil : try ItemSource(visit, page, pass)
-        for item in visit.items { try record(item, from: source) }
+        for item in visit.items { try record(item) }
         if result.itemCount > 0 {
             page.sentAt = now
         } else if pass.isUndelivered(page.sentAt) {
@@ -157,21 +156,16 @@ struct ChangeRecorder {
         page.trailDigest = digest
     }
 
-    private mutating func record(_ found: PageVisit.Item, from source: ItemSource?) throws(StoreError) {
+    private mutating func record(_ found: PageVisit.Item) throws(StoreError) {
         let (key, listsPages) = (itemKey(found.key), pass.module.listsPages)
         let stored: ItemRow? = try rows.row(key)
         var item = stored ?? ItemRow(createdAt: now)
-        let exists = item.revision > 0 && item.kind != .removed
+        let exists = stored != nil && item.kind != .removed
         if exists, item.seenAt == now {
             guard item.digest != found.digest else { return }
             page.validators = Validators()
             if !listsPages { result.warnings.append(.itemKeyConflict(page.url, module: pass.module.name)) }
             return
-        }
-        func line(_ kind: ChangeItem.Kind, previous: ChangeItem? = nil) -> [UInt8] {
-            found.members.line(
-                kind, id: item.id(key: found.key), previous: previous,
-                source: source?.json(isKeyed: found.isKeyed))
         }
         markSeen(&item)
         if !exists || item.digest != found.digest {
@@ -180,12 +174,13 @@ struct ChangeRecorder {
             item.beginRevision(pass)
             (item.sentAt, hasChanged) = (now, true)
             item.json = listsPages ? Self.json(url: page.url) : found.line
-            result.emit(item.kind, line(item.kind, previous: previous))
+            result.emit(
+                item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))
         } else if pass.isUndelivered(item.sentAt) {
             item.sentAt = now
-            result.emit(item.kind, line(item.kind))
+            result.emit(item.kind, found.members.line(item.kind, id: item.id(key: found.key)))
         } else if pass.module.changes?.writesUnchanged == true {
-            result.emit(.unchanged, line(.unchanged))
+            result.emit(.unchanged, found.members.line(.unchanged, id: item.id(key: found.key)))
         } else {
             result.counts.unchanged += 1
         }
@@ -216,7 +211,7 @@ struct ChangeRecorder {
         pass.keys.row(.item, HistoryKeys.ID(host: visit.id.host, hash: hash))
     }
 
-    static func json(url: String) -> [UInt8] {
+    private static func json(url: String) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("url", url)

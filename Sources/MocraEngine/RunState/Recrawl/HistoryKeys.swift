@@ -8,7 +8,6 @@ import MocraFastPath
 /// prefix | 1 | due time (8 bytes) | host key | page id     the revisit schedule, without values
 /// prefix | 2 | host key | kind | id (16 bytes)             PageRow, PageTrail or ItemRow
 /// prefix | 3                                               RestoreRow
-/// prefix | 4                                               AdoptionRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
@@ -61,7 +60,6 @@ struct HistoryKeys: Sendable {
     var schedule: [UInt8] { prefix + [1] }
     var hosts: [UInt8] { prefix + [2] }
     var restore: [UInt8] { prefix + [3] }
-    var adoption: [UInt8] { prefix + [4] }
 
     func rows(_ kind: Kind, of host: UInt64) -> [UInt8] { start(2, host, kind).bytes }
 

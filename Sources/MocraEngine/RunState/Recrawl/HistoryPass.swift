@@ -23,8 +23,6 @@ struct HistoryPass: Sendable {
     let confirmsRemovals: Bool
     /// `RestoreRow.openedAt`, or 0.
     let restoredAt: Int64
-    /// Marks the rows of this account, module and scope in upsert tables. Nil if the run has no such table.
-    let crawlID: String?
     /// Set for a continuous run.
     let revisits: RevisitMachine?
     /// Separates the keys of accounts and modules.
@@ -36,15 +34,13 @@ struct HistoryPass: Sendable {
 
     init(
         _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
-        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64, hasUpsertTables: Bool
+        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64
     ) {
         self.restoredAt = restoredAt
         (self.module, self.reader, self.header) = (module, reader, header)
         (self.scope, self.isPartial, self.confirmsRemovals) = (scope, isPartial, confirmsRemovals)
         revisits = module.changes?.revisit.map(RevisitMachine.init)
         salt = HistoryKeys.hash("\(module.name)/\(account)")
-        let crawl: [UInt8] = Array("\(account)\0\(module.name)\0\(scope)".utf8)
-        crawlID = hasUpsertTables ? String(ContentHash(of: crawl.span).description.suffix(32)) : nil
         keyNames = module.nodes.map { node in
             (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
         }

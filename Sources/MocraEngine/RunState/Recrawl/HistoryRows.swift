@@ -90,18 +90,6 @@ struct RestoreRow: HistoryRow {
     }
 }
 
-/// Says that the history knows all of a crawl's rows in the upsert tables.
-struct AdoptionRow: HistoryRow {
-    /// `HistoryPass.crawlID`.
-    var crawlID: String
-
-    init(crawlID: String) { self.crawlID = crawlID }
-
-    init(_ reader: inout RowReader) throws(RowError) { crawlID = try reader.text() }
-
-    func write(to writer: inout RowWriter) { writer.text(crawlID) }
-}
-
 /// What is known about one request.
 struct PageRow: HistoryRow, Sendable {
     var url: String
@@ -188,7 +176,6 @@ struct ItemRow: HistoryRow, Sendable {
     /// Its last change.
     var kind = ChangeItem.Kind.new
     var isKeyed = false
-    /// 0 for an item that is known only from an upsert table.
     var revision = 0
     var digest: UInt64 = 0
     /// The page that last had it, on the same host.

@@ -54,7 +54,6 @@ struct HistoryOpening {
         if let bytes = try store.value(.meta, PassRow.key(module: module.name)) {
             own = try PassRow.read(bytes, in: store)
         }
-        var changes = StoreBatch()
         let isResumed = own?.stamp == lastStamp
         if !isResumed {
             header.beginPass(at: WallClockInstant.now().milliseconds)
@@ -64,15 +63,14 @@ struct HistoryOpening {
             {
                 warnings.append(.historyElsewhere(module: module.name))
                 header.undelivered = [1...header.stamp - 1]
-                changes.delete(HistoryKeys.table, keys.adoption)
             }
         }
         (header.isOpen, header.definition) = (true, definition)
+        var changes = StoreBatch()
         var restore: RestoreRow? = try reader.row(keys.restore)
         if let id = try incarnation()?.id, id != restore?.incarnation {
             let row = beginIncarnation(id, &header, of: module, isResumed: isResumed, isEmpty: lastStamp == 0)
             changes.put(HistoryKeys.table, keys.restore, row.bytes)
-            changes.delete(HistoryKeys.table, keys.adoption)
             restore = row
         }
         if let end = options.history.lostUntilMs, end >= header.stamp,
@@ -88,8 +86,7 @@ struct HistoryOpening {
         return HistoryPass(
             module, account: account, reader, header, scope: scope(of: module),
             isPartial: own?.wasOvertaken == true || module.taskStep != nil,
-            confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0,
-            hasUpsertTables: !durable.outbox.upsertTables.isEmpty)
+            confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0)
     }
 
     /// Nil unless the history may come from a backup. A shard's history is in its journal.

@@ -21,8 +21,6 @@ struct HistorySweeper: Sendable {
 
     /// Queues the pages that have items and that this pass has not come across.
     func recheck() async throws {
-        // A pass that began before the restore says nothing about the items that came later.
-        if pass.stamp >= pass.restoredAt { try await adoptRows() }
         var pages: [(page: PendingRequest, depth: Int)] = []
         try await forEachHost { host in
             try await pass.reader.forEachChunk(.page, of: host, as: PageRow.self) { rows in
@@ -63,20 +61,12 @@ struct HistorySweeper: Sendable {
 
     /// Emits the removals, and drops the rows that are no longer needed.
     func remove(isComplete: Bool, confirms: Bool) async throws {
-        if pass.revisits != nil { try await adoptRows() }
         var warnings = WarningTable()
         try await forEachHost { host in
             try await sweep(
                 host, try await survey(host, isComplete: isComplete, confirms: confirms), &warnings)
         }
         recrawl.setWarnings(warnings.sorted, module: module)
-    }
-
-    private func adoptRows() async throws {
-        let adoption = TableAdoption(pass: pass) { [recrawl, pass] host, edit in
-            try await recrawl.commit(host: host, pass, edit)
-        }
-        try await adoption.adoptRows(of: context.durable?.outbox.upsertTables ?? [])
     }
 
     private func sweep(_ host: UInt64, _ machine: RemovalMachine, _ warnings: inout WarningTable) async throws
