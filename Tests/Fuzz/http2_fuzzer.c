@@ -1,4 +1,4 @@
-// sources: all but tls.c tls_context.c tls_sessions.c
+// sources: all but tls.c tls_chains.c tls_context.c tls_library.c tls_sessions.c
 // libraries: nghttp2 cares uring brotlidec zstd deflate
 // libFuzzer entry for what an HTTP/2 server sends. A loop's connection is made by hand, without a socket and
 // with TLS that passes bytes through; the first byte says how many fetches are its streams and of which kind,
