@@ -168,6 +168,7 @@ struct Planted: Sendable, CustomTestStringConvertible {
     @Test(arguments: [
         Planted(engine, "func f() {\n" + body(69) + "}", "function length"),
         Planted(engine, "func f() {\n" + body(68) + "}"),
+        Planted(engine, "struct S {\nfunc f() {\n    g { $0.h(/\"/) }\n}\n" + body(90) + "}"),
         Planted(
             engine, "    @Test(arguments: [1]) func f() async {\n" + body(69) + "    }", "function length"),
         Planted(engine, "public init(\n    a: Int\n) {\n" + body(69) + "}", "function length"),

@@ -147,6 +147,8 @@ struct SourceCutter {
                 cutString(hashes: hashesBeforeQuote)
             } else if language == .c, byte == UInt8(ascii: "'") {
                 cutCharacter()
+            } else if let length = regexLength {
+                take(length, as: .literal)
             } else {
                 if untilParenthesis, byte == UInt8(ascii: "(") { depth += 1 }
                 if untilParenthesis, byte == UInt8(ascii: ")") {
@@ -215,6 +217,17 @@ struct SourceCutter {
         if at < bytes.count, bytes[at] == UInt8(ascii: "'") {
             take(1, as: .literal)
         }
+    }
+
+    /// The length of a Swift regex literal that starts here as a first argument. Its quotes open no string.
+    private var regexLength: Int? {
+        guard language == .swift, starts("/"), at > 0, bytes[at - 1] == UInt8(ascii: "(") else { return nil }
+        var end = at + 1
+        while end < bytes.count, bytes[end] != UInt8(ascii: "\n") {
+            if bytes[end] == UInt8(ascii: "/") { return end + 1 - at }
+            end += bytes[end] == UInt8(ascii: "\\") ? 2 : 1
+        }
+        return nil
     }
 
     /// How many number signs stand here before a quotation mark; 0 when there is no mark after them.
