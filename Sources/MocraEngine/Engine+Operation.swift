@@ -103,7 +103,7 @@ extension Engine {
 
     /// Calls `body` with the active run, which does not close meanwhile.
     @discardableResult
-    private func withRun<Value: Sendable, Failure: Error>(_ body: (Run) async throws(Failure) -> Value?)
+    func withRun<Value: Sendable, Failure: Error>(_ body: (Run) async throws(Failure) -> Value?)
         async throws(Failure) -> Value?
     {
         guard let run = currentRun else { return nil }

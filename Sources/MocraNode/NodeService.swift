@@ -274,6 +274,7 @@ public final class NodeService: Service {
         if server?.take(keys, setup.configuration.api) == true { result.applied.append("the API's keys") }
         log.take(setup.configuration.logger)
         await office.take(setup)
+        if !result.applied.isEmpty { await NodeStreams.restart(on: office) }
         log.logger.info("configuration reloaded; \(result)")
         return result
     }
@@ -296,7 +297,7 @@ public final class NodeService: Service {
     /// Where nobody can ask for a run, modules without times run once.
     private func startOnce(_ dispatcher: any RunDispatcher) async throws(NodeError) {
         guard configuration.api.port == nil, configuration.channel.broker == nil else { return }
-        for module in setup.modules where module.cron == nil {
+        for module in setup.modules where module.cron == nil && module.traits.stream == nil {
             var order = RunOrder(modules: [module.name], origin: .start)
             order.idempotencyKey = "start \(module.name) \(module.digest)"
             while !Task.isCancelled {

@@ -15,7 +15,7 @@ import { formatCompact, formatDateTime, formatDuration, formatNumber } from './f
  *   forecast?: string, node?: string, dead_letters: number,
  *   figures: {duration_ms: number, pages: number, items: number, retries: number, bytes: number,
  *     errors: Counts, skipped: Counts, ledger: Counts, notices: string[], warnings?: Warning[],
- *     changes?: Counts}}} Run
+ *     changes?: Counts, backlog?: Counts}}} Run
  */
 
 const ITEMS_MAX = 10;
@@ -53,7 +53,7 @@ const formatTotal = counts => formatNumber(Object.values(counts).reduce((total, 
 /** @type {(run: Run) => void} */
 function renderRun(run) {
   const { figures } = run;
-  const { changes, warnings = [] } = figures;
+  const { backlog, changes, warnings = [] } = figures;
   const state = stateCell(run);
   const notes = [run.reason, run.waits_for, run.forecast, ...figures.notices].filter(Boolean);
   setText(byId('run-title'), `Run of ${run.modules.join('+')}`);
@@ -71,6 +71,10 @@ function renderRun(run) {
     Bytes: formatCompact(figures.bytes), 'Queued URLs': formatNumber(figures.ledger.queued),
     'Skipped URLs': formatTotal(figures.skipped), Retries: formatNumber(figures.retries),
     Errors: formatTotal(figures.errors), 'Dead letters': formatNumber(run.dead_letters),
+    ...backlog && {
+      'Unfinished tasks': formatNumber(backlog.tasks),
+      'Oldest task': backlog.oldest_ms ? formatDuration(Math.max(0, Date.now() - backlog.oldest_ms)) : 'none',
+    },
   }));
   byId('run-changes').hidden = !changes;
   renderList('run-change-counts', Object.entries(CHANGES).map(([name, label]) =>

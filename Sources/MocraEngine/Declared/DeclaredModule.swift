@@ -80,6 +80,7 @@ public struct DeclaredModule: Sendable {
     /// As `ownFields`, with those that a list or tracking changes adds.
     package var itemFields: [String] {
         (isList ? ListStep.fieldNames : []) + ownFields + (changes == nil ? [] : ChangeItem.fieldNames)
+            + (parts.options.stream == nil ? [] : StreamTask.itemFields)
     }
 
     /// Whether some of its items need approval.

@@ -61,6 +61,7 @@ struct DeclaredModuleReader {
         reader.namespaces = Self.namespaces(&table)
         (options.sinks, options.changes) = (table.sinkNames(), table.changeTracking())
         options.definition = "\(ContentHash(of: Array(value.content.utf8).span))"
+        options.stream = table.taskStream()
         let itemKey = table.itemKey()
         table.finish()
         if name == nil { table.fault("name", "missing") }
@@ -68,9 +69,11 @@ struct DeclaredModuleReader {
         if listed.isEmpty { table.fault("nodes", "missing: declare at least one step") }
         reader.add(edges, to: &nodes)
         table.apply(itemKey: itemKey, tracksChanges: options.changes != nil, to: &nodes)
+        table.checkStream(nodes, options)
+        let needsStart = options.stream == nil && !nodes.isEmpty && nodes[0].request.url == nil
         if starts.inputs != nil {
             table.checkList(nodes, hasLogin: login != nil, headers: headers, &options)
-        } else if starts.isEmpty, table.value("start") == nil, !nodes.isEmpty, nodes[0].request.url == nil {
+        } else if needsStart, starts.isEmpty, table.value("start") == nil {
             table.fault("start", "missing: list seed URLs, or { sitemap = URL }")
         }
         guard let name, !nodes.isEmpty, faults.faults.isEmpty else { return nil }
@@ -81,14 +84,7 @@ struct DeclaredModuleReader {
         let origins = seeds + stepURLs
         let files = DeclaredFiles(
             directory: directory, headers: headers, trustedOrigins: Set(origins.map(\.origin)))
-        for index in nodes.indices {
-            if nodes[index].emits, nodes[index].fields.contains(where: \.isFile) {
-                nodes[index].files = files.routed(as: nodes[index])
-            }
-            nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
-            let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
-            nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
-        }
+        Self.share(headers, files, origins: origins, with: &nodes)
         login?.request = DeclaredRequest(headers: headers, trustedOrigins: Set(origins.map(\.origin)))
         // A browser sends its cookies with a form.
         if nodes.contains(where: { !$0.submissions.isEmpty || $0.rendering?.fillsForms == true }) {
@@ -108,6 +104,21 @@ struct DeclaredModuleReader {
         }
         return DeclaredModule(
             parts, isEnabled: isEnabled, cron: cron, digest: options.definition, nodes: nodes)
+    }
+
+    /// Gives each step what the module declares for all of them.
+    private static func share(
+        _ headers: [DeclaredRequest.Member], _ files: DeclaredFiles, origins: [WebURL],
+        with nodes: inout [DeclaredNode]
+    ) {
+        for index in nodes.indices {
+            if nodes[index].emits, nodes[index].fields.contains(where: \.isFile) {
+                nodes[index].files = files.routed(as: nodes[index])
+            }
+            nodes[index].request.trustedOrigins = Set(origins.map(\.origin))
+            let own = Set(nodes[index].request.headers.map { $0.name.lowercased() })
+            nodes[index].request.headers += headers.filter { !own.contains($0.name.lowercased()) }
+        }
     }
 
     /// Where the module's `file` fields are saved.

@@ -84,7 +84,12 @@ struct DeclaredNode: Sendable {
                 return request
             }
         }
-        guard let starts, !starts.isEmpty else { return [try request(DeclaredInput())] }
+        guard let starts, !starts.isEmpty else {
+            guard request.url != nil else {
+                throw DeclaredError(message: "the module has no start: send it seeds or tasks")
+            }
+            return [try request(DeclaredInput())]
+        }
         return try starts.urls.map { try request(to: $0, DeclaredInput()) }
             + starts.sitemaps.map { url in
                 var sitemap = SiteSitemap.request(url, level: 0, pages: key)

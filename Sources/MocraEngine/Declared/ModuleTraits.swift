@@ -19,6 +19,7 @@ package struct ModuleTraits: Sendable, Equatable {
     package var stepSinks: [String: [String]] = [:]
     package var maxQueueDepth: Int?
     package var overflowPolicy: OverflowPolicy?
+    package var stream: TaskStreamOptions?
 
     package init(_ module: DeclaredModule) { self.init(module.parts) }
 
@@ -34,7 +35,7 @@ package struct ModuleTraits: Sendable, Equatable {
         let listed = { parts.options.scope?.listedHosts.compactMap { try? WebURL("http://\($0)/") } ?? [] }
         seedDomains = Self.domains(
             ofURLs: (parts.taskRules.seeds?() ?? listed()) + parts.options.trustedOrigins)
-        sinks = parts.options.sinks
+        (sinks, stream) = (parts.options.sinks, parts.options.stream)
         for step in parts.workflow.nodes { stepSinks[step.key.name] = step.sinks }
         (maxQueueDepth, overflowPolicy) = (parts.options.maxQueueDepth, parts.options.overflowPolicy)
     }

@@ -116,6 +116,7 @@ package struct CompiledModule: Sendable {
     let sinks: [String]?
     let changes: ChangeTracking?
     let itemKey: [String]?
+    let stream: TaskStreamOptions?
     let definition: String
     let selectedFields: [String]
     let login: (any Login)?
@@ -221,7 +222,7 @@ package struct CompiledModule: Sendable {
             throw .sessionPool(module: module.name)
         }
         try Self.check(cookies, module.name)
-        (changes, itemKey) = (options.changes, options.itemKey)
+        (changes, itemKey, stream) = (options.changes, options.itemKey, options.stream)
         (definition, selectedFields) = (options.definition, options.selectedFields)
         self.nodes = options.changes == nil ? nodes : nodes.map(\.trackingChanges)
         nodeIndices = indices
@@ -303,6 +304,23 @@ package struct CompiledModule: Sendable {
             module.nodes[0].generate = { _, _ in requests }
             module.nodes[0].stream = nil
         }
+        return module
+    }
+
+    /// The module in a standing run, which has no seeds.
+    ///
+    /// Errors: as for `starting(with:)`.
+    func standing() throws(EngineError) -> CompiledModule {
+        var module = self
+        do {
+            module.trustedOrigins = try TaskStart.trustedOrigins(of: self)
+        } catch {
+            throw .moduleStep(module: name, step: "stream", reason: error.description)
+        }
+        // Each task has its own scope then.
+        if taskRules.keptInScope != nil { module.scope = .any }
+        (module.taskStep, module.nodes[0].stream) = (0, nil)
+        module.nodes[0].generate = { _, _ in [] }
         return module
     }
 

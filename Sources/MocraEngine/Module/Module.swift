@@ -113,6 +113,8 @@ public struct ModuleOptions: Sendable {
     /// With `changes`, the fields that identify an item on its host, unless a step has a `Node.itemKey`.
     /// Nil identifies an item by its page and its position there.
     public var itemKey: [String]?
+    /// Set to take tasks from a stream: on a node, or with `Engine.run(tasks:_:)`. Other runs ignore it.
+    public var stream: TaskStreamOptions?
     /// What extraction depends on besides the version. Pages are read in full again when it changes.
     var definition = ""
     /// The fields that a site crawl selects.

@@ -18,6 +18,13 @@ struct SinkRouting: Sendable {
     /// Refuses a route to an unknown name, unless no sink has a name.
     func check(_ module: CompiledModule) throws(SinkError) {
         let known = idleNames.union(names.compactMap(\.self))
+        if let name = module.stream?.resultSink, !known.isEmpty, !known.contains(name) || module.sinks == nil
+        {
+            throw .refused(
+                place: "the sink \(name)",
+                reason:
+                    "module \"\(module.name)\" sends it results: add it, and name the module's other sinks")
+        }
         guard !known.isEmpty else { return }
         for route in [module.sinks] + module.nodes.map(\.sinks) {
             if route?.isEmpty == true {

@@ -17,15 +17,7 @@ struct TaskStart: Sendable {
         step = try Self.position(of: task.step, in: module)
         if task.seeds.isEmpty, task.input == nil, step == 0 { return nil }
         scope = module.scope
-        let ownSeeds = module.taskRules.seeds?()
-        trustedOrigins = module.trustedOrigins.union((ownSeeds ?? []).lazy.map(\.origin))
-        let hasCredentials =
-            module.login != nil || module.headers.contains { Redirects.isBoundToOrigin($0.name) }
-        if hasCredentials, trustedOrigins.isEmpty {
-            throw TaskError(
-                "the module has a login or credential headers, and a task cannot choose who gets them: list"
-                    + " the origins in ModuleOptions.trustedOrigins")
-        }
+        trustedOrigins = try Self.trustedOrigins(of: module)
         if task.seeds.isEmpty {
             input = try Self.input(task.input, of: module.nodes[step], module.taskRules)
         } else if task.input == nil {
@@ -33,6 +25,16 @@ struct TaskStart: Sendable {
         } else {
             throw TaskError("seeds and input cannot be combined: send one of them")
         }
+    }
+
+    static func trustedOrigins(of module: CompiledModule) throws(TaskError) -> Set<String> {
+        let origins = module.trustedOrigins.union((module.taskRules.seeds?() ?? []).lazy.map(\.origin))
+        if module.hasCredentials, origins.isEmpty {
+            throw TaskError(
+                "the module has a login or credential headers, and a task cannot choose who gets them: list"
+                    + " the origins in ModuleOptions.trustedOrigins")
+        }
+        return origins
     }
 
     private static func position(of step: String?, in module: CompiledModule) throws(TaskError) -> Int {

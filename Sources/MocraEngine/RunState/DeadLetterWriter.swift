@@ -94,6 +94,7 @@ struct DeadLetterWriter {
             work, .config, Self.untried, FetchRecord(failure, fetchMs: 0, at: .now()), lastLog: row.lastLog,
             &batch)
         frontier.counts.counters.errors[.config, default: 0] += 1
+        TaskRows.putLost(row, at: key, .config, failure.message, &batch)
         let place = StoredPlace(
             key: key, parentLog: row.parentLog, lastLog: row.lastLog, deaths: row.deaths)
         try frontier.settle(

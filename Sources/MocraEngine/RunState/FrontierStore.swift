@@ -417,8 +417,13 @@ final class FrontierStore: @unchecked Sendable {
 
     /// Items of a page, in the order in which sinks get them; says the number of their row.
     func putItems(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
-        let sequence = sequences.nextOutbox(&counts)
         counts.counters.items += items.count
+        return putRecords(items, &batch)
+    }
+
+    /// As `putItems`, for lines that do not count as items.
+    func putRecords(_ items: ItemBatch, _ batch: inout StoreBatch) -> UInt64 {
+        let sequence = sequences.nextOutbox(&counts)
         batch.put(.outbox, OutboxRow.key(sequence, items.source), OutboxRow.value(items))
         return sequence
     }

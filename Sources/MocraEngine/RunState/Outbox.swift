@@ -131,6 +131,11 @@ final class Outbox: Sendable {
     /// By sink.
     var progress: [SinkProgress] { state.withLock { $0.lines.map(\.progress) } }
 
+    /// The last row that all of the run's sinks have made durable.
+    var deliveredSequence: UInt64 {
+        state.withLock { state in names.map { state.position.sinks[$0]?.sequence ?? 0 }.min() ?? 0 }
+    }
+
     /// One for each file in which a restored run continues its output.
     var warnings: [CrawlWarning] {
         names.filter(Incarnation.isContinuation).map {

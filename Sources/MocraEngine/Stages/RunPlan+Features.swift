@@ -13,9 +13,10 @@ extension RunPlan {
             try RunRendering(context),
             Traps(context),
             FileStage(context),
-            // These two read the final verdict and all gaps, so a new feature goes above them.
+            // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options, configuration),
+            try await TaskStream.open(context, options),
         ]
         return all.compactMap(\.self)
     }

@@ -128,6 +128,8 @@ public struct RunProgress: Sendable, Equatable {
     public var pause: IntakePause?
     /// Set while fetching is paused for our own resolver, network or proxy.
     package var outage: Outage?
+    /// Set for the run of a task stream.
+    package var backlog: StreamBacklog?
     /// In how long the next queued URL may be fetched; nil when only an event can bring a fetch.
     /// Units: milliseconds.
     public var nextMs: Int?

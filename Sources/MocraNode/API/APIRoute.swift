@@ -137,6 +137,8 @@ struct APIRoute: Sendable {
     var headers: [Parameter] = []
     /// Nil: it takes no body.
     var body: APISchema?
+    /// Whether its handler reads `APICall.upload` itself.
+    var parsesBody: Bool = false
     /// Statuses of answers beside 200, with what they mean.
     var others: [(Int, String)] = []
     /// Of status 200, or 202.

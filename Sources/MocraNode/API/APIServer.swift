@@ -173,7 +173,9 @@ final class APIServer: Sendable {
         if let missing = route.parameters.first(where: { $0.isRequired && call.query[$0.name] == nil }) {
             throw APIFault(400, "missing_parameter", "\(missing.name) is required", hint: missing.text)
         }
-        if case .object(let members)? = route.body {
+        if route.parsesBody {
+            call.upload = try await exchange.upload.read(writer)
+        } else if case .object(let members)? = route.body {
             call.body = try APIBody(try await exchange.upload.read(writer), known: members.map(\.name))
         }
         if route.isScrapeAPI {

@@ -16,6 +16,7 @@ struct RouteTable: Sendable {
             DebugRoutes(node: node), ClusterRoutes(node: node), ShardRoutes(node: node),
             CacheRoutes(node: node), ObservationRoutes(node: node), AccountRoutes(node: node),
             RegionRoutes(node: node), RetryRoutes(node: node), ItemRoutes(node: node),
+            StreamRoutes(node: node),
         ]
         if node.office.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }
         return groups.flatMap { $0.routes } + DashboardPage.routes

@@ -119,6 +119,10 @@ final class EngineFactory: Sendable {
         options.paces = paces
         options.cache = sharedCache.scoped(to: record.account)
         options.task = record.task
+        if record.isStream == true {
+            let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
+            options.standing = StandingRun(idleMs: NodeStreams.idleMs, pagesMax: account?.pagesMax)
+        }
         options.history = HistoryOptions(
             account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")
         options.dataRoot = files.path
@@ -245,20 +249,25 @@ final class EngineFactory: Sendable {
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
-        context.fieldTypes = modules.flatMap(\.fieldTypes)
+        let resultSink = record.isStream == true ? modules.first?.traits.stream?.resultSink : nil
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
         if record.scrapeJob != nil { return [(ScrapeModule.name, try ConfiguredSink.standard.open(context))] }
         return try setup.usedSinks.enumerated().compactMap { index, used in
-            guard modules.isEmpty || modules.contains(where: { $0.traits.usesSink(used.name) }) else {
+            let takesItems = modules.isEmpty || modules.contains { $0.traits.usesSink(used.name) }
+            guard takesItems || used.name == resultSink else {
                 return nil
             }
             guard used.sink.uploads || !onlyUploads else { return nil }
             context.index = index
             let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
+            let fields =
+                (takesItems ? modules.map(\.itemFields) : [])
+                + (used.name == resultSink ? [StreamTask.resultFields] : [])
+            context.fieldTypes = takesItems ? modules.flatMap(\.fieldTypes) : []
             context.columns = CSVColumns(
-                declared: modules.map(\.itemFields) + (hasIDs ? [["_mocra_id"]] : []))
+                declared: fields + (hasIDs ? [["_mocra_id"]] : []))
             context.reportTrouble = { [log, pulse, name = used.name] reason in
                 pulse.sink(name, of: record.id, isFailing: reason != nil)
                 log.warning("run \(record.id): \(reason ?? "item delivery has resumed")")

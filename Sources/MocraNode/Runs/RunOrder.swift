@@ -18,6 +18,8 @@ struct RunOrder: Sendable {
     /// Replaces the modules' own seed URLs or first step.
     var task: TaskInput?
     var scrapeJob: ScrapeJob?
+    /// Whether it asks for the standing run of its module and account.
+    var isStream: Bool = false
 }
 
 /// Accepts runs: the node's own queue, or the cluster's.
@@ -49,5 +51,6 @@ extension RunRecord {
         traceparent = order.traceparent
         task = order.task
         scrapeJob = order.scrapeJob
+        isStream = order.isStream ? true : nil
     }
 }

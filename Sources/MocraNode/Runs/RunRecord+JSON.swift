@@ -18,6 +18,7 @@ extension RunRecord {
         if let idempotencyKey { writer.field("idempotency_key", idempotencyKey) }
         if let isCancelled { writer.field("is_cancelled", isCancelled) }
         if let isInPostProcess { writer.field("is_in_post_process", isInPostProcess) }
+        if let isStream { writer.field("is_stream", isStream) }
         writer.map("meta", meta) { $0.string($1) }
         writer.field("modules", modules)
         if let node { writer.field("node", node) }
@@ -41,6 +42,7 @@ extension RunRecord {
 extension RunFigures {
     fileprivate func write(to writer: inout JSONWriter) throws {
         writer.beginObject()
+        if let backlog { try writer.encode("backlog", backlog) }
         writer.field("bytes", bytes)
         if let changes { try writer.encode("changes", changes) }
         writer.field("duration_ms", durationMs)

@@ -56,6 +56,8 @@ public struct RunRecord: Codable, Sendable, Equatable, Identifiable {
     var isCancelled: Bool?
     /// A coordinator of its shards has called `postProcess`, and the run has not ended since.
     var isInPostProcess: Bool?
+    /// Set for the standing run of a task stream.
+    var isStream: Bool?
     /// The `/config` entries that applied at its last start, such as `modules/books@3`.
     public var settings: [String]?
     public var deadLetters = 0
@@ -115,6 +117,8 @@ public struct RunFigures: Codable, Sendable, Equatable {
     public var warnings: [CrawlWarning]?
     /// Nil unless a module tracks changes.
     public var changes: ChangeCounts?
+    /// Set for the standing run of a task stream.
+    var backlog: StreamBacklog?
 
     /// Creates figures that are all zero.
     public init() {}
@@ -150,7 +154,7 @@ public struct RunFigures: Codable, Sendable, Equatable {
             discovered: counts.discovered, done: counts.done, queued: counts.queued, leased: counts.leased,
             filtered: counts.filtered, dead: counts.dead)
         suspended = progress.suspended
-        changes = progress.changes
+        (changes, backlog) = (progress.changes, progress.backlog)
         warnings = progress.warnings.isEmpty ? nil : progress.warnings
         notices = progress.notices.map { notice in
             (notice.url.isEmpty ? "" : notice.url + ": ") + "\(notice.kind): \(notice.message)"

@@ -81,7 +81,7 @@ struct RunTableMachine: Sendable {
         }
     }
 
-    /// Only `replace` may change a run's state or end time, because it keeps the six indexes below.
+    /// Only `replace` may change a run's state or end time, because it keeps the indexes below.
     private(set) var runs: [String: RunRecord] = [:]
     /// Sorted.
     private var queue: [QueueKey] = []
@@ -89,6 +89,8 @@ struct RunTableMachine: Sendable {
     private var queuedByAccount: [String: Int] = [:]
     private var runningByAccount: [String: Int] = [:]
     private var idsByKey: [String: String] = [:]
+    /// A cancelled run is no longer its stream's.
+    private var standingIDs: [NodeStreams.Name: String] = [:]
     /// No run that retention may drop ended before this; nil if there is none.
     private var oldestEnd: String?
     private(set) var paused: Set<PauseScope>
@@ -103,6 +105,8 @@ struct RunTableMachine: Sendable {
     private var resting: Set<String> = []
     /// Until when nothing begins, since this machine is at fault.
     private var restsUntil: WallClockInstant?
+    /// Until when each standing run that has failed waits, before it resumes.
+    private var standingRests: [String: WallClockInstant] = [:]
     /// Those whose stores somebody else has open.
     private var held: Set<String> = []
     var limits: Limits
@@ -128,6 +132,10 @@ struct RunTableMachine: Sendable {
 
     var runningCount: Int { running.count }
     var waitingCount: Int { queue.count }
+
+    var standingRuns: [RunRecord] { standingIDs.values.compactMap { runs[$0] } }
+
+    func standingRun(_ name: NodeStreams.Name) -> RunRecord? { standingIDs[name].flatMap { runs[$0] } }
 
     /// By the modules of a run, joined with +. Of several accounts' breakers, the last to open.
     var breakers: [String: RunBreakerMachine] {
@@ -162,6 +170,7 @@ struct RunTableMachine: Sendable {
 
     mutating func admit(_ record: RunRecord, mayShed: Bool = true) -> Admission {
         if let known = known(record.scopedKey, id: record.id) { return .known(known.id) }
+        if let id = record.streamName.flatMap({ standingIDs[$0] }) { return .known(id) }
         let full = fullModules(for: record)
         guard waitingCount >= limits.waitingMax || !full.isEmpty else {
             put(record)
@@ -198,6 +207,7 @@ struct RunTableMachine: Sendable {
         }
         guard var next = first else { return nil }
         groupBreakers[Group(next)]?.began(next.id, at: now)
+        standingRests[next.id] = nil
         (next.state, next.endedAt, next.reason) = (.running, nil, nil)
         next.starts += 1
         if next.startedAt == nil { next.startedAt = now.description }
@@ -246,6 +256,10 @@ struct RunTableMachine: Sendable {
         if let until = groupBreakers[Group(record)]?.letsPassAt(after: now, limits.breaker) {
             return "recent runs failed: circuit breaker open until \(until) (limits.breaker_open_ms)"
         }
+        if let until = standingRests[record.id], now < until {
+            return
+                "\(record.reason ?? "errors"): circuit breaker open until \(until) (limits.breaker_open_ms)"
+        }
         if let module = heldLocks.intersection(locks(of: record)).map(\.module).min() {
             return "another run of module \(module) holds its lock"
         }
@@ -258,7 +272,7 @@ struct RunTableMachine: Sendable {
     private func mayBegin(
         _ record: RunRecord, at now: WallClockInstant, _ running: [String: Int]
     ) -> Bool {
-        guard pause(of: record) == nil, !held.contains(record.id),
+        guard pause(of: record) == nil, !held.contains(record.id), standingRests[record.id] ?? now <= now,
             groupBreakers[Group(record)]?.mayBegin(at: now, limits.breaker) ?? true
         else { return false }
         guard let limit = limits.limit(of: record.account), let most = limit.runsMax else { return true }
@@ -269,13 +283,17 @@ struct RunTableMachine: Sendable {
     func wakesAt(after now: WallClockInstant) -> WallClockInstant? {
         guard waitingCount > 0 else { return nil }
         if let restsUntil, now < restsUntil { return restsUntil }
-        guard !groupBreakers.isEmpty else { return nil }
-        return waiting.compactMap { groupBreakers[Group($0)]?.letsPassAt(after: now, limits.breaker) }.min()
+        let rests = standingRests.values.filter { now < $0 }
+        guard !groupBreakers.isEmpty else { return rests.min() }
+        return
+            (rests + waiting.compactMap { groupBreakers[Group($0)]?.letsPassAt(after: now, limits.breaker) })
+            .min()
     }
 
     /// An operator knows that a module works again.
     mutating func closeBreakers(of module: String) {
         groupBreakers = groupBreakers.filter { !$0.key.modules.split(separator: "+").contains(module[...]) }
+        for record in standingRuns where record.modules == [module] { standingRests[record.id] = nil }
     }
 
     /// Forgets the breakers of accounts that have no runs, so that the retained runs bound their number.
@@ -311,7 +329,11 @@ struct RunTableMachine: Sendable {
         guard let record = record(of: id, after: end, figures, isStopping: isStopping, at: now) else {
             return
         }
-        weigh(record, end, at: now)
+        if record.isStream == nil {
+            weigh(record, end, at: now)
+        } else if record.state == .queued, record.reason != nil {
+            standingRests[id] = WallClockInstant(milliseconds: now.milliseconds + limits.breaker.openMs)
+        }
         if record.state == .failed { failedCount += 1 }
         if case .waits = end, record.state == .queued {
             restsUntil = WallClockInstant(milliseconds: now.milliseconds + Self.restMs)
@@ -353,6 +375,13 @@ struct RunTableMachine: Sendable {
             }
             record.state = .cancelled
         }
+        if record.isStream == true, record.state != .completed, record.state != .cancelled {
+            // Its tasks are stored and acknowledged, so only an operator may give them up.
+            (record.state, record.reason) = (
+                isCancelled ? .cancelled : .queued, record.reason ?? record.state.rawValue
+            )
+            guard isCancelled else { return record }
+        }
         record.endedAt = now.description
         return record
     }
@@ -361,6 +390,14 @@ struct RunTableMachine: Sendable {
     mutating func pause(_ scope: PauseScope) -> [String] {
         paused.insert(scope)
         let told = running.filter { runs[$0].flatMap(pause(of:)) != nil }.sorted()
+        resting.formUnion(told)
+        return told
+    }
+
+    /// Returns the standing runs that are to stop now. Each resumes at once.
+    mutating func restartStandingRuns() -> [String] {
+        standingRests = [:]
+        let told = standingIDs.values.filter(running.contains)
         resting.formUnion(told)
         return told
     }
@@ -449,6 +486,7 @@ struct RunTableMachine: Sendable {
             count(old, by: -1)
             running.remove(id)
             if let key = old.scopedKey, idsByKey[key] == id { idsByKey[key] = nil }
+            if let name = old.streamName, standingIDs[name] == id { standingIDs[name] = nil }
         }
         guard let record else { return }
         runs[id] = record
@@ -456,6 +494,7 @@ struct RunTableMachine: Sendable {
         if record.state == .queued { queue.insert(QueueKey(record), at: position(of: QueueKey(record))) }
         if record.state == .running { running.insert(id) }
         if let key = record.scopedKey { idsByKey[key] = id }
+        if let name = record.streamName, record.state != .cancelled { standingIDs[name] = id }
         if let end = Self.droppableEnd(of: record) { oldestEnd = min(oldestEnd ?? end, end) }
     }
 
@@ -476,5 +515,11 @@ struct RunTableMachine: Sendable {
             if queue[middle] < key { low = middle + 1 } else { high = middle }
         }
         return low
+    }
+}
+
+extension RunRecord {
+    fileprivate var streamName: NodeStreams.Name? {
+        isStream == true ? NodeStreams.Name(module: modules[0], account: account) : nil
     }
 }

@@ -85,7 +85,13 @@ package enum NodeValidation {
         guard traits.overflowPolicy == nil || traits.maxQueueDepth != nil else {
             throw .configuration("\(subject): overflow_policy needs max_queue_depth")
         }
+        guard traits.stream == nil || !setup.configuration.raft.isEnabled else {
+            throw .configuration(
+                "\(subject): a stream cannot run in a Raft cluster: use nodes without [raft]"
+            )
+        }
         if let route = traits.sinks { try check(route, of: subject, setup) }
+        if let name = traits.stream?.resultSink { try check([name], of: "\(subject), stream.results", setup) }
         for (step, route) in traits.stepSinks.sorted(by: { $0.key < $1.key }) {
             try check(route, of: "\(subject), step \"\(step)\"", setup)
         }

@@ -197,27 +197,12 @@ actor TaskConsumer {
         guard let delivery = deliveries[ticket] else { return }
         let letter = delivery.deadLetter(
             id: identifiers.next(), namespace: name, topic: "\(name).task", nodeID: runs.office.setup.nodeID)
-        for attempt in 0... {
-            do throws(BrokerError) {
-                try await letters.publish(letter)
-                break
-            } catch {
-                if attempt == 0 {
-                    log.log(
-                        level: error.isTransient ? .warning : .error,
-                        "cannot dead-letter the task at \(delivery.place) yet: \(error)")
-                }
-                let pause = Duration.milliseconds(250 << min(attempt, 5))
-                guard (try? await Task.sleep(for: pause)) != nil else { return }
-            }
-        }
+        guard await letters.publishUntilStored(letter, of: delivery.place) else { return }
         counts.deadLettered[letter.kind, default: 0] += 1
         let retriesMax = runs.office.setup.configuration.channel.nackMaxRetries
         if delivery.task.order != nil, !delivery.isForeign, delivery.attempts > retriesMax {
             counts.enforced["nack_max_retries", default: 0] += 1
         }
-        let text = HumanText.printable(letter.message.text)
-        log.warning("the task at \(delivery.place) is now dead letter \(letter.id): \(text)")
         handle(.finished(ticket))
     }
 

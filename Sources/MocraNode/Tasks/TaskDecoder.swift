@@ -25,7 +25,7 @@ struct TaskDecoder: Sendable {
 
     private static let depthMax = 32
 
-    private struct Invalid: Error {
+    struct Invalid: Error {
         let reason: String
     }
 
@@ -54,7 +54,7 @@ struct TaskDecoder: Sendable {
     }
 
     /// Empty if the message cannot be read that far.
-    private static func account(in bytes: [UInt8]) -> String {
+    static func account(in bytes: [UInt8]) -> String {
         guard bytes.count <= bytesMax,
             let json = EnvelopeCodec(of: bytes.span) == .messagePack ? try? json(from: bytes) : bytes,
             let root = (try? JSONDocument(String(decoding: json, as: UTF8.self)))?.root
@@ -174,7 +174,7 @@ struct TaskDecoder: Sendable {
         }
     }
 
-    private static func json(from bytes: [UInt8]) throws -> [UInt8] {
+    static func json(from bytes: [UInt8]) throws -> [UInt8] {
         var reader = MessagePackReader(bytes.span)
         var writer = JSONWriter()
         do {

@@ -21,8 +21,19 @@ struct TaskDelivery: Sendable {
     private var firstFailedMs: UInt64?
 
     init(_ message: BrokerMessage, _ decoder: TaskDecoder) {
+        self.init(message, decoder.decode(message))
+    }
+
+    /// A message of the stream topic.
+    init(_ message: BrokerMessage, invalidBecause reason: String) {
+        self.init(
+            message, DecodedTask(error: reason, claimedAccount: TaskDecoder.account(in: message.record.value))
+        )
+    }
+
+    private init(_ message: BrokerMessage, _ task: DecodedTask) {
         var message = message
-        task = decoder.decode(message)
+        self.task = task
         // What remains is still over the limit, so a requeued copy is rejected for the same reason.
         if message.record.value.count > TaskDecoder.bytesMax {
             message.record.value = Array(message.record.value.prefix(TaskDecoder.bytesMax + 1))
@@ -34,6 +45,9 @@ struct TaskDelivery: Sendable {
     var module: String { task.order?.modules.joined(separator: "+") ?? task.envelope?.module ?? "" }
 
     var place: String { "partition \(message.position.partition), offset \(message.position.offset)" }
+
+    /// How the first cause of a dead letter begins.
+    static func origin(_ topic: String) -> String { "received from \(topic), " }
 
     static func clipped(_ text: String) -> String { String(text.unicodeScalars.prefix(textMax)) }
 
@@ -70,7 +84,7 @@ struct TaskDelivery: Sendable {
         letter.envelope = message.record.value.isEmpty ? Array(" ".utf8) : message.record.value
         letter.nodeID = nodeID
         letter.history = history
-        letter.causes = ["received from \(topic), \(place)"]
+        letter.causes = [Self.origin(topic) + place]
         return DeadLetter(carrier: carrier, message: letter)
     }
 

@@ -12,6 +12,7 @@ actor TaskLetters {
     private static let excerptBytes = 1_024
 
     nonisolated let topic: String
+    nonisolated let streamTopic: String
     private let taskTopic: String
     private let broker: any Broker
     private let channel: ChannelConfiguration
@@ -26,10 +27,31 @@ actor TaskLetters {
     private var waiters: [CheckedContinuation<Void, Never>] = []
 
     init(name: String, _ broker: any Broker, _ channel: ChannelConfiguration, _ log: Logger) {
-        (topic, taskTopic) = ("\(name).dlq", "\(name).task")
+        (topic, taskTopic, streamTopic) = ("\(name).dlq", "\(name).task", "\(name).stream")
         self.broker = broker
         self.channel = channel
         self.log = log
+    }
+
+    /// Keeps trying while the broker fails. Returns false if the calling task is cancelled first.
+    nonisolated func publishUntilStored(_ letter: DeadLetter, of place: String) async -> Bool {
+        for attempt in 0... {
+            do throws(BrokerError) {
+                try await publish(letter)
+                break
+            } catch {
+                if attempt == 0 {
+                    log.log(
+                        level: error.isTransient ? .warning : .error,
+                        "cannot dead-letter the task at \(place) yet: \(error)")
+                }
+                let pause = Duration.milliseconds(250 << min(attempt, 5))
+                guard (try? await Task.sleep(for: pause)) != nil else { return false }
+            }
+        }
+        let text = HumanText.printable(letter.message.text)
+        log.warning("the task at \(place) is now dead letter \(letter.id): \(text)")
+        return true
     }
 
     nonisolated func publish(_ letter: DeadLetter) async throws(BrokerError) {
@@ -96,7 +118,13 @@ actor TaskLetters {
                         ? $0 : nil
                 }
             }
-            let failures = await broker.append(letters.map(Self.task), to: taskTopic)
+            var failures: [Int: BrokerError] = [:]
+            for (topic, indices) in Dictionary(grouping: letters.indices, by: { source(of: letters[$0]) }) {
+                let records = indices.map { Self.task(letters[$0]) }
+                for (index, error) in await broker.append(records, to: topic) {
+                    failures[indices[index]] = error
+                }
+            }
             let published = letters.indices.filter { failures[$0] == nil }.map { letters[$0].id }
             requeuedCount += published.count
             try await appendTombstones(published)
@@ -247,6 +275,12 @@ actor TaskLetters {
         (summary.text, summary.attempts) = (clipped(letter.message.text), letter.message.attempts)
         (summary.firstFailed, summary.lastFailed) = (letter.message.firstFailed, letter.message.lastFailed)
         return .letter(DeadLetter(carrier: carrier, message: summary))
+    }
+
+    /// The topic that a dead letter's message came from.
+    private func source(of letter: DeadLetter) -> String {
+        letter.message.causes.first?.hasPrefix(TaskDelivery.origin(streamTopic)) == true
+            ? streamTopic : taskTopic
     }
 
     private static func task(_ letter: DeadLetter) -> BrokerRecord {

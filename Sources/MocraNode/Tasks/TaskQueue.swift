@@ -10,6 +10,7 @@ final class TaskQueue: Sendable {
     private struct State {
         var job: Task<Void, Never>?
         var consumer: TaskConsumer?
+        var streamJob: Task<Void, Never>?
         var isOpen = false
         var isClosed = false
         /// Nil while the broker is reachable.
@@ -23,6 +24,7 @@ final class TaskQueue: Sendable {
     }
 
     private static let monitorMs = 2_000
+    private static let streamCheckMs: Int = 500
     private static let backoffMsMax = 10_000
     /// A failure that persists is logged this often.
     private static let repeatLogMs = 60_000
@@ -64,7 +66,11 @@ final class TaskQueue: Sendable {
     /// Starts to connect. Returns once that has succeeded, or `warmup.attempts` have failed or timed out.
     func warmUp() async {
         state.withLock { state in
-            if !state.isClosed { state.job = Task { await self.run() } }
+            if !state.isClosed {
+                (state.job, state.streamJob) = (
+                    Task { await self.run() }, Task { await self.consumeStreams() }
+                )
+            }
         }
         let warmup = configuration.warmup
         let deadline = LoopInstant.now().advanced(byMs: warmup.attempts * warmup.timeoutMs)
@@ -85,12 +91,14 @@ final class TaskQueue: Sendable {
 
     /// Commits the acknowledgements and disconnects. Call it after the runs have stopped.
     func close() async {
-        let (job, consumer) = state.withLock { state in
+        let (job, streamJob, consumer) = state.withLock { state in
             state.isClosed = true
-            return (state.job, state.consumer)
+            return (state.job, state.streamJob, state.consumer)
         }
         job?.cancel()
+        streamJob?.cancel()
         await consumer?.close()
+        await streamJob?.value
         await broker.close()
         await job?.value
     }
@@ -117,6 +125,33 @@ final class TaskQueue: Sendable {
         } while (try? await Task.sleep(for: .milliseconds(Self.monitorMs))) != nil
         await consuming
     }
+
+    /// Reads the stream topic from when the node has a stream module, which a reload can add.
+    private func consumeStreams() async {
+        var options = Brokers.groupOptions(configuration, name: name)
+        options.group += ".stream"
+        options.inFlightPerPartitionMax = StreamConsumer.inFlightPerPartitionMax
+        while (try? await Task.sleep(for: .milliseconds(Self.streamCheckMs))) != nil {
+            guard isConnected, hasStreams else { continue }
+            do throws(BrokerError) {
+                for warning in try await broker.prepare(
+                    TopicSpecification(letters.streamTopic, purpose: .tasks))
+                {
+                    log.warning("\(warning)")
+                }
+                let group = try await broker.join(letters.streamTopic, options: options)
+                let streams = NodeStreams(office: runs.office, gate: runs.gate)
+                await StreamConsumer(name: name, group, streams, letters, log) {
+                    self.state.withLock { $0.isOpen }
+                }
+                .run { self.report($0) }
+            } catch {
+                if !Task.isCancelled { report(error) }
+            }
+        }
+    }
+
+    private var hasStreams: Bool { runs.office.setup.modules.contains { $0.traits.stream != nil } }
 
     /// Nil if the task is cancelled first.
     private func connect() async -> (any GroupConsumer)? {

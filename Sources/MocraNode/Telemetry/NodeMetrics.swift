@@ -41,6 +41,7 @@ struct NodeMetrics {
     var moduleQueues: [ModuleQueue] = []
     var backups: NodeBackups?
     var outage: Outage?
+    var streams: StreamMetrics = StreamMetrics()
 
     var text: String {
         var writer = MetricsWriter()
@@ -63,6 +64,7 @@ struct NodeMetrics {
             "Shards that this node cannot open. The leader adds those without a node.",
             Double(unavailableShards))
         tasks?.writeFamilies(&writer)
+        streams.write(to: &writer)
         NodeBackups.writeMetrics(of: backups, &writer)
         Self.writeProcess(&writer, startedAt)
         if let freeBytes {

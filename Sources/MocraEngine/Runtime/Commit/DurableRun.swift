@@ -105,14 +105,24 @@ final class DurableRun: Sendable {
             if let error { return end.tell(error) }
             page.admission.endedAt = .now()
             deliver(page.admission)
-            if let (sequence, items) = page.emitted {
-                committedItems.withLock { $0.add(items, number: sequence, release: outbox.push) }
-            }
-            rewriteCookies(of: page)
+            written(page)
             if page.admission.transfers.isEmpty { return end.tell(nil) }
             carry(page.admission.transfers, from: owner, end)
         }
         return end
+    }
+
+    private func written(_ page: PageCommit) {
+        emit(page.emitted)
+        emit(page.records)
+        rewriteCookies(of: page)
+        page.participant?.commitWasWritten(lastSequence: (page.records ?? page.emitted)?.sequence ?? 0)
+    }
+
+    /// Hands a written outbox row to the sinks.
+    private func emit(_ row: (sequence: UInt64, items: ItemBatch)?) {
+        guard let (sequence, items) = row else { return }
+        committedItems.withLock { $0.add(items, number: sequence, release: outbox.push) }
     }
 
     /// Passes a page's transfers on. They keep the run from ending, and their results go to the page's lane.
@@ -139,7 +149,7 @@ final class DurableRun: Sendable {
 
     /// Commits a change to the rows of `host`, with the items that it yields.
     func commit(host: Substring, _ change: @escaping PageCommit.Change) async throws(StoreError) {
-        let items = Box<(sequence: UInt64, batch: ItemBatch)>()
+        let items = Box<(sequence: UInt64, items: ItemBatch)>()
         _ = try await admit(to: partitions.owner(ofHost: host), on: nil) {
             frontier, batch throws(StoreError) in
             var emitted = ItemBatch()
@@ -148,8 +158,45 @@ final class DurableRun: Sendable {
             frontier.count(RunCounters(), &batch)
             return FrontierStore.Admission()
         } afterFirst: { [self] in
-            guard let (sequence, emitted) = items.value else { return }
-            committedItems.withLock { $0.add(emitted, number: sequence, release: outbox.push) }
+            emit(items.value)
+        }
+    }
+
+    /// Commits a change that admits URLs and may yield records for the sinks. It runs on partition 0.
+    func admit(
+        _ change:
+            @escaping @Sendable (FrontierStore, inout StoreBatch, inout ItemBatch?) throws(StoreError) ->
+            FrontierStore.Admission
+    ) async throws(StoreError) {
+        let row = Box<(sequence: UInt64, items: ItemBatch)>()
+        _ = try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
+            var records: ItemBatch?
+            let admission = try change(frontier, &batch, &records)
+            if let records { row.value = (frontier.putRecords(records, &batch), records) }
+            frontier.count(RunCounters(), &batch)
+            return admission
+        } afterFirst: { [self] in
+            emit(row.value)
+        }
+    }
+
+    /// Commits a change that may yield records, without waiting. The run does not end before `then`, which
+    /// gets their outbox row or 0. The caller has work outstanding, or the run has not begun.
+    func submitRecords(
+        _ change: @escaping StorePartitions.Change<ItemBatch?>,
+        then: @escaping @Sendable (UInt64) -> Void
+    ) {
+        let row = Box<(sequence: UInt64, items: ItemBatch)>()
+        coordinator.addOutstanding(1)
+        submit { frontier, batch throws(StoreError) in
+            if let records = try change(frontier, &batch) {
+                row.value = (frontier.putRecords(records, &batch), records)
+            }
+            frontier.count(RunCounters(), &batch)
+        } then: { [self] in
+            emit(row.value)
+            then(row.value?.sequence ?? 0)
+            coordinator.removeOutstanding(1)
         }
     }
 
@@ -383,10 +430,9 @@ final class DurableRun: Sendable {
     /// Settles a page that led to nothing. Does not wait; the page counts as outstanding until it is durable.
     func settle(_ page: PageCommit) {
         submit(to: owner(of: page.candidate)) { frontier, batch throws(StoreError) in
-            _ = try page.settle(in: frontier, &batch)
-            frontier.count(page.delta, &batch)
+            try page.applyEnd(to: frontier, &batch)
         } then: { [self] in
-            rewriteCookies(of: page)
+            written(page)
             coordinator.removeOutstanding(1)
         }
     }

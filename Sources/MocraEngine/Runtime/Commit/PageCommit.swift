@@ -1,5 +1,18 @@
 import MocraFastPath
 
+/// Takes part in one page's commit, for a stage that keeps its own account of a group of pages.
+///
+/// Isolation: the page's store thread.
+protocol CommitParticipant: AnyObject, Sendable {
+    /// Called first, and may change the commit's links. Returns records for the sinks, which follow the
+    /// page's items and do not count as items.
+    func join(_ commit: PageCommit, _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
+        -> ItemBatch?
+
+    /// - Parameter lastSequence: The commit's last outbox row, or 0.
+    func commitWasWritten(lastSequence: UInt64)
+}
+
 /// Everything that one page changes in the store, which is committed together.
 ///
 /// Guard of `@unchecked Sendable`: the lane fills it before it submits it. The store thread sets the results
@@ -15,6 +28,7 @@ final class PageCommit: @unchecked Sendable {
     var tries: RequestTries
     var items: ItemBatch = ItemBatch()
     var changes: [Change] = []
+    var participant: (any CommitParticipant)?
     var found: [FrontierStore.Found] = []
     var plain: FrontierStore.FoundLinks?
     /// The duplicates that the lane has dropped.
@@ -35,6 +49,8 @@ final class PageCommit: @unchecked Sendable {
     private(set) var taskPlaces: [StoredTask.Place] = []
     /// The items that were stored, with their outbox row.
     private(set) var emitted: (sequence: UInt64, items: ItemBatch)?
+    /// The same for the participant's records.
+    private(set) var records: (sequence: UInt64, items: ItemBatch)?
 
     init(
         _ entry: RequestEntry<PendingRequest>, _ settlement: FrontierStore.Settlement, _ record: FetchRecord?
@@ -44,17 +60,27 @@ final class PageCommit: @unchecked Sendable {
     }
 
     func apply(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
+        let own = try participant?.join(self, frontier, &batch)
         let log = try settle(in: frontier, &batch)
         admission = try frontier.admit(found, plain: plain, known: known, parentLog: log, &batch)
         taskPlaces = routed.tasks.map { frontier.putTask($0, parentLog: log, &batch) }
         let steps = StepInputs(parts: routed.parts, followers: routed.followers, held: routed.held)
         try frontier.accept(steps, parentLog: log, &batch, &admission)
         if !items.isEmpty { emitted = (frontier.putItems(items, &batch), items) }
+        if let own { records = (frontier.putRecords(own, &batch), own) }
+        frontier.count(delta, &batch)
+    }
+
+    /// As `apply`, for a page that led to nothing.
+    func applyEnd(to frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) {
+        let own = try participant?.join(self, frontier, &batch)
+        _ = try settle(in: frontier, &batch)
+        if let own { records = (frontier.putRecords(own, &batch), own) }
         frontier.count(delta, &batch)
     }
 
     /// Ends the page. Returns the number of its log row, or of its last one if this end has none.
-    func settle(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) -> UInt64 {
+    private func settle(in frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError) -> UInt64 {
         guard let place = candidate.payload.place else {
             preconditionFailure("a request without a place in the store was settled")
         }

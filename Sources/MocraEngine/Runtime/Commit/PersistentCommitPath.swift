@@ -75,14 +75,14 @@ final class PersistentCommitPath: CommitPath {
             record?.message = reason.explanation
         }
         let commit = makeCommit(page.entry, .filtered(reason), record, on: lane)
-        commit.changes = page.changes
+        (commit.changes, commit.participant) = (page.changes, page.participant)
         commit.isRetryable = reason == .robots && lane.lacksRobots(page.id) && canRetryLater(page)
         durable.settle(commit)
     }
 
     func fail(_ page: Attempt, _ kind: ErrorKind, on lane: isolated CrawlLane) {
         let commit = makeCommit(page.entry, .dead(kind), page.record, on: lane)
-        commit.changes = page.changes
+        (commit.changes, commit.participant) = (page.changes, page.participant)
         durable.settle(commit)
         lane.statistics.meter.count(.deadLetter(module: context.modules[page.module].name, kind))
     }
@@ -137,8 +137,7 @@ final class PersistentCommitPath: CommitPath {
         var candidates = FoundRequests()
         var routed = RoutedInputs()
         if !page.output.isFinished {
-            candidates = builder.candidates(
-                of: page.output, from: entry, RequestLineages(parent: source.page), seen: &submitted)
+            candidates = links(of: page, RequestLineages(parent: source.page))
             routed = router.route(page, from: entry)
             lane.statistics.count(candidates.errors)
             lane.statistics.count(routed)
@@ -157,6 +156,7 @@ final class PersistentCommitPath: CommitPath {
         commit.items = page.output.items
         commit.items.source = source
         (commit.changes, commit.routed, commit.known) = (page.changes, routed, candidates.known)
+        commit.participant = page.participant
         commit.found = lane.frontier.admission.withRefusals(candidates.found)
         if let plain = candidates.plain {
             commit.plain = (plain, lane.frontier.admission.refusal(of: plain.template))
@@ -170,6 +170,15 @@ final class PersistentCommitPath: CommitPath {
         // The output's memory is freed before the wait, and the next page reuses it while it is still cached.
         page.output = NodeOutput()
         return commit
+    }
+
+    private func links(of page: Attempt, _ lineages: RequestLineages) -> FoundRequests {
+        guard page.participant != nil else {
+            return builder.candidates(of: page.output, from: page.entry, lineages, seen: &submitted)
+        }
+        var listed = ListedURLs()
+        return builder.candidates(
+            page.output.requests, from: RequestSource(page.entry), lineages, seen: &listed)
     }
 
     private func canRetryLater(_ page: Attempt) -> Bool {

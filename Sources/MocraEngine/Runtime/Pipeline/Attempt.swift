@@ -42,6 +42,8 @@ final class Attempt: @unchecked Sendable {
     var gaps: PageGaps = PageGaps()
     /// Rows for the commit that ends the page. An in-memory run ignores them.
     var changes: [PageCommit.Change] = []
+    /// Decides which of the page's links are new, in place of the run's seen set. It needs a persistent run.
+    var participant: (any CommitParticipant)?
     /// The page ends only after these. If one fails, so does the run.
     var writes: [Write] = []
     /// Whether `--retry-failed` may queue the page again after a transient failure.

@@ -48,6 +48,8 @@ public struct RunOptions: Sendable, Equatable {
     /// Where every module starts. Pass it again on resume: it also sets the scope, and is seeded only once.
     package var task: TaskInput?
     package var history = HistoryOptions()
+    /// Set for the run of a task stream.
+    package var standing: StandingRun?
 
     public init(maxTimeMs: Int? = nil, seed: UInt64? = nil, startsAgain: Bool = false) {
         self.maxTimeMs = maxTimeMs

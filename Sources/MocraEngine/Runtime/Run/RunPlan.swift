@@ -28,16 +28,17 @@ final class RunPlan: Sendable {
 
     /// Errors: `moduleStep` if a module cannot take the task; `sink` if one names an unknown sink.
     init(_ parts: Parts, _ configuration: EngineConfiguration, _ options: RunOptions) throws(EngineError) {
+        let configuration = options.standing == nil ? configuration : configuration.withoutBudgets
         let directory = configuration.node.dataDirectory + "/" + SharedCache.directoryName
         let cache = ModuleCache(
             options.cache, configuration.cache,
             directory: configuration.channel.backend == .rocksdb ? directory : nil)
         modules = try parts.modules.map { module throws(EngineError) in
             let middleware = parts.middleware.filter { $0.modules?.contains(module.name) ?? true }
-            return options.lifeCycle.paced(
-                try module.starting(with: options.task), by: configuration.download
-            )
-            .behind(middleware.map(\.0), cache)
+            let started =
+                try options.standing == nil ? module.starting(with: options.task) : module.standing()
+            return options.lifeCycle.paced(started, by: configuration.download).behind(
+                middleware.map(\.0), cache)
         }
         (self.configuration, self.cache, sinks, routing) = (configuration, cache, parts.sinks, parts.routing)
         itemSinks = parts.sinks.filter { !($0 is any ArchiveSink) }

@@ -23,6 +23,9 @@ struct DeadLetterRoutes: RouteGroup {
         var lastFailed: String
         /// Set for a task's dead letter.
         var topic: String?
+        /// Set for a page of a stream's task. The metadata is a string of JSON.
+        var taskId: String?
+        var taskMeta: String?
         var moduleVersion: UInt32?
         var profileVersion: UInt32?
         var configurationVersion: UInt32?
@@ -44,6 +47,10 @@ struct DeadLetterRoutes: RouteGroup {
             attempts = Int(message.attempts)
             firstFailed = time(message.firstFailed)
             lastFailed = time(message.lastFailed)
+            // Only the letter of a page has a request.
+            if let tag = (try? letter.work()).flatMap({ TaskTag($0.request) }) {
+                (taskId, taskMeta) = (tag.id, tag.metaJSON.isEmpty ? nil : tag.metaJSON)
+            }
             func known(_ version: UInt32) -> UInt32? { version == 0 ? nil : version }
             moduleVersion = known(carrier.moduleVersion)
             profileVersion = known(carrier.profileVersion)
@@ -68,6 +75,7 @@ struct DeadLetterRoutes: RouteGroup {
         .init("kind", .string), .init("reason", .string), .init("url", .string, isRequired: false),
         .init("text", .string), .init("attempts", .integer(nil)), .init("first_failed", .string),
         .init("last_failed", .string), .init("topic", .string, isRequired: false),
+        .init("task_id", .string, isRequired: false), .init("task_meta", .string, isRequired: false),
         .init("module_version", .integer(nil), isRequired: false),
         .init("profile_version", .integer(nil), isRequired: false),
         .init("configuration_version", .integer(nil), isRequired: false),

@@ -87,7 +87,8 @@ struct MetricsRoutes: RouteGroup {
             unavailableShards: await shards?.unavailableCount ?? 0,
             certificates: (node.certificate?.expiries ?? []) + (cluster?.raft.certificateExpiries ?? []),
             sinksUp: health.sinkChecks.mapValues { $0.status == "ok" ? 1 : 0 },
-            moduleQueues: moduleQueues(table, overflow), backups: node.backups, outage: office.runtime.outage)
+            moduleQueues: moduleQueues(table, overflow), backups: node.backups, outage: office.runtime.outage,
+            streams: StreamMetrics(office.setup.modules, table, pulse.last, at: .now()))
     }
 
     private func moduleQueues(_ table: RunTableMachine, _ overflow: QueueOverflow) -> [NodeMetrics

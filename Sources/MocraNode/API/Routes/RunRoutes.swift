@@ -63,6 +63,7 @@ struct RunRoutes: RouteGroup {
         .init("idempotency_key", .string, isRequired: false),
         .init("is_cancelled", .boolean, isRequired: false),
         .init("is_in_post_process", .boolean, isRequired: false),
+        .init("is_stream", .boolean, isRequired: false),
         .init("state", .choice(RunRecord.State.allCases.map(\.rawValue))), .init("created_at", .string),
         .init("started_at", .string, isRequired: false), .init("ended_at", .string, isRequired: false),
         .init("starts", .integer(nil)), .init("reason", .string, isRequired: false),
@@ -81,7 +82,7 @@ struct RunRoutes: RouteGroup {
                 .init("status_classes", counts), .init("errors", counts), .init("skipped", counts),
                 .init("ledger", counts), .init("suspended", .integer(nil)),
                 .init("notices", .array(.string)), .init("warnings", .array(warning), isRequired: false),
-                .init("changes", counts, isRequired: false),
+                .init("changes", counts, isRequired: false), .init("backlog", counts, isRequired: false),
             ])),
     ])
 

@@ -1,0 +1,85 @@
+import MocraFastPath
+
+/// Identifies a task within its stream.
+package struct TaskKey: Sendable, Hashable {
+    let hash: URLFingerprint
+
+    package init(id: String) { hash = URLFingerprint(Array(id.utf8).span) }
+
+    init(hash: URLFingerprint) { self.hash = hash }
+
+    func write(to writer: inout RowWriter) {
+        writer.sortable(hash.high)
+        writer.sortable(hash.low)
+    }
+}
+
+/// Says which task a request belongs to. It is in the request's `meta`, and so in its dead letter too.
+package struct TaskTag: Sendable, Equatable {
+    private static let idKey: String = "mocra_task_id"
+    private static let metaKey: String = "mocra_task_meta"
+    /// The page's number in base 36, a space, and the task's host. A task's first request has none.
+    private static let pageKey: String = "mocra_task_page"
+
+    package let id: String
+    /// As `StreamTask.metaJSON`.
+    package let metaJSON: String
+    /// Identifies the request within its task. Nil for the first request, which has no row of its own yet.
+    var page: UInt64?
+    /// The host on which the task's URL ended up. Empty for the first request.
+    var home: String = ""
+
+    init(id: String, metaJSON: String) { (self.id, self.metaJSON) = (id, metaJSON) }
+
+    package init?(_ request: Request) {
+        let meta = request.meta
+        guard let id = meta[Self.idKey] else { return nil }
+        self.init(id: id, metaJSON: meta[Self.metaKey] ?? "")
+        guard let parts = meta[Self.pageKey]?.split(separator: " ", maxSplits: 1), parts.count == 2 else {
+            return
+        }
+        (page, home) = (UInt64(parts[0], radix: 36), String(parts[1]))
+    }
+
+    var key: TaskKey { TaskKey(id: id) }
+
+    /// Makes a request this task's. The run's seen set does not apply to it, and its items' ids are its own.
+    func attach(to pending: inout PendingRequest) {
+        var meta = pending.request.meta
+        meta[Self.idKey] = id
+        meta[Self.metaKey] = metaJSON.isEmpty ? nil : metaJSON
+        meta[Self.pageKey] = page.map { "\(String($0, radix: 36)) \(home)" }
+        (pending.request.meta, pending.request.dontFilter) = (meta, true)
+        pending.lineage = .input(Int((page ?? 0) >> 1), of: key.hash)
+    }
+
+    /// Writes `StreamTask.itemFields` into an open object.
+    func writeMembers(to writer: inout JSONWriter) {
+        writer.field("task_id", id)
+        guard !metaJSON.isEmpty else { return }
+        writer.key("task_meta")
+        let bytes = Array(metaJSON.utf8)
+        writer.raw(bytes.span)
+    }
+
+    /// The items with the task's members. An item that is not an object stays as it is.
+    func added(to items: ItemBatch) -> ItemBatch {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writeMembers(to: &writer)
+        writer.endObject()
+        var lines: [UInt8] = []
+        lines.reserveCapacity(items.lines.count + items.count * writer.bytes.count)
+        for line in items.splitLines {
+            if line.last == UInt8(ascii: "}") {
+                lines += line.dropLast()
+                if line.count > 2 { lines.append(UInt8(ascii: ",")) }
+                lines += writer.bytes.dropFirst()
+            } else {
+                lines += line
+            }
+            lines.append(UInt8(ascii: "\n"))
+        }
+        return ItemBatch(lines: lines, count: items.count)
+    }
+}

@@ -1,0 +1,126 @@
+import MocraFastPath
+
+/// What a stream has made of one task.
+package enum TaskVerdict: Sendable, Equatable {
+    case accepted
+    /// A task with its id is unfinished, or has a result.
+    case duplicate
+    case refused(String)
+}
+
+/// What a stream has made of a batch.
+package enum TaskReceipt: Sendable, Equatable {
+    /// One verdict for each task. The accepted ones are on the disk.
+    case verdicts([TaskVerdict])
+    /// No task was taken, for this reason. The same batch can succeed later.
+    case full(String)
+}
+
+/// Adds batches of tasks to a standing run. One commit stores a batch's ids with their frontier rows.
+struct TaskIntake: Sendable {
+    let stream: TaskStream
+    let context: RunContext
+    let durable: DurableRun
+
+    /// Nil if the run has ended.
+    ///
+    /// - Parameter reportsRefusals: For a producer that sees no verdicts. A refused task then gets a result
+    ///   in the sink, and a warning in the summary.
+    func add(_ tasks: [StreamTask], reportsRefusals: Bool) async throws(StoreError) -> TaskReceipt? {
+        guard context.coordinator.addOutstandingFromOutside() else { return nil }
+        defer { context.coordinator.removeOutstanding(1) }
+        stream.hold()
+        if let pause = durable.intake?.pause { return .full(pause.description) }
+        // Checked early too, so that a flood costs the store thread nothing.
+        if let receipt = refusalWhenFull { return receipt }
+        let builder = CandidateBuilder(context, filtersOnlyLane: nil)
+        let rules = AdmissionRules(context.limits.frontier, domains: nil)
+        var verdicts = [TaskVerdict](repeating: .duplicate, count: tasks.count)
+        var valid: [(index: Int, tag: TaskTag, candidate: FrontierStore.Candidate)] = []
+        var refused: [(tag: TaskTag, reason: String)] = []
+        for (index, task) in tasks.enumerated() {
+            let tag = TaskTag(id: task.id, metaJSON: task.metaJSON)
+            do throws(TaskError) {
+                valid.append((index, tag, try candidate(for: task, tag, builder, rules)))
+            } catch {
+                verdicts[index] = .refused(error.description)
+                if reportsRefusals { refused.append((tag, error.description)) }
+            }
+        }
+        let receipt = Box<TaskReceipt>()
+        try await durable.admit { [verdicts, valid, refused] frontier, batch, records throws(StoreError) in
+            receipt.value = refusalWhenFull
+            guard receipt.value == nil else { return FrontierStore.Admission() }
+            let now = WallClockInstant.now()
+            var (verdicts, found): ([TaskVerdict], [FrontierStore.Found]) = (verdicts, [])
+            for (task, isNew) in zip(valid, try stream.ledger.open(valid.map(\.tag), at: now, &batch))
+            where isNew {
+                verdicts[task.index] = .accepted
+                found.append((task.candidate, nil))
+            }
+            for (tag, reason) in refused { frontier.warn(.taskRefused(tag.id, reason: reason), &batch) }
+            records = stream.ledger.items(
+                refused.map { TaskResult(refused: $0.tag, reason: $0.reason, at: now) })
+            receipt.value = .verdicts(verdicts)
+            return try frontier.admit(found, parentLog: 0, &batch)
+        }
+        return receipt.value
+    }
+
+    private var refusalWhenFull: TaskReceipt? {
+        let count = stream.ledger.openCount
+        guard count >= max(1, stream.options.maxBacklog) else { return nil }
+        return .full("the stream has \(HumanText.count(count)) unfinished tasks (stream.max_backlog)")
+    }
+
+    private func candidate(
+        for task: StreamTask, _ tag: TaskTag, _ builder: CandidateBuilder, _ rules: AdmissionRules
+    ) throws(TaskError) -> FrontierStore.Candidate {
+        guard (1...StreamTask.idBytesMax).contains(task.id.utf8.count) else {
+            throw TaskError("id has \(task.id.utf8.count) bytes, accepted: 1 to \(StreamTask.idBytesMax)")
+        }
+        guard task.metaJSON.utf8.count <= StreamTask.metaBytesMax else {
+            throw TaskError("meta is larger than \(HumanText.bytes(StreamTask.metaBytesMax))")
+        }
+        var (request, seen) = (try request(for: task.url), NothingSeen())
+        request.dontFilter = true
+        var candidate = builder.candidates(
+            [request], from: RequestSource(module: 0, node: 0), nil, seen: &seen
+        ).found[0]
+        tag.attach(to: &candidate.payload)
+        // A list's step reaches any host, but a task must still start within the module's own.
+        guard context.isInScope(candidate.url, module: 0, isSeed: true) else {
+            throw TaskError(
+                "the host \(candidate.url.host) is outside the module's scope: add it to the module's hosts")
+        }
+        guard rules.refusal(of: candidate) == nil else {
+            throw TaskError("url is longer than frontier.max_url_length")
+        }
+        return candidate
+    }
+
+    private func request(for text: String) throws(TaskError) -> Request {
+        let module = context.modules[0]
+        let input = ListInput(text, line: 0)
+        guard input.isValid else { throw TaskError("url: \(input.problem)") }
+        do {
+            return try module.isList
+                ? module.requests(for: [input])[0]
+                : module.taskRules.requests([input.url], module.nodes[0].key)[0]
+        } catch {
+            throw TaskError("step \"\(module.nodes[0].key)\" cannot take the URL: \(error)")
+        }
+    }
+}
+
+private struct NothingSeen: SeenFilter {
+    func isKnown(_ identity: URLFingerprint, depth: Int) -> Bool { false }
+}
+
+extension CrawlWarning {
+    fileprivate static func taskRefused(_ id: String, reason: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "tasks_refused", example: "task \(id.prefix(100)): \(reason)", cause: "tasks were refused",
+            remedy: "correct them, and send them again")
+    }
+}

@@ -1,0 +1,120 @@
+import MocraEngine
+import MocraFastPath
+
+/// Finds, starts and feeds a node's standing runs. Each stream module has one for each account.
+struct NodeStreams: Sendable {
+    /// A module and an account, which together scope a task's id.
+    struct Name: Sendable, Hashable {
+        let module: String
+        let account: String
+    }
+
+    private enum Target: Sendable {
+        case running(id: String, Engine)
+        case absent
+        case ended(id: String)
+        case blocked(reason: String)
+        /// It is about to start, or to end.
+        case changing
+    }
+
+    /// A standing run without tasks completes after this time, and so frees its slot and closes its output.
+    static let idleMs: Int = 60_000
+    /// How long a batch waits for a run that is starting or ending.
+    private static let waitMs: Int = 5_000
+
+    let office: RunManager
+    let gate: AccountGate
+
+    /// Errors: `noModule`, and `state` for a module that takes no stream.
+    func options(of module: String) throws(NodeError) -> TaskStreamOptions {
+        let modules = office.modulesByName
+        guard let known = modules[module] else {
+            throw .noModule(module, nearest: EditDistance.nearest(to: module, among: modules.keys.sorted()))
+        }
+        guard let options = known.traits.stream else {
+            throw .state("module \(module) takes no stream: set stream = true, or use POST /tasks/dispatch")
+        }
+        return options
+    }
+
+    /// Stores a batch in its standing run, which is started or resumed for that.
+    ///
+    /// Errors: those of `options` and of a dispatch; `APIFault` 429 and 503 if the batch can succeed later.
+    func add(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> (
+        run: String, verdicts: [TaskVerdict]
+    ) {
+        _ = try options(of: name.module)
+        let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
+        var pauseMs = 1
+        while .now() < deadline {
+            switch await Self.target(name, on: office) {
+            case .running(let id, let engine):
+                switch try await engine.add(tasks, reportsRefusals: reportsRefusals) {
+                case .verdicts(let verdicts)?: return (id, verdicts)
+                case .full(let reason)?: throw APIFault(429, "backlog", reason, retryAfterS: 1)
+                case nil: break
+                }
+            case .absent:
+                var order = RunOrder(modules: [name.module])
+                (order.account, order.isStream, order.mayShed) = (name.account, true, false)
+                _ = try await gate.dispatch(order)
+            case .ended(let id):
+                do {
+                    try await office.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
+                } catch NodeError.state, NodeError.noRun {
+                    // Another batch is resuming it, or it has just been cancelled or removed.
+                }
+            case .blocked(let reason): throw Self.unavailable(reason)
+            case .changing: break
+            }
+            try await Task.sleep(for: .milliseconds(pauseMs))
+            pauseMs = min(2 * pauseMs, 50)
+        }
+        throw Self.unavailable("its run is still starting or ending")
+    }
+
+    /// A task's result or pending state as JSON. Nil if the stream has no such task.
+    func result(of id: String, in name: Name) async throws -> [UInt8]? {
+        let options = try options(of: name.module)
+        guard let run = await office.read({ $0.standingRun(name)?.id }) else { return nil }
+        let (directory, shared) = (RunDirectory(office.files.directory(of: run)), office.runtime.store)
+        return try await BlockingPool.disk.run {
+            do throws(StoreError) {
+                let store = try directory.openForReading(in: shared)
+                defer { store.close() }
+                return try TaskResultRows.json(ofTask: id, in: store, options)
+            } catch {
+                // A run that has not begun has no tasks.
+                guard case .foreign = error else { throw error }
+                return nil
+            }
+        }
+    }
+
+    /// Lets the standing runs finish their fetches and resume, so that they use the node's current setup.
+    static func restart(on office: isolated RunManager) {
+        for id in office.table.restartStandingRuns() { office.engines[id]?.stop() }
+        office.beginNext()
+    }
+
+    private static func target(_ name: Name, on office: isolated RunManager) -> Target {
+        guard let record = office.table.standingRun(name) else { return .absent }
+        if let entry = office.settings.disables(NodeSettings.Subject(record)) {
+            return .blocked(reason: "\(entry) is disabled")
+        }
+        if let engine = office.engines[record.id] { return .running(id: record.id, engine) }
+        if record.state.isOver { return .ended(id: record.id) }
+        guard record.state == .queued else { return .changing }
+        if let scope = office.table.pause(of: record) { return .blocked(reason: "\(scope) is paused") }
+        if let reason = office.holdUp(of: record, office.table) { return .blocked(reason: reason) }
+        if office.table.runningCount >= office.table.limits.runningMax {
+            return .blocked(reason: "its run waits for a slot (crawler.task_concurrency)")
+        }
+        return office.table.isBackingOff(at: .now()) ? .blocked(reason: record.reason ?? "") : .changing
+    }
+
+    private static func unavailable(_ reason: String) -> APIFault {
+        APIFault(503, "stream_unavailable", "the stream takes no tasks now: \(reason)", retryAfterS: 2)
+    }
+}
