@@ -246,20 +246,14 @@ let package = Package(
             name: "mocra-mini", dependencies: ["MocraCrawlCommand"], swiftSettings: swiftSettings),
 
         .target(name: "CAllocationCount", cSettings: cSettings),
-        // The message queues that `mocra-bench queue` measures. A target of its own, for the tests.
-        .target(
-            name: "BenchQueues", dependencies: ["MocraStore"], path: "Sources/mocra-bench/Queue",
-            swiftSettings: swiftSettings),
         .executableTarget(
             name: "mocra-bench",
             dependencies: [
-                "BenchQueues", "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath",
-                "CAllocationCount",
+                "MocraCluster", "MocraRaft", "MocraEngine", "MocraFastPath", "CAllocationCount",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
             ],
-            exclude: ["Queue"],
             swiftSettings: swiftSettings),
 
         // Tests, a target a module.
@@ -308,7 +302,7 @@ let package = Package(
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraEngineTests",
-            dependencies: ["MocraEngine", "MocraBackup", "BenchQueues", "TestSupport", "StoreChild"],
+            dependencies: ["MocraEngine", "MocraBackup", "TestSupport", "StoreChild"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(name: "MocraRaftTests", dependencies: ["MocraRaft"], swiftSettings: swiftSettings),

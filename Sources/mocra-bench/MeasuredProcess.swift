@@ -71,6 +71,17 @@ final class MeasuredProcess {
         throw failure("killed because it did not end within \(seconds) s")
     }
 
+    /// Samples memory until the running process has reached a goal.
+    func wait(for goal: String, seconds: Int, until isMet: () async throws -> Bool) async throws {
+        let deadline = ContinuousClock.now + .seconds(seconds)
+        while ContinuousClock.now < deadline {
+            if let exit = try poll() { throw failure("the process exited with \(exit.code)") }
+            if try await isMet() { return }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+        throw failure("the process did not \(goal) in time")
+    }
+
     /// The CPU time so far of each live thread whose name starts with `prefix`, by thread id.
     func threadCPUSeconds(prefix: String) -> [String: Double] {
         var seconds: [String: Double] = [:]

@@ -24,7 +24,7 @@ struct MessageQueueResult {
                 + " \(row.messages) in \(round(row.seconds, 1)) s"
         }
         let safety = backend == "rocksdb" ? "\(backend), \(syncMode)" : backend
-        let last = "\(safety): published, leased and acknowledged, 500 bytes each"
+        let last = "\(safety): stored, crawled and delivered, 500 bytes each"
         return (lines + [last]).joined(separator: "\n")
     }
 

@@ -43,6 +43,14 @@ struct NodeAPI: Sendable {
         return try Self.decode(Dispatched.self, body).runId
     }
 
+    /// Sends tasks in JSON to a module's stream, and repeats them while its backlog is full.
+    func add(_ tasks: [String], to module: String) async throws {
+        let json = "{\"module\":\"\(module)\",\"tasks\":[\(tasks.joined(separator: ","))]}"
+        while try await call("/tasks/batch", json: json, tolerating: 429).isEmpty {
+            try await Task.sleep(for: .milliseconds(100))
+        }
+    }
+
     func get<Value: Decodable>(_ path: String, as type: Value.Type) async throws -> Value {
         try Self.decode(type, await call(path))
     }
@@ -53,7 +61,8 @@ struct NodeAPI: Sendable {
         return try decoder.decode(type, from: body)
     }
 
-    private func call(_ path: String, json: String? = nil) async throws -> Data {
+    /// Returns no data for the status in `tolerating`.
+    private func call(_ path: String, json: String? = nil, tolerating: Int? = nil) async throws -> Data {
         var request = FetchRequest(try WebURL("http://127.0.0.1:\(port)\(path)"))
         request.headers = [HeaderField("Authorization", "Bearer \(Self.key)")]
         if let json {
@@ -63,6 +72,7 @@ struct NodeAPI: Sendable {
         }
         let response = try await fetcher.fetch(request)
         let (status, body) = (response.status, response.bodyCopy())
+        guard status != tolerating else { return Data() }
         guard (200..<300).contains(status) else {
             throw BenchFailure("\(path) returned \(status): \(String(decoding: body, as: UTF8.self))")
         }

@@ -7,17 +7,17 @@ internal import MocraFastPath
 struct QueueCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue",
-        abstract: "Benchmark the bounded queues, the message queue and the broker adapters.",
+        abstract: "Benchmark the bounded queues, a task stream and the broker adapters.",
         discussion: """
             Prints nanoseconds and heap allocations per 500-byte inline message. "local" is LocalQueue on \
             one loop, "bounded" is BoundedQueue on one loop, and "across" is BoundedQueue between two loop \
             threads, with one sender and one receiver. "across" measures wall time and needs two idle \
             cores.
 
-            With --backend rocksdb, messages are published durably, leased and acknowledged in the \
-            persistent queue, and the result is messages/s. The number of publishers is --in-flight divided \
-            by --batch. --backend memory-queue is the same queue in memory. Data goes to a temporary \
-            directory under --directory, which is removed afterwards.
+            With --backend rocksdb, each message is a task that a stream stores, crawls without a network \
+            and gives a result, and the figure is messages/s. The number of publishers is --in-flight \
+            divided by --batch. Data goes to a temporary directory under --directory, which is removed \
+            afterwards. --backend memory-queue uses /dev/shm instead.
 
             With --backend kafka or nats, envelopes are published to --broker in acknowledged batches, and \
             then consumed and acknowledged. Each round also runs a C program that does the same with the \
@@ -39,7 +39,7 @@ struct QueueCommand: AsyncParsableCommand {
         case nats
     }
 
-    @Option(help: "memory (the bounded queues), memory-queue or rocksdb (the message queue), kafka or nats.")
+    @Option(help: "memory (the bounded queues), memory-queue or rocksdb (a task stream), kafka or nats.")
     var backend = Backend.memory
     @Option(help: "Message queues: seconds per row.")
     var seconds = 5.0
@@ -140,7 +140,7 @@ struct QueueCommand: AsyncParsableCommand {
         for inFlight in try numbers("in-flight", inFlight) {
             for batch in try batches() where batch <= inFlight {
                 let bench = MessageQueueBench(
-                    directory: backend == .rocksdb ? directory : nil, isDurable: syncMode == "fsync",
+                    directory: backend == .rocksdb ? directory : "/dev/shm", isDurable: syncMode == "fsync",
                     inFlight: inFlight, batch: batch, seconds: seconds)
                 rows.append(try await bench.run())
             }

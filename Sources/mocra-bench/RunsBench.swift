@@ -74,13 +74,13 @@ struct RunsBench {
         }
     }
 
-    private func startBroker(in folder: String) async throws -> MeasuredProcess {
+    func startBroker(in folder: String) async throws -> MeasuredProcess {
         try ChildProcess.check(["mkdir", folder])
         let program = try ChildProcess.require("nats-server", package: "nats-server")
         let broker = try MeasuredProcess(
             [program, "-js", "-sd", ".", "-a", "127.0.0.1"], in: folder, cores: "\(options.serverCore)",
             memoryLimitMiB: options.memoryLimit)
-        try await wait(for: "reach its broker", broker) {
+        try await broker.wait(for: "accept connections", seconds: 120) {
             (try? NATSPublisher.publish([], to: "none")) != nil
         }
         return broker
@@ -105,7 +105,7 @@ struct RunsBench {
     private func drive(
         _ node: MeasuredProcess, _ api: NodeAPI, _ origin: NginxProcess, data: String
     ) async throws -> CrawlSample {
-        try await wait(for: "become ready", node) { await api.isReady }
+        try await node.wait(for: "become ready", seconds: 120 + runs / 2) { await api.isReady }
         let (started, cpuBefore) = (ContinuousClock.now, MeasuredProcess.cpuSeconds(of: node.pid))
         if usesBroker {
             try NATSPublisher.publish((0..<runs).map { "{\"module\":\"m\($0)\"}" }, to: "bench.task")
@@ -113,7 +113,7 @@ struct RunsBench {
             try await dispatch(api, port: origin.port)
         }
         let log = origin.folder + "/requests"
-        try await wait(for: holdsRuns ? "start all runs" : "finish all runs", node) {
+        try await node.wait(for: holdsRuns ? "start all runs" : "finish all runs", seconds: 120 + runs / 2) {
             let status = try await api.get("/status", as: Status.self)
             guard status.waiting == 0 else { return false }
             if holdsRuns, status.running < runs {
@@ -165,17 +165,5 @@ struct RunsBench {
                 }
             }
         }
-    }
-
-    private func wait(for goal: String, _ node: MeasuredProcess, until isMet: () async throws -> Bool)
-        async throws
-    {
-        let deadline = ContinuousClock.now + .seconds(120 + runs / 2)
-        while ContinuousClock.now < deadline {
-            if let exit = try node.poll() { throw node.failure("the node exited with \(exit.code)") }
-            if try await isMet() { return }
-            try await Task.sleep(for: .milliseconds(20))
-        }
-        throw node.failure("the node did not \(goal) in time")
     }
 }

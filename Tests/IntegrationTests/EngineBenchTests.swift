@@ -121,6 +121,7 @@ struct EngineBenchTests {
             (["broad", "--dead", "51"], "--dead is 51"),
             (["site", "--against", "/no/such/mocra"], "/no/such/mocra"),
             (["runs", "--callers", "0"], "--callers is 0"),
+            (["tasks", "--batch", "0"], "--batch is 0"),
             (["all", "--only", "paper"], "paper"),
         ])
     func isRefused(arguments: [String], mention: String) async throws {
