@@ -174,6 +174,7 @@ run_tests() {
 process_test() { .build/python/bin/python "Tests/$1" "$mocra" "${@:2}"; }
 cluster_tests() { process_test Cluster/quick.py; }
 queue_tests() { process_test Queues/quick.py; }
+stream_tests() { process_test Queues/streams.py; }
 shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
 fault_tests() { process_test Cluster/node_faults.py --only lost_the_broker; }
@@ -219,7 +220,7 @@ process_test_steps() {
     step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
     step "recrawls and restores" side_by_side recrawl_tests restore_tests
-    step "scrape API and MCP" scrape_api_tests
+    step "task streams, scrape API and MCP" side_by_side stream_tests scrape_api_tests
     step "accounts and regions" side_by_side account_tests region_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"

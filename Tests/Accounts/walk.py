@@ -70,6 +70,10 @@ class Victim:
         cache, page = "/cache/cursor", quote(self.page, safe="")
         probes = {
             "POST /tasks/dispatch": Probe("/tasks/dispatch", 403, {"module": "pages", "account": "acme"}),
+            "POST /tasks/batch": Probe(
+                "/tasks/batch", 403, {"module": "pages", "account": "acme", "tasks": []}
+            ),
+            "GET /tasks/results/{id}": Probe("/tasks/results/1?module=pages&account=acme", 403),
             "GET /runs": Probe("/runs", 200),
             "GET /runs/{id}": Probe(f"/runs/{self.ended}", 404),
             "GET /runs/{id}/logs": Probe(f"/runs/{self.ended}/logs", 404),
@@ -179,7 +183,8 @@ def walk(victim: Victim, nodes: list[Node]) -> None:
         assert (scope in ("run", "accounts")) == (route in probes), f"{route} is {scope}: add a probe"
         if route == "GET /events":
             continue
-        if route in probes and method == "GET":
+        # Clusters have no streams. Queues/streams.py reads results as their owner.
+        if route in probes and method == "GET" and route != "GET /tasks/results/{id}":
             wait_until(
                 f"{route} to show the owner its data",
                 lambda route=route: any(reveals(Client(n, "acme"), route) == (200, True) for n in nodes),

@@ -31,7 +31,10 @@ KEY_PAGES = {
     "downloaders": ["browser.md"],
     "limits": ["api.md"],
     "logger": ["monitoring.md"],
-    "modules": ["declared-modules.md", "browser.md", "extraction.md", "lists-and-forms.md", "sessions.md"],
+    "modules": [
+        *("declared-modules.md", "browser.md", "extraction.md", "lists-and-forms.md", "sessions.md"),
+        "streams.md",
+    ],
     "policy": ["dead-letters.md"],
     "proxy": ["proxies.md"],
     "sinks": ["node.md", "databases-and-brokers.md", "network-sinks.md", "s3.md"],

@@ -101,7 +101,7 @@ class Kafka:
         if self.mock:
             lab.callback(self.mock.close)
             # The mock has no CreateTopics request.
-            for topic, partitions in (("task", 6), ("dlq", 1), ("items", 6)):
+            for topic, partitions in (("task", 6), ("stream", 6), ("dlq", 1), ("items", 6), ("results", 6)):
                 self.mock.create(f"{self.name}.{topic}", partitions)
         else:
             lab.callback(lambda: self.is_stopped and self.start())
@@ -117,9 +117,9 @@ class Kafka:
         sink = {"type": "kafka", "topic": f"{self.name}.items"}
         return {"name": self.name, "channel_config": {"kafka": kafka}, "sinks": [sink]}
 
-    def publish(self, messages: Iterable[bytes]) -> None:
+    def publish(self, messages: Iterable[bytes], topic: str = "task") -> None:
         separator = os.urandom(8).hex()
-        command = [*self.kcat, "-P", "-b", self.address, "-t", f"{self.name}.task", "-D", separator]
+        command = [*self.kcat, "-P", "-b", self.address, "-t", f"{self.name}.{topic}", "-D", separator]
         # Without this, the client sends a burst of keyless messages to a single partition.
         command += ["-X", "sticky.partitioning.linger.ms=0"]
         subprocess.run(command, input=separator.encode().join(messages), check=True, timeout=120)
@@ -213,13 +213,13 @@ class NATSServers:
         host, port = self.url.split(",")[0].removeprefix("nats://").rsplit(":", 1)
         return NATSClient(int(port), host, self.login)
 
-    def publish(self, messages: Iterable[bytes]) -> None:
+    def publish(self, messages: Iterable[bytes], topic: str = "task") -> None:
         with self.client() as client:
             bodies = list(messages)
             for body in bodies:
-                client.send(f"{self.name}.task", body)
+                client.send(f"{self.name}.{topic}", body)
             for _ in bodies:
-                client.response(f"{self.name}.task")
+                client.response(f"{self.name}.{topic}")
 
     def read(self, topic: str) -> list[bytes]:
         with self.client() as client:
