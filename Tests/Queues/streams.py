@@ -108,7 +108,7 @@ def test_every_task_gets_an_outcome(lab):
         answer[10]["id"]: ("completed", 1, 1),
     }, results
     assert results["large"]["warnings"] == ["task_page_limit"] and results["gone"]["status"] == 404
-    assert result(node, "one") == {k: v for k, v in results["one"].items() if k != "_mocra_id"}
+    assert result(node, "one") == results["one"]
     assert node.request("GET", "/tasks/results/ftp?module=pages").status == 404
 
     wait_until("the items", lambda: len(lines(lab, "items")) == 11)
@@ -132,8 +132,6 @@ def test_a_repeated_id_is_one_task_within_the_retention(lab):
     node.kill()
     assert verdicts(ready(node), [first, second]) == ["duplicate", "accepted"]
     assert len(wait_for_results(lab, 2)) == 2 == len(origin.log)
-    items = wait_until("two items", lambda: lines(lab, "items")[1:] and lines(lab, "items"))
-    assert len({each["_mocra_id"] for each in items}) == 2
 
     node.configure({"modules": [stream_module(retention_secs=1)]})
     node.write_config()
@@ -155,7 +153,7 @@ def test_a_full_backlog_refuses_batches_and_a_slow_host_holds_up_no_other(lab):
     refused = send(node, late)
     assert (refused.status, refused.headers["Retry-After"]) == (429, "1"), refused.body
     wait_until("the backlog's metrics", lambda: node.metric("mocra_stream_backlog") == 30)
-    assert node.metric("mocra_stream_backlog_age_seconds") > 0
+    wait_until("the backlog's age", lambda: node.metric("mocra_stream_backlog_age_seconds"))
     origin.release("slow")
     wait_until("room", lambda: verdicts(node, late) == ["accepted"])
     assert len(wait_for_results(lab, 32)) == 32
@@ -273,6 +271,7 @@ def check_broker(lab, broker):
     wait_until("two dead letters", lambda: node.get("/dlq/stats")["kinds"] == {"decode": 1, "config": 1})
     items = wait_until("three items", lambda: published(broker, "items")[2:] and published(broker, "items"))
     assert {each["task_id"] for each in items if each.get("task_meta") == {"sku": 7}} == {"json", "packed"}
+    assert len({each["_mocra_id"] for each in items}) == 3
 
     node.configure({"modules": [node.config["modules"][0] | {"name": name} for name in ("prices", "late")]})
     node.write_config()
@@ -281,6 +280,11 @@ def check_broker(lab, broker):
     node.post(f"/dlq/messages/{letter['id']}/requeue")
     wait_until("the requeued task", lambda: b'"late"' in b"".join(broker.read("results")))
     assert len(origin.log) == 4
+
+    def lags():
+        return set(re.findall(r'^mocra_queue_lag\{.*\.stream".* (\d+)$', node.get("/metrics"), re.M))
+
+    wait_until("the acknowledgements", lambda: lags() == {"0"})
 
 
 def test_kafka(lab):

@@ -11,6 +11,8 @@ final class TaskQueue: Sendable {
         var job: Task<Void, Never>?
         var consumer: TaskConsumer?
         var streamJob: Task<Void, Never>?
+        var streamGroup: (any GroupConsumer)?
+        var streamLag: [Int32: Int64] = [:]
         var isOpen = false
         var isClosed = false
         /// Nil while the broker is reachable.
@@ -131,15 +133,15 @@ final class TaskQueue: Sendable {
         var options = Brokers.groupOptions(configuration, name: name)
         options.group += ".stream"
         options.inFlightPerPartitionMax = StreamConsumer.inFlightPerPartitionMax
+        // By `connect`.
+        let isPrepared = hasStreams
         while (try? await Task.sleep(for: .milliseconds(Self.streamCheckMs))) != nil {
             guard isConnected, hasStreams else { continue }
             do throws(BrokerError) {
-                for warning in try await broker.prepare(
-                    TopicSpecification(letters.streamTopic, purpose: .tasks))
-                {
-                    log.warning("\(warning)")
-                }
+                if !isPrepared { try await prepareTopics() }
                 let group = try await broker.join(letters.streamTopic, options: options)
+                state.withLock { $0.streamGroup = group }
+                defer { state.withLock { $0.streamGroup = nil } }
                 let streams = NodeStreams(office: runs.office, gate: runs.gate)
                 await StreamConsumer(name: name, group, streams, letters, log) {
                     self.state.withLock { $0.isOpen }
@@ -178,9 +180,11 @@ final class TaskQueue: Sendable {
     }
 
     private func prepareTopics() async throws(BrokerError) {
-        for topic in [
+        var topics = [
             TopicSpecification(topic, purpose: .tasks), .init(letters.topic, purpose: .deadLetters),
-        ] {
+        ]
+        if hasStreams { topics.append(TopicSpecification(letters.streamTopic, purpose: .tasks)) }
+        for topic in topics {
             for warning in try await broker.prepare(topic) { log.warning("\(warning)") }
         }
     }
@@ -216,7 +220,9 @@ final class TaskQueue: Sendable {
 
     private func measure(_ group: any GroupConsumer) async throws(BrokerError) {
         let lag = try await group.lag()
+        let streamLag = try await state.withLock { $0.streamGroup }?.lag() ?? [:]
         let hadFailed = state.withLock { state in
+            state.streamLag = streamLag
             defer { (state.error, state.lag, state.failingSince) = (nil, lag, nil) }
             return state.error != nil
         }
@@ -262,6 +268,7 @@ final class TaskQueue: Sendable {
         (figures.broker, figures.error, figures.lag) = (
             configuration.channel.broker?.rawValue ?? "", error, lag
         )
+        if error == nil { figures.stream = (letters.streamTopic, state.withLock { $0.streamLag }) }
         let index = await letters.index
         figures.deadLetters = index.entries.count + index.unlisted
         figures.operations["publish"] = await letters.requeuedCount
@@ -273,6 +280,7 @@ final class TaskQueue: Sendable {
         let figures = await figures()
         guard state.withLock({ $0.failingSince == nil }) else { return false }
         guard figures.error == nil, figures.inFlight == 0, !figures.lag.isEmpty else { return false }
+        guard !hasStreams || Set(figures.stream.lag.values) == [0] else { return false }
         // Without partitions, the node may still be joining the group.
         return figures.lag.allSatisfy { partition, lag in
             lag == 0 || !(figures.partitions.isEmpty || figures.partitions.contains(partition))

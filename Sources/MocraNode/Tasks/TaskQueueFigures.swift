@@ -27,6 +27,8 @@ struct TaskQueueFigures: Sendable {
     ])
 
     var broker = ""
+    /// The topic of task streams, and its unacknowledged messages by partition.
+    var stream: (topic: String, lag: [Int32: Int64]) = ("", [:])
     var topic = ""
     var letterTopic = ""
     /// Nil while the broker is reachable.
@@ -67,6 +69,7 @@ struct TaskQueueFigures: Sendable {
         writer.samples(enforced.merging(["capacity": pauses]) { $1 }) { ["limit": $0] }
         writer.family("mocra_queue_lag", .gauge, "Unacknowledged tasks of the whole consumer group.")
         writer.samples(lag.mapValues { Int($0) }) { ["topic": topic, "partition": "\($0)"] }
+        writer.samples(stream.lag.mapValues { Int($0) }) { ["topic": stream.topic, "partition": "\($0)"] }
         writer.family("mocra_queue_codec_mismatches_total", .counter, "Envelopes not in queue_codec.")
         writer.sample(codecMismatches, ["queue": "task"])
     }
