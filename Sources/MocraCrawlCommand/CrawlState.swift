@@ -83,7 +83,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.starts = Self.union(earlier.starts, starts)
         plan.seedFiles = earlier.seedFiles
         plan.allowHost = Self.union(earlier.allowHost, allowHost)
-        plan.header = Self.union(earlier.header, header)
+        plan.header = earlier.header.filter { !replacesHeader($0) } + header
         // Outputs are named together.
         if output == nil { (plan.output, plan.moreOutputs) = (earlier.output, earlier.moreOutputs) }
         plan.fields = fields ?? earlier.fields
@@ -171,6 +171,13 @@ package struct CrawlPlan: Codable, Equatable {
     /// Budgets of a host or a domain end its URLs; that of the whole run leaves them queued.
     private static func isShareOfBudget(_ key: String) -> Bool {
         key.hasPrefix("frontier.max_") && key.contains("_per_")
+    }
+
+    /// A server reads only one of two sessions, so a new one must take the old one's place.
+    private func replacesHeader(_ line: String) -> Bool {
+        func name(_ line: String) -> String { line.prefix { $0 != ":" }.lowercased() }
+        let hasCookies = cookies.map { $0 != CookiePlan() } ?? false
+        return header.map(name).contains(name(line)) || hasCookies && name(line) == "cookie"
     }
 
     private static func union(_ first: [String], _ second: [String]) -> [String] {

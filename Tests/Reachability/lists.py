@@ -283,6 +283,20 @@ def test_a_module_file_reads_a_list(lab):
     assert "remove follow" in errors and "has the field url" in errors
 
 
+def test_an_expired_session_is_reported_and_can_be_renewed(lab):
+    form = "<title>Log in</title><form action=/login><input name=user><input type=password name=word>"
+    pages = {"/": Reply("<title>Home</title>"), "/login": Reply(form), "/api": Reply(status=401)}
+    site = Site(lab, pages | {"/old": redirect("/login"), "/inline": Reply(form), "/busy": Reply(status=503)})
+    seen, paths = record_headers(site), ("/", "/login", "/api", "/old", "/inline", "/busy")
+    inputs = write_list(lab, [site.url + path for path in paths])
+    done = run(lab, "crawl", "--from", inputs, *LIST, *NO_RETRIES, "--header", "Cookie: sid=old")
+    found = {row["input"].removeprefix(site.url): outcome(row) for row in rows(lab)}
+    assert found == dict(zip(paths, (200, 200, 401, "http_4xx", "http_4xx", 503), strict=True)), found
+    assert "login_required" in done.stderr and "session_refused" in done.stderr, done.stderr
+    run(lab, "crawl", "--resume", "state", "--retry-failed", "--header", "cookie: sid=new")
+    assert (seen[-1][0], seen[-1][1].get_all("Cookie")) == ("/busy", ["sid=new"]), seen[-1]
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument(

@@ -6,6 +6,7 @@ extension RunPlan {
             MiddlewareStage(context),
             SessionPools(context),
             Logins(context),
+            SuppliedSessionStage(context),
             ReviewStage(context),
             Forms(context),
             LinkCheckStage(context),

@@ -44,7 +44,7 @@ final class LoginWatch: Sendable {
     init(_ modules: [CompiledModule], hasSession: [Bool], marks: RunMarks) {
         (self.modules, self.marks) = (modules, marks)
         isWatched = zip(modules, hasSession).map { module, hasSession in
-            // An input of a list ends with its row, even if that is a login form.
+            // An input of a list ends with its row. See `SuppliedSessionStage`.
             !module.isList && Self.beginsSignedIn(module) || hasSession && !module.listsPages
         }
     }
@@ -136,7 +136,7 @@ final class LoginWatch: Sendable {
         "login/\(modules[page.moduleIndex].name)/\(page.request.session ?? "")"
     }
 
-    private static func beginsSignedIn(_ module: CompiledModule) -> Bool {
+    static func beginsSignedIn(_ module: CompiledModule) -> Bool {
         module.login != nil || !module.cookies.isEmpty || module.headers.contains(where: isSession)
     }
 

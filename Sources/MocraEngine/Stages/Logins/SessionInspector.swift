@@ -74,7 +74,7 @@ struct SessionInspector {
         return login.isNeeded(after: response) || page.request.has(.urgent) && LoginForm.hasLoginBox(response)
     }
 
-    private static func postsElsewhere(_ field: HTMLNode, from url: WebURL) -> Bool {
+    static func postsElsewhere(_ field: HTMLNode, from url: WebURL) -> Bool {
         let form = field.document.css("form[action]").first(where: field.isWithin)
         return form?["action"].flatMap { field.document.resolve($0) }.map { $0.path != url.path } ?? false
     }
