@@ -61,7 +61,11 @@ extension CrawlCommand {
         if let (flag, _) = given.first(where: \.1) {
             throw Ending(Ending.wrongUse, "the --module file defines the crawl: omit \(flag)")
         }
-        _ = try plan.declaredModules()
+        if let module = try plan.declaredModules()?.first(where: \.needsTasks) {
+            throw Ending(
+                Ending.wrongUse,
+                "module \"\(module.name)\" takes a stream of tasks: use mocra run, or give it a start")
+        }
     }
 
     static func allowedHosts(_ plan: CrawlPlan) throws -> [HostPattern] {

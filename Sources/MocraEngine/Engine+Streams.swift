@@ -50,12 +50,10 @@ extension Engine {
 
     /// Nil unless a standing run is active.
     package func progress(of tasks: [TaskKey]) -> TaskProgress? {
-        guard let run = currentRun, let stream = run.stream, let outbox = run.context.durable?.outbox else {
-            return nil
-        }
+        guard let stream = currentRun?.stream else { return nil }
         let (areOpen, lastSequence) = stream.ledger.areOpen(tasks)
         return TaskProgress(
-            areOpen: areOpen, lastSequence: lastSequence, deliveredSequence: outbox.deliveredSequence)
+            areOpen: areOpen, lastSequence: lastSequence, deliveredSequence: stream.deliveredSequence)
     }
 
     /// Returns whether the run has taken all tasks of the buffer's sequence.

@@ -40,6 +40,12 @@ def ready(node):
     return node
 
 
+def reload(node, *modules):
+    node.configure({"modules": list(modules)})
+    node.write_config()
+    node.post("/control/reload")
+
+
 def lines(lab, sink):
     """The complete lines of all runs' files."""
     texts = [path.read_text() for path in lab.directory.glob(f"*/*/{sink}*.jsonl")]
@@ -133,9 +139,7 @@ def test_a_repeated_id_is_one_task_within_the_retention(lab):
     assert verdicts(ready(node), [first, second]) == ["duplicate", "accepted"]
     assert len(wait_for_results(lab, 2)) == 2 == len(origin.log)
 
-    node.configure({"modules": [stream_module(retention_secs=1)]})
-    node.write_config()
-    node.post("/control/reload")
+    reload(node, stream_module(retention_secs=1))
     wait_until("the id to expire", lambda: verdicts(node, [first]) == ["accepted"])
     assert len(wait_for_results(lab, 3)) == 3 == len(origin.log)
 
@@ -175,6 +179,24 @@ def test_errors_open_a_breaker_and_lose_no_task(lab):
     assert states.total() == 40 and states["failed"] >= 2 and states["completed"] > 0, states
 
 
+def test_a_stream_that_a_reload_removes_keeps_its_tasks(lab):
+    origin, node = lab.origin(), ready(stream_node(lab, {"politeness": {"delay_ms": 200}}))
+    run = send(node, [{"url": origin.url(1, "site", 1, n)} for n in range(10)]).body["run_id"]
+    reload(node, site_module("pages", origin.url(2), sinks=["items"], cron="0 0 29 2 *"))
+    wait_until("the run to wait", lambda: "no longer takes a stream" in node.run(run).get("waits_for", ""))
+    reload(node, stream_module())
+    assert len(wait_for_results(lab, 10)) == 10
+
+
+def test_ordinary_runs_leave_the_results_alone(lab):
+    url = lab.origin().url(1)
+    modules = [stream_module() | {"start": [url]}, site_module("plain", url, cron="0 0 29 2 *")]
+    node = ready(stream_node(lab, {"modules": modules}))
+    for module in ("pages", "plain"):
+        node.wait_for_run(node.dispatch(module))
+    assert (len(lines(lab, "items")), lines(lab, "results")) == (2, [])
+
+
 def test_accounts_have_their_own_ids(lab):
     keys = lab.directory / "keys"
     keys.touch(0o600)
@@ -203,6 +225,8 @@ def test_bad_requests_and_configurations(lab):
     node.configure({"modules": [stream_module(results="typo")]})
     assert "typo" in lab.mocra("config", "check", node.write_config(), check=False).stderr
     node.configure({"modules": [stream_module()]})
+    done = lab.mocra("crawl", "--module", node.write_config(), "--no-state", check=False)
+    assert "use mocra run" in done.stderr, done.stderr
     done = lab.mocra("config", "check", Cluster(lab).enroll(node).write_config(), check=False)
     assert done.returncode != 0 and "stream" in done.stderr, done.stderr
 
@@ -273,9 +297,7 @@ def check_broker(lab, broker):
     assert {each["task_id"] for each in items if each.get("task_meta") == {"sku": 7}} == {"json", "packed"}
     assert len({each["_mocra_id"] for each in items}) == 3
 
-    node.configure({"modules": [node.config["modules"][0] | {"name": name} for name in ("prices", "late")]})
-    node.write_config()
-    node.post("/control/reload")
+    reload(node, *(node.config["modules"][0] | {"name": name} for name in ("prices", "late")))
     (letter,) = node.get("/dlq/messages?kind=config")["messages"]
     node.post(f"/dlq/messages/{letter['id']}/requeue")
     wait_until("the requeued task", lambda: b'"late"' in b"".join(broker.read("results")))

@@ -251,6 +251,28 @@ def test_seed_lists_and_a_node(lab: Lab) -> None:
     )
 
 
+def test_a_streams_messages_are_acknowledged_after_the_upload(lab: Lab) -> None:
+    gateway, origin, broker = Gateway(lab), lab.origin(), NATS(lab)
+    bucket, is_open = gateway.store.bucket(), threading.Event()
+    sink = {"type": "s3", "url": f"s3://{bucket}/{{run}}.jsonl", "rotate_ms": 1000}
+    node = lab.node("node", broker.config | {"modules": [site_module("pages", origin.url(1), stream=True)]})
+    node.config["sinks"], node.environment = [sink], environment(gateway.endpoint)
+    node.start()
+    wait_until("readiness", lambda: node.get("/ready") is not False)
+
+    def fault(call: Call) -> Reply | None:
+        is_held = call.target.endswith("00001.jsonl") and not is_open.is_set()
+        return error(503, "SlowDown") if is_held else gateway.forward(call)
+
+    gateway.fault = fault
+    broker.publish([json.dumps({"module": "pages", "url": origin.url(1)}).encode()], "stream")
+    wait_until("repeated uploads", lambda: sum(c.target.endswith("00001.jsonl") for c in gateway.log) > 3)
+    wait_until("the unacknowledged message", lambda: node.metric("mocra_queue_lag") == 1, timeout=10)
+    is_open.set()
+    wait_until("the acknowledgement", lambda: node.metric("mocra_queue_lag") == 0)
+    assert urls(gateway.store.items(bucket)) == [origin.url(1)]
+
+
 def credential_sources(lab: Lab, gateway: Gateway) -> dict[str, dict[str, str]]:
     """By the access key that must sign, the variables that select a source."""
     token, config, keys = (lab.directory / name for name in ("token", "config", "credentials"))

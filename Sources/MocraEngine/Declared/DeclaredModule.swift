@@ -77,6 +77,15 @@ public struct DeclaredModule: Sendable {
     /// Whether it writes one row for each input.
     package var isList: Bool { nodes.first?.starts?.inputs != nil }
 
+    /// Whether it has no pages without the tasks of a stream.
+    package var needsTasks: Bool {
+        guard parts.options.stream != nil, let first = nodes.first, first.request.url == nil else {
+            return false
+        }
+        return first.starts.map { $0.urls.isEmpty && $0.sitemaps.isEmpty && $0.inputs?.isEmpty != false }
+            ?? true
+    }
+
     /// As `ownFields`, with those that a list or tracking changes adds.
     package var itemFields: [String] {
         (isList ? ListStep.fieldNames : []) + ownFields + (changes == nil ? [] : ChangeItem.fieldNames)
@@ -107,7 +116,9 @@ public struct DeclaredModule: Sendable {
         }
         let starts = nodes.first?.starts.map { $0.urls.count + $0.sitemaps.count } ?? 0
         let times = cron.map { ", at \($0)" } ?? ""
-        let head = "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): seeds \(starts)"
+        let stream = parts.options.stream.map { ", a stream of tasks of up to \($0.maxPages) pages" } ?? ""
+        let head =
+            "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): seeds \(starts)\(stream)"
         return ([head] + lines).joined(separator: "\n")
     }
 

@@ -18,13 +18,6 @@ struct SinkRouting: Sendable {
     /// Refuses a route to an unknown name, unless no sink has a name.
     func check(_ module: CompiledModule) throws(SinkError) {
         let known = idleNames.union(names.compactMap(\.self))
-        if let name = module.stream?.resultSink, !known.isEmpty, !known.contains(name) || module.sinks == nil
-        {
-            throw .refused(
-                place: "the sink \(name)",
-                reason:
-                    "module \"\(module.name)\" sends it results: add it, and name the module's other sinks")
-        }
         guard !known.isEmpty else { return }
         for route in [module.sinks] + module.nodes.map(\.sinks) {
             if route?.isEmpty == true {
@@ -37,6 +30,16 @@ struct SinkRouting: Sendable {
                 reason: "module \"\(module.name)\" names it, but the run has only "
                     + known.sorted().joined(separator: ", "))
         }
+    }
+
+    /// Refuses a stream whose results would be lost, or mixed with its items by accident.
+    func checkResults(of module: CompiledModule) throws(SinkError) {
+        guard let name = module.stream?.resultSink,
+            !names.contains(name) && !idleNames.contains(name) || module.sinks == nil
+        else { return }
+        throw .refused(
+            place: "the sink \(name)",
+            reason: "module \"\(module.name)\" sends it results: add it, and name the module's other sinks")
     }
 
     /// The route for a step's items. Nil for all sinks.

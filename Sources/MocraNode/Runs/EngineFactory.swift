@@ -249,16 +249,16 @@ final class EngineFactory: Sendable {
             record.modules.count == 1
             ? record.modules.compactMap { modulesByName[$0] }
             : setup.modules.filter { record.modules.contains($0.name) }
-        let resultSink = record.isStream == true ? modules.first?.traits.stream?.resultSink : nil
+        let resultSink = try record.isStream == true ? resultSink(of: modules, onlyUploads: onlyUploads) : nil
         context.capacity = configuration.channel.capacity
         context.allowsPrivate = configuration.download.fetch.addressPolicy == .any
         context.onWarning = { [log] in log.warning("\($0)") }
         if record.scrapeJob != nil { return [(ScrapeModule.name, try ConfiguredSink.standard.open(context))] }
         return try setup.usedSinks.enumerated().compactMap { index, used in
-            let takesItems = modules.isEmpty || modules.contains { $0.traits.usesSink(used.name) }
-            guard takesItems || used.name == resultSink else {
-                return nil
-            }
+            let takesItems =
+                modules.isEmpty
+                || modules.contains { $0.traits.usesSink(used.name) } && !setup.takesOnlyResults(used.name)
+            guard takesItems || used.name == resultSink else { return nil }
             guard used.sink.uploads || !onlyUploads else { return nil }
             context.index = index
             let hasIDs = record.shards != nil || context.isInCluster && used.sink.uploads
@@ -274,5 +274,24 @@ final class EngineFactory: Sendable {
             }
             return (used.name, try used.sink.open(context))
         }
+    }
+
+    /// Without its module's `stream`, a standing run waits, since its tasks would end without their results.
+    private func resultSink(of modules: [NodeModule], onlyUploads: Bool) throws(NodeError) -> String? {
+        if let module = modules.first, module.traits.stream == nil, !onlyUploads {
+            throw .state("module \(module.name) no longer takes a stream: restore stream, or cancel this run")
+        }
+        return modules.first?.traits.stream?.resultSink
+    }
+}
+
+extension NodeSetup {
+    /// A sink for a stream's results is not on the default route of other modules.
+    fileprivate func takesOnlyResults(_ sink: String) -> Bool {
+        modules.contains { $0.traits.stream?.resultSink == sink }
+            && !modules.contains { module in
+                (module.traits.sinks ?? []).contains(sink)
+                    || module.traits.stepSinks.values.contains { $0.contains(sink) }
+            }
     }
 }

@@ -335,7 +335,7 @@ struct RunTableMachine: Sendable {
             standingRests[id] = WallClockInstant(milliseconds: now.milliseconds + limits.breaker.openMs)
         }
         if record.state == .failed { failedCount += 1 }
-        if case .waits = end, record.state == .queued {
+        if case .waits = end, record.state == .queued, record.isStream == nil {
             restsUntil = WallClockInstant(milliseconds: now.milliseconds + Self.restMs)
         }
         put(record)

@@ -111,7 +111,8 @@ struct NodeStreams: Sendable {
         if office.table.runningCount >= office.table.limits.runningMax {
             return .blocked(reason: "its run waits for a slot (crawler.task_concurrency)")
         }
-        return office.table.isBackingOff(at: .now()) ? .blocked(reason: record.reason ?? "") : .changing
+        guard office.table.isBackingOff(at: .now()) else { return .changing }
+        return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")
     }
 
     private static func unavailable(_ reason: String) -> APIFault {

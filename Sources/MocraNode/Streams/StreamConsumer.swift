@@ -207,6 +207,9 @@ actor StreamConsumer {
         } else if [.completed, .cancelled, nil].contains(state), entry.messages.count == before {
             // With more messages than before, a batch has resumed the run since.
             positions = entry.messages.finish()
+            if state != .completed {
+                log.warning("run \(run) was cancelled: \(positions.count) of the broker's tasks are given up")
+            }
         }
         for position in positions { group.acknowledge(position) }
         // A check visits every message, so a long backlog is checked less often.

@@ -11,6 +11,8 @@ final class TaskStream: Feature, VerdictStage {
         var isClosed: Bool = false
         var busyAt: LoopInstant = .now()
         var upkeep: Task<Void, Never>?
+        /// The last outbox row whose part every uploading sink has uploaded.
+        var uploadedSequence: UInt64 = 0
     }
 
     let ledger: TaskLedger
@@ -23,6 +25,7 @@ final class TaskStream: Feature, VerdictStage {
     /// The hosts that a task may visit beside its own. Nil if the module's scope applies instead.
     private let sharedHosts: Set<Substring>?
     private let rows: TaskRows
+    private let uploadingSinks: [any ItemUploadingSink]
     private let state: Mutex<State> = Mutex(State())
 
     /// Nil unless the run is a standing run.
@@ -33,6 +36,11 @@ final class TaskStream: Feature, VerdictStage {
             throw .moduleStep(
                 module: module.name, step: "stream",
                 reason: "it needs a persistent run of this module alone, which does not track changes")
+        }
+        do throws(SinkError) {
+            try context.routing.checkResults(of: module)
+        } catch {
+            throw .sink(error)
         }
         let options = module.stream ?? TaskStreamOptions()
         do throws(StoreError) {
@@ -52,6 +60,7 @@ final class TaskStream: Feature, VerdictStage {
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
         rows = TaskRows(store: durable.frontier.store)
+        uploadingSinks = context.plan.itemSinks.compactMap { $0 as? any ItemUploadingSink }
         var source: ItemBatch.Source?
         // A disabled sink has a name, but takes nothing.
         if let name = options.resultSink, context.routing.names.contains(name) {
@@ -63,6 +72,11 @@ final class TaskStream: Feature, VerdictStage {
     }
 
     var intake: TaskIntake { TaskIntake(stream: self, context: context, durable: durable) }
+
+    /// The last outbox row that all sinks have. A part that waits on this disk for its upload does not count.
+    var deliveredSequence: UInt64 {
+        uploadingSinks.isEmpty ? durable.outbox.deliveredSequence : state.withLock { $0.uploadedSequence }
+    }
 
     // MARK: Pages
 
@@ -131,7 +145,11 @@ final class TaskStream: Feature, VerdictStage {
         } catch {
             context.coordinator.end(.failed(.store(error)))
         }
-        let upkeep = Task { await self.keepUp() }
+        let upkeep = Task {
+            async let following: Void = self.followUploads()
+            await self.keepUp()
+            await following
+        }
         state.withLock { $0.upkeep = upkeep }
     }
 
@@ -175,6 +193,17 @@ final class TaskStream: Feature, VerdictStage {
             }
             if ledger.openCount > 0 { state.withLock { $0.busyAt = .now() } }
             if let idleMs, state.withLock({ $0.busyAt }).milliseconds(to: .now()) >= idleMs { release() }
+        }
+    }
+
+    private func followUploads() async {
+        while !uploadingSinks.isEmpty, (try? await Ticks.next(every: .milliseconds(250))) != nil {
+            let sequence = durable.outbox.deliveredSequence
+            for sink in uploadingSinks {
+                // The outbox reports a sink's failure.
+                guard (try? await sink.waitForUpload(of: sink.lastPart())) != nil else { return }
+            }
+            state.withLock { $0.uploadedSequence = sequence }
         }
     }
 
