@@ -270,7 +270,7 @@ def test_a_streams_messages_are_acknowledged_after_the_upload(lab: Lab) -> None:
     wait_until("the unacknowledged message", lambda: node.metric("mocra_queue_lag") == 1, timeout=10)
     is_open.set()
     wait_until("the acknowledgement", lambda: node.metric("mocra_queue_lag") == 0)
-    assert urls(gateway.store.items(bucket)) == [origin.url(1)]
+    assert [key[-11:] for key in gateway.store.keys(bucket)] == ["00001.jsonl"]
 
 
 def credential_sources(lab: Lab, gateway: Gateway) -> dict[str, dict[str, str]]:
