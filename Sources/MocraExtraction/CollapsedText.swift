@@ -4,7 +4,7 @@ internal import CMocraHTML
 /// Collects texts, white space collapsed.
 struct CollapsedText {
     private var bytes: [UInt8] = []
-    private var count = 0
+    private(set) var count = 0
     private var hasGap = false
     /// Bytes that were read, which may be many more than are kept.
     private(set) var bytesRead = 0

@@ -241,6 +241,9 @@ internal import Synchronization
             ? mocra_html_tree_skip(tree, number, 0) : mocra_html_tree_next(tree, number, 0)
     }
 
+    /// The node after this one and its descendants; 0 at the end.
+    func node(skipping number: UInt32) -> UInt32 { unsafe mocra_html_tree_skip(tree, number, 0) }
+
     /// Calls `body` with name and value of each attribute as written, repeats included, until it says false.
     func forEachAttribute(of number: UInt32, _ body: (mocra_html_range, mocra_html_range) -> Bool) {
         let range = node(number).attributes

@@ -294,7 +294,7 @@ public struct HTMLNode: Sendable, Hashable {
     }
 
     /// Whether a reader sees a gap before and behind the element: blocks, cells, options, line breaks.
-    private static func standsApart(_ node: mocra_html_node) -> Bool {
+    static func standsApart(_ node: mocra_html_node) -> Bool {
         let element = mocra_html_element(UInt32(node.element))
         if element == MOCRA_HTML_BR || element == MOCRA_HTML_HR { return true }
         let traits = UInt32(mocra_html_element_traits(element))

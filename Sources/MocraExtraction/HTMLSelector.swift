@@ -38,6 +38,13 @@ public struct HTMLSelector: Sendable, CustomStringConvertible {
     }
 }
 
+extension HTMLSelector {
+    /// A selector in mocra's own source.
+    package init(literal: String) {
+        do { try self.init(literal) } catch { preconditionFailure("\(error)") }
+    }
+}
+
 /// Guard of `@unchecked Sendable`: never changed once it is made.
 @safe final class CompiledSelector: @unchecked Sendable {
     let pointer: OpaquePointer

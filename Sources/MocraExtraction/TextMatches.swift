@@ -177,6 +177,19 @@ extension TextPattern {
         do { try self.init(literal) } catch { preconditionFailure("\(error)") }
     }
 
+    /// The text without the matches. If the search takes too long, nothing is removed.
+    package func removingMatches(from text: [UInt8]) -> [UInt8] {
+        var search = TextSearch(compiled, text)
+        var (rest, position): ([UInt8], Int) = ([], 0)
+        var offsets: [UInt32] = []
+        while search.next(into: &offsets) {
+            if Int(offsets[0]) > position { rest += text[position..<Int(offsets[0])] }
+            position = max(position, Int(offsets[0]), Int(offsets[1]))
+            offsets.removeAll(keepingCapacity: true)
+        }
+        return search.isFailed || position == 0 ? text : rest + text[position...]
+    }
+
     package func firstMatch(in text: String, faults: ExtractionFaults = ExtractionFaults()) -> TextMatch? {
         TextMatches(self, in: [Array(text.utf8)], faults: faults).firstMatch
     }

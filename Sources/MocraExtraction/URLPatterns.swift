@@ -28,14 +28,18 @@ package struct URLPatterns: Sendable {
     package var isEmpty: Bool { patterns.isEmpty }
 
     /// Whether any pattern matches. A search that takes too long does not.
-    package func match(_ url: WebURL, faults: ExtractionFaults = ExtractionFaults()) -> Bool {
+    ///
+    /// - Parameter pathOnly: Whether the patterns see only the URL's path.
+    package func match(_ url: WebURL, pathOnly: Bool = false, faults: ExtractionFaults = ExtractionFaults())
+        -> Bool
+    {
         guard !isEmpty else { return false }
         func matches(_ pattern: TextPattern, _ text: [UInt8]) -> Bool {
             !TextMatches(pattern, in: [text], faults: faults).isEmpty
         }
-        let sent = Array(url.href.utf8)
+        let sent = pathOnly ? Array(url.path.utf8) : Array(url.href.utf8)
         if patterns.contains(where: { matches($0, sent) }) { return true }
-        let shown = Array(shown(url).utf8)
+        let shown = Array((pathOnly ? Self.readable(String(url.path)) { String($0) } : shown(url)).utf8)
         return zip(patterns, decoded).contains { pattern, decoded in
             (decoded != nil || shown != sent) && matches(decoded ?? pattern, shown)
         }

@@ -12,6 +12,9 @@ extension HTMLDocument {
             ContentTree(self).content(as: format, wholePage: wholePage) { tags.apply(to: &$0, in: self) }
         }
     }
+
+    /// One byte for each node, which is 0 unless the node is main content or an ancestor of it.
+    func mainContentMask() -> [UInt8] { withExtendedLifetime(self) { ContentTree(self).selection() } }
 }
 
 extension HTMLNode {
@@ -38,9 +41,14 @@ extension ExtractionFaults {
         resolver = LinkResolver(base: document.baseURL, queryEncoding: document.queryEncoding)
     }
 
-    func content(as format: ContentFormat, wholePage: Bool, filter: (inout [UInt8]) -> Void) -> PageContent {
+    func selection() -> [UInt8] {
         var keep = [UInt8](repeating: 0, count: unsafe Int(tree.pointee.count))
         Self.require(unsafe mocra_content_select(tree, &keep))
+        return keep
+    }
+
+    func content(as format: ContentFormat, wholePage: Bool, filter: (inout [UInt8]) -> Void) -> PageContent {
+        let keep = selection()
         // The whole page includes the hidden parts that the selection keeps.
         var written = wholePage ? keep.map { max($0, 1) } : keep
         filter(&written)

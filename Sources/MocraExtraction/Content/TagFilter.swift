@@ -1,4 +1,5 @@
 internal import CMocraHTML
+import MocraFastPath
 
 /// Narrows a page's content to some elements, and removes others.
 package struct TagFilter: Sendable {
@@ -11,6 +12,29 @@ package struct TagFilter: Sendable {
 
     /// Whether it chooses the content, so that the selection of main content is not needed.
     package var includes: Bool { included != nil }
+
+    /// The absolute targets of the links that pass the filter. Nil if it filters nothing.
+    package func linkTargets(in document: HTMLDocument) -> Set<String>? {
+        guard included != nil || excluded != nil else { return nil }
+        var keep = [UInt8](repeating: 1, count: document.nodeCount)
+        apply(to: &keep, in: document)
+        var targets: Set<String> = []
+        var number = document.node(0).first_child
+        while number != 0 {
+            guard keep[Int(number)] != 0 else {
+                number = document.node(skipping: number)
+                continue
+            }
+            if !document.node(number).is_text,
+                let link = document.attribute("href", of: number) ?? document.attribute("src", of: number),
+                let url = document.resolve(link)
+            {
+                targets.insert(url.href)
+            }
+            number = document.node(behind: number)
+        }
+        return targets
+    }
 
     /// Clears the bytes of the nodes that are not to be written. Complexity: linear in the page.
     func apply(to keep: inout [UInt8], in document: HTMLDocument) {

@@ -1,0 +1,161 @@
+internal import CMocraContent
+internal import CMocraHTML
+
+/// The text and references that a reader finds in a page's main region, or anywhere in an XML document.
+///
+/// The main region is the page's `main` element. Without one, it is the body less its navigation, header,
+/// footer and sidebars.
+package struct VisibleText: Sendable {
+    package enum Extent: Sendable {
+        /// The main region, up to about this many bytes of text.
+        case start(bytes: Int)
+        /// The main region, and whatever the selection of main content adds to it.
+        case main
+        case wholePage
+    }
+
+    /// With white space collapsed.
+    package let text: String
+    /// The targets of links and the sources of images as they are written, one on each line.
+    package let references: String
+    package let hasPasswordField: Bool
+
+    /// Complexity: linear in the page.
+    package init(of document: HTMLDocument, _ extent: Extent, ignoring ignored: [HTMLSelector]) {
+        var reader = RegionReader(document, extent)
+        for selector in ignored { reader.mark(selector, as: .ignored) }
+        reader.read()
+        (text, hasPasswordField) = (reader.text.text, reader.hasPasswordField)
+        references = reader.references.joined(separator: "\n")
+    }
+}
+
+private struct RegionReader {
+    enum Role: UInt8 {
+        case none, region, surrounding, hidden, ignored
+    }
+
+    private static let main = HTMLSelector(literal: "main, [role=main]")
+    private static let hidden = HTMLSelector(
+        literal: "[hidden], dialog:not([open]), [style*='display:none'], [style*='display: none']")
+    private static let surroundings = HTMLSelector(
+        literal: (["nav", "aside", "header", "footer"]
+            + ["navigation", "banner", "contentinfo", "complementary", "search"].map { "[role=\($0)]" }
+            + ["header", "site-header", "footer", "site-footer", "sidebar", "navbar", "ad", "ads"].map {
+                ".\($0), #\($0)"
+            }).joined(separator: ", "))
+    private static let ownParts = HTMLSelector(literal: ":is(article, section) :is(header, footer, .header)")
+    private static let unread: [mocra_html_element] = [
+        MOCRA_HTML_HEAD, MOCRA_HTML_SCRIPT, MOCRA_HTML_STYLE, MOCRA_HTML_TEMPLATE, MOCRA_HTML_NOSCRIPT,
+    ]
+    /// These children of a feed say when and how it was built.
+    private static let buildNames: Set<String> = [
+        "lastbuilddate", "pubdate", "updated", "dc:date", "atom:updated", "generator",
+    ]
+
+    private let document: HTMLDocument
+    /// These three are by node. `selected` is as `mocra_content_select` writes it.
+    private var roles: [Role]
+    private var isInRegion: [Bool]
+    private var selected: [UInt8]
+    private var bytesLeft: Int = .max
+    private(set) var text = CollapsedText()
+    private(set) var references: [String] = []
+    private(set) var hasPasswordField: Bool = false
+
+    init(_ document: HTMLDocument, _ extent: VisibleText.Extent) {
+        self.document = document
+        roles = Array(repeating: .none, count: document.nodeCount)
+        isInRegion = Array(repeating: false, count: document.nodeCount)
+        selected = Array(repeating: 0, count: document.nodeCount)
+        isInRegion[0] = true
+        if case .start(let bytes) = extent { bytesLeft = bytes }
+        guard !document.isXML else { return }
+        if bytesLeft == .max { selected = document.mainContentMask() }
+        if case .wholePage = extent {
+            mark(Self.hidden, as: .hidden)
+            return
+        }
+        if mark(Self.main, as: .region) {
+            isInRegion[0] = false
+        } else {
+            mark(Self.surroundings, as: .surrounding)
+            mark(Self.ownParts, as: .none)
+        }
+        mark(Self.hidden, as: .hidden)
+    }
+
+    /// Returns whether the selector matched any element.
+    @discardableResult
+    mutating func mark(_ selector: HTMLSelector, as role: Role) -> Bool {
+        let nodes = document.css(selector).nodes.filter { $0.isElement && $0.document === document }
+        for node in nodes { roles[Int(node.number)] = role }
+        return !nodes.isEmpty
+    }
+
+    mutating func read() {
+        var number = document.node(0).first_child
+        while number != 0, bytesLeft > 0 {
+            let (node, index) = (document.node(number), Int(number))
+            if node.previous != 0, case let previous = document.node(node.previous), !previous.is_text,
+                HTMLNode.standsApart(previous)
+            {
+                text.separate()
+            }
+            if isSkipped(number, node) {
+                number = document.node(skipping: number)
+                continue
+            }
+            isInRegion[index] = roles[index] == .region || isInRegion[Int(node.parent)]
+            if isInRegion[index] || selected[index] != 0 { add(number, node) }
+            number = document.node(behind: number)
+        }
+    }
+
+    private func isSkipped(_ number: UInt32, _ node: mocra_html_node) -> Bool {
+        guard !node.is_text else { return false }
+        switch roles[Int(number)] {
+        case .ignored: return true
+        case .hidden where selected[Int(number)] != UInt8(MOCRA_CONTENT_KEEP_HIDDEN): return true
+        // A wrapper of the whole page can have any class.
+        case .surrounding where selected[Int(number)] == 0: return true
+        default: break
+        }
+        guard document.isXML else { return Self.unread.contains(mocra_html_element(UInt32(node.element))) }
+        let element = HTMLNode(document: document, number: number)
+        return Self.buildNames.contains(element.name) && ["channel", "feed"].contains(element.parent?.name)
+    }
+
+    private mutating func add(_ number: UInt32, _ node: mocra_html_node) {
+        if node.is_text {
+            let before = text.count
+            document.collect(node, &text)
+            bytesLeft -= text.count - before
+            return
+        }
+        if document.isXML { return addTag(number) }
+        if HTMLNode.standsApart(node) { text.separate() }
+        let element = mocra_html_element(UInt32(node.element))
+        if element == MOCRA_HTML_A, let target = document.attribute("href", of: number) {
+            references.append(target)
+        } else if element == MOCRA_HTML_IMG, let source = document.attribute("src", of: number) {
+            // The query of an image is a version, a size or a signature.
+            references.append(String(decoding: source.utf8.prefix { $0 != UInt8(ascii: "?") }, as: UTF8.self))
+        } else if element == MOCRA_HTML_INPUT, document.attribute("type", of: number) == "password" {
+            hasPasswordField = true
+        }
+    }
+
+    /// In XML, names and attributes are data. The order of attributes is not.
+    private mutating func addTag(_ number: UInt32) {
+        var parts: [String] = []
+        document.forEachAttribute(of: number) { [document] name, value in
+            let text = document.decoded(value.start..<value.end, MOCRA_HTML_FORM_ATTRIBUTE)
+            parts.append(" \(document.written(name.start..<name.end))=\"\(text)\"")
+            return true
+        }
+        var tag = " <\(HTMLNode(document: document, number: number).name)\(parts.sorted().joined())> "
+        bytesLeft -= tag.utf8.count
+        tag.withUTF8 { unsafe text.append($0) }
+    }
+}
