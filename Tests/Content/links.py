@@ -87,6 +87,14 @@ def test_bot_challenges_are_unverified(lab: Lab) -> None:
     assert output.endswith("2 broken, 4 unverified\n") and output.count("bot challenge") == 4, output
 
 
+def test_bot_challenges_with_a_server_error_are_unverified(lab: Lab) -> None:
+    challenges = {f"/{n}": Reply(status=503, headers={"cf-mitigated": "challenge"}) for n in range(40)}
+    other = Site(lab, challenges, "127.0.0.2")
+    site = Site(lab, {"/": links(*(other.url + path for path in challenges))})
+    output = run(lab, "crawl", site.url, *CHECK).stdout
+    assert output.endswith("0 broken, 40 unverified\n"), output
+
+
 def test_a_limited_host_does_not_hold_up_the_report(lab: Lab) -> None:
     busy = {f"/{number}": Reply(status=429, headers={"Retry-After": "3600"}) for number in range(12)}
     other = Site(lab, busy, "127.0.0.2")

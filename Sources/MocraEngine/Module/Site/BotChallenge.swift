@@ -3,7 +3,9 @@ import MocraFastPath
 /// Recognizes the response of a service that keeps robots from a site. It says nothing about the URL.
 enum BotChallenge {
     /// Header fields that such services set only when they intervene.
-    private static let marks = ["cf-mitigated", "x-vercel-mitigated", "x-amzn-waf-action", "sg-captcha"]
+    private static let marks = [
+        "cf-mitigated", "x-vercel-mitigated", "x-amzn-waf-action", "sg-captcha", "cf-chl-bypass",
+    ]
     /// Those that they also set on the site's own responses, so only a refusal counts.
     private static let refusalMarks = ["x-datadome", "x-dd-b", "x-iinfo", "x-sucuri-block", "x-kpsdk-ct"]
     private static let refusingServers = ["akamaighost", "ddos-guard"]

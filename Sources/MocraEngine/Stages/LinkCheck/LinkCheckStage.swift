@@ -1,5 +1,5 @@
 /// In a link check, gives up a host that limits its rate, unless it is the crawled site and the wait is
-/// short. Its URLs are then unverified.
+/// short. Its URLs are then unverified. So is one with a bot challenge, which is not retried.
 final class LinkCheckStage: Feature, ResponseStage {
     private static let waitMsMax: Int = 60_000
 
@@ -14,9 +14,12 @@ final class LinkCheckStage: Feature, ResponseStage {
     func addStages(to pipeline: Pipeline) { pipeline.decision.append(self) }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard checksLinks[attempt.module] else { return .next }
+        if response.status >= 500, BotChallenge.isShown(by: response) {
+            attempt.decision = .status(isDeadLetter: false)
+        }
         let waitMs = response.retryAfterMs
-        guard response.status == 429 || waitMs != nil, checksLinks[attempt.module],
-            waitMs ?? 0 > Self.waitMsMax || !attempt.isInScope
+        guard response.status == 429 || waitMs != nil, waitMs ?? 0 > Self.waitMsMax || !attempt.isInScope
         else { return .next }
         attempt.host.abandon(
             FetchFailure(kind: .http429, message: "the host limits requests", isRetryable: false))
