@@ -39,6 +39,10 @@ extension EngineConfiguration {
             "api.scrape", .boolean(\.api.scrape),
             "Serve Firecrawl's scrape, map, crawl and batch routes under /v2."),
         ConfigurationKey(
+            "api.trusted_proxies", .texts(\.api.trustedProxies, lengthMax: 64),
+            "Addresses or CIDR blocks of proxies whose X-Forwarded-Proto counts, besides loopback."
+        ),
+        ConfigurationKey(
             "limits.overflow_policy",
             .choice(OverflowPolicy.allCases.map(\.rawValue)) {
                 $0.limits.overflowPolicy.rawValue

@@ -25,6 +25,8 @@ public struct APIConfiguration: Sendable, Equatable {
     public var corsOrigins: [String] = []
     /// Whether the API has the Firecrawl-compatible routes under `/v2`.
     public var scrape = false
+    /// The addresses and CIDR blocks of reverse proxies whose `X-Forwarded-Proto` counts, besides loopback.
+    public var trustedProxies: [String] = []
 
     public init() {}
 }

@@ -28,14 +28,15 @@ final class StepRules: Sendable {
     let logsRefusals: Bool
     /// The text with which a page's items report its gaps. The items must be objects that have members.
     let describeGaps: (@Sendable (PageGaps) -> String)?
+    let hooks: PageHooks?
 
     init(
         reach: Reach = .scope, saving: FileSaving? = nil, savesBeyondScope: Bool = true,
         readsSavedBodies: Bool = false, readsPDFs: Bool = false, logsRefusals: Bool = false,
-        describeGaps: (@Sendable (PageGaps) -> String)? = nil
+        describeGaps: (@Sendable (PageGaps) -> String)? = nil, hooks: PageHooks? = nil
     ) {
         (self.reach, self.saving, self.savesBeyondScope) = (reach, saving, savesBeyondScope)
         (self.readsSavedBodies, self.readsPDFs) = (readsSavedBodies, readsPDFs)
-        (self.logsRefusals, self.describeGaps) = (logsRefusals, describeGaps)
+        (self.logsRefusals, self.describeGaps, self.hooks) = (logsRefusals, describeGaps, hooks)
     }
 }

@@ -8,6 +8,7 @@ extension RunPlan {
             Logins(context),
             ReviewStage(context),
             Forms(context),
+            PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context),
             try RunRendering(context),

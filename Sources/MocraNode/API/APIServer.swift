@@ -177,7 +177,10 @@ final class APIServer: Sendable {
             call.body = try APIBody(try await exchange.upload.read(writer), known: members.map(\.name))
         }
         if route.isScrapeAPI {
-            let scheme = configuration.tlsCert == nil ? "http" : "https"
+            let forwarded = HTTPField.Name("x-forwarded-proto").flatMap { request.headers[$0] }.flatMap {
+                TrustedProxies(configuration.trustedProxies).scheme(forwarded: $0, by: channel.callerAddress)
+            }
+            let scheme = forwarded ?? (configuration.tlsCert == nil ? "http" : "https")
             call.origin = request.head.authority.map { "\(scheme)://\($0)" }
             if route.body != nil { call.upload = try await exchange.upload.read(writer) }
             call.disconnect = disconnects.of(channel)

@@ -16,19 +16,20 @@ final class DirectScrapes: Sendable {
     private static let mapMs = 30_000
 
     private let office: RunManager
+    private let refusals = HostRefusals()
 
     init(_ office: RunManager) { self.office = office }
 
     func scrape(_ admitted: ScrapeRoutes.Admitted, _ call: APICall) async throws -> APIAnswer {
         let slot = try acquireSlot(for: admitted)
         defer { office.scrapes.release(slot) }
-        let (module, sink) = (ScrapeModule(admitted.request), DocumentSink())
+        let (module, sink) = (ScrapeModule(admitted.request, refusals: refusals), DocumentSink())
         let timeoutMs = admitted.request.timeoutMs ?? Self.scrapeMs
         let run = try await office.prepare(admitted.order, module, sinks: [sink])
         let summary = try await execute(run, in: slot, call, until: .now().advanced(byMs: timeoutMs))
         if let fault = module.tally.fault.withLock({ $0 }) { throw fault }
         let line = sink.lines.withLock { $0 }.dropLast()
-        guard !line.isEmpty else { throw Self.cause(of: summary, timeoutMs: timeoutMs) }
+        guard !line.isEmpty else { throw Self.cause(of: summary, timeoutMs: timeoutMs, module.refusal) }
         return .scrapeAPI { writer in
             writer.key("data")
             writer.raw(line.span)
@@ -42,28 +43,34 @@ final class DirectScrapes: Sendable {
         var request = admitted.request
         let (map, wanted, timeoutMs) = (SiteMap(request), request.sitemap, request.timeoutMs ?? Self.mapMs)
         let deadline = LoopInstant.now().advanced(byMs: timeoutMs)
+        var refusal: String?
         func pass(_ sitemap: ScrapeRequest.SitemapUse, _ record: RunRecord?) async throws -> (
             RunRecord, RunSummary
         ) {
             request.sitemap = sitemap
-            var module = ScrapeModule(request)
+            var module = ScrapeModule(request, refusals: refusals)
             module.map = map
             let run = try await office.prepare(admitted.order, as: record, module, sinks: [])
+            defer { refusal = module.refusal }
             return (run.record, try await execute(run, in: slot, call, until: deadline))
         }
         var (record, summary) = try await pass(wanted == .skip ? .skip : .only, nil)
+        var found = summary.warnings
         guard map.hasSeed || map.hasSitemap else {
             summary.progress.notices.removeAll { $0.url.hasSuffix("/robots.txt") }
-            throw Self.cause(of: summary, timeoutMs: timeoutMs)
+            throw Self.cause(of: summary, timeoutMs: timeoutMs, refusal)
         }
         if wanted == .include, summary.outcome == .completed, !map.hasSitemap {
             (record, summary) = try await pass(.skip, record)
+            found = summary.warnings + found.filter { $0.code.hasPrefix("sitemap_") }
         }
-        var warnings = summary.warnings.filter { $0.severity == .limit }.map(\.description)
+        var warnings = found.filter { $0.severity == .limit || !JobStatus.expectedWarnings.contains($0.code) }
+            .map(\.description)
+        if wanted == .only, !map.hasSitemap { warnings.append(JobStatus.nothingListed) }
         if map.isOverSizeLimit { warnings.append("the list is incomplete: it has reached its size limit") }
         if !map.isFull, summary.outcome != .completed {
             let reason = summary.outcome == .cancelled ? "the timeout has passed" : "\(summary.outcome)"
-            warnings.append("the list may be incomplete: \(reason)")
+            warnings.append("the list may be incomplete: \(reason)" + (refusal.map { ", and \($0)" } ?? ""))
         }
         return .scrapeAPI { writer in
             writer.key("links")
@@ -105,11 +112,15 @@ final class DirectScrapes: Sendable {
     }
 
     /// Why a run gave nothing.
-    private static func cause(of summary: RunSummary, timeoutMs: Int) -> APIFault {
+    ///
+    /// - Parameter refusal: The status that has made it wait.
+    private static func cause(of summary: RunSummary, timeoutMs: Int, _ refusal: String?) -> APIFault {
+        let timeout = "the timeout of \(timeoutMs) ms has passed"
+        if summary.outcome == .cancelled, let refusal {
+            return APIFault(408, "SCRAPE_TIMEOUT", "\(timeout): \(refusal)")
+        }
         guard let notice = summary.notices.last(where: { !$0.url.isEmpty }) else {
-            guard summary.outcome != .cancelled else {
-                return APIFault(408, "SCRAPE_TIMEOUT", "the timeout of \(timeoutMs) ms has passed")
-            }
+            guard summary.outcome != .cancelled else { return APIFault(408, "SCRAPE_TIMEOUT", timeout) }
             let skipped = summary.skips.first { $0.value > 0 }?.key.explanation
             let reason = summary.warnings.first?.cause ?? skipped ?? "the run ended as \(summary.outcome)"
             return APIFault(422, "no_page", "the URL gave no page: \(reason)")

@@ -86,7 +86,11 @@ struct DocumentOptions: Sendable {
         guard object.kind == .object, object.elements.allSatisfy({ $0.kind == .string }) else {
             throw fields.invalid("headers", accepted: "an object of strings")
         }
-        let pairs = zip(object.names, object.elements.map(\.text))
+        var pairs = Array(zip(object.names, object.elements.map(\.text)))
+        // n8n sends its one header as the members `key` and `value`.
+        if object.count == 2, let name = object["key"]?.text, let value = object["value"]?.text {
+            pairs = name.isEmpty ? [] : [(name, value)]
+        }
         guard object.count <= listMax, pairs.reduce(0, { $0 + $1.0.utf8.count + $1.1.utf8.count }) <= 32 << 10
         else { throw fields.unusable("headers", "accepted: at most \(listMax) headers and 32 KiB") }
         var headers: [HeaderField] = []
@@ -104,7 +108,7 @@ struct DocumentOptions: Sendable {
 
     private static func selector(_ member: String, _ fields: RequestFields) throws(APIFault) -> HTMLSelector?
     {
-        let texts = try fields.texts(member, max: listMax)
+        let texts = try fields.entries(member, max: listMax)
         guard !texts.isEmpty else { return nil }
         do {
             return try HTMLSelector(texts.joined(separator: ", "))

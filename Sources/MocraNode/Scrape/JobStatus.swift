@@ -6,7 +6,8 @@ struct JobStatus {
     static let names = ["scraping", "completed", "failed", "cancelled"]
 
     /// Any crawl looks for a sitemap by default, and meets links to other sites.
-    private static let expectedWarnings = ["sitemap_missing", "out_of_scope"]
+    static let expectedWarnings = ["sitemap_missing", "out_of_scope"]
+    static let nothingListed = "sitemap is \"only\", and no sitemap lists another page below the URL"
 
     let id: String
     let limit: Int
@@ -30,6 +31,9 @@ struct JobStatus {
         let createdMs = UUIDv7(id).map { Int64(clamping: $0.milliseconds) } ?? 0
         expiresAt = WallClockInstant(
             milliseconds: createdMs + Int64(node.office.setup.configuration.store.runsKeptMs))
+        if record.scrapeJob?.isSitemapOnly == true, isCompleted, record.figures.items == 1, limit > 1 {
+            warnings.append(Self.nothingListed)
+        }
         if record.scrapeJob?.kind == .batch, isCompleted, record.figures.items < limit {
             warnings.append(
                 "\(limit - record.figures.items) of \(limit) URLs have no document of their own: they have"

@@ -12,8 +12,8 @@ struct LinkRules: Sendable {
     private var allowsExternal = false
     private var dropsQueries = false
     private var matchesFullURL = false
-    private var included: [TextPattern] = []
-    private var excluded: [TextPattern] = []
+    private var included = URLPatterns([])
+    private var excluded = URLPatterns([])
 
     init() {}
 
@@ -28,13 +28,13 @@ struct LinkRules: Sendable {
         allowsExternal = try fields.flag("allowExternalLinks") ?? false
         dropsQueries = try fields.flag("ignoreQueryParameters") ?? false
         matchesFullURL = try fields.flag("regexOnFullURL") ?? false
-        included = try Self.patterns("includePaths", fields)
-        excluded = try Self.patterns("excludePaths", fields)
+        included = URLPatterns(try Self.patterns("includePaths", fields))
+        excluded = URLPatterns(try Self.patterns("excludePaths", fields))
     }
 
     private static func patterns(_ member: String, _ fields: RequestFields) throws(APIFault) -> [TextPattern]
     {
-        try fields.texts(member, max: patternsMax).map { text throws(APIFault) in
+        try fields.entries(member, max: patternsMax).map { text throws(APIFault) in
             do {
                 return try TextPattern(text)
             } catch {
@@ -58,6 +58,20 @@ struct LinkRules: Sendable {
     /// Whether a URL is part of the site that begins at `root`. The links of other pages are not followed.
     func isWithin(_ root: WebURL, _ url: WebURL) -> Bool {
         isWithin(site: Self.site(of: root), directory(of: root), url)
+    }
+
+    /// Where the site begins if the seed has redirected to `target`, outside its own directory. A target such
+    /// as `/v3/intro` is a first chapter, unless it has links below itself.
+    func root(afterRedirectTo target: WebURL, links: [WebURL]) -> WebURL {
+        let isDirectory = links.contains {
+            $0.path != target.path && $0.host == target.host && isWithin(target, $0)
+        }
+        return isDirectory ? target : (try? WebURL(".", base: target)) ?? target
+    }
+
+    /// Whether the path patterns allow the target of a redirect.
+    @Sendable func accepts(redirect target: WebURL) -> Bool {
+        matchesPatterns(target, ExtractionFaults(), until: .now().advanced(byMs: Self.searchMsMax)) == true
     }
 
     /// The requests that the rules accept. The others are counted in `output`.
@@ -92,12 +106,11 @@ struct LinkRules: Sendable {
         -> Bool?
     {
         if included.isEmpty, excluded.isEmpty { return true }
-        let text = matchesFullURL ? Array(url.canonicalized().href.utf8) : Array(url.path.utf8)
-        func matches(_ pattern: TextPattern) -> Bool {
-            faults.fault == nil && !TextMatches(pattern, in: [text], faults: faults).isEmpty
+        let url = matchesFullURL ? url.canonicalized() : url
+        func matches(_ patterns: URLPatterns) -> Bool {
+            faults.fault == nil && patterns.match(url, pathOnly: !matchesFullURL, faults: faults)
         }
-        let isWanted =
-            (included.isEmpty || included.contains(where: matches)) && !excluded.contains(where: matches)
+        let isWanted = (included.isEmpty || matches(included)) && !matches(excluded)
         return faults.fault == nil && LoopInstant.now() < deadline ? isWanted : nil
     }
 
@@ -108,7 +121,10 @@ struct LinkRules: Sendable {
 
     /// The path below which a crawl stays, with its final slash. `a.html` is a file; `3.11` is not.
     private func directory(of root: WebURL) -> String {
-        guard staysBelowRoot, let slash = root.path.lastIndex(of: "/") else { return "/" }
+        // A sitemap's own path says nothing about that of its pages.
+        guard staysBelowRoot, let slash = root.path.lastIndex(of: "/"),
+            !root.path.hasPrefix("/sitemap")
+        else { return "/" }
         let name = root.path[slash...].dropFirst()
         let isFile = name.contains(".") && name.split(separator: ".").last?.first?.isLetter == true
         return name.isEmpty || isFile ? String(root.path[...slash]) : root.path + "/"

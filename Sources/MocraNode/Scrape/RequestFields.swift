@@ -85,7 +85,8 @@ struct RequestFields {
     }
 
     func elements(_ member: String, max: Int) throws(APIFault) -> [JSONNode] {
-        guard let value = self[member] else { return [] }
+        // n8n sends an empty object for a list that the user has left empty.
+        guard let value = self[member], value.kind != .object || value.count > 0 else { return [] }
         guard value.kind == .array, value.count <= max else {
             throw invalid(member, accepted: "an array of at most \(max) elements")
         }
@@ -96,5 +97,10 @@ struct RequestFields {
         let values = try elements(member, max: max)
         guard values.allSatisfy({ $0.kind == .string }) else { throw invalid(member, accepted: "strings") }
         return values.map(\.text)
+    }
+
+    /// As `texts`, without surrounding spaces and empty entries, which forms leave when they split a list.
+    func entries(_ member: String, max: Int) throws(APIFault) -> [String] {
+        try texts(member, max: max).map { String($0[...].trimmed) }.filter { !$0.isEmpty }
     }
 }

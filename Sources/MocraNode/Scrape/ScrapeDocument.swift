@@ -8,7 +8,9 @@ struct ScrapeDocument: JSONRepresentable {
 
     private static let gapCode: String = "document_incomplete"
     /// These are about a page's links or about the node, and say nothing about the document.
-    private static let otherCodes: Set<String> = ["browser_protection", "pattern_limit", "session_ids"]
+    private static let otherCodes: Set<String> = [
+        "browser_protection", "pattern_limit", "seed_links_refused", "session_ids",
+    ]
 
     private let json: [UInt8]
     let gaps: [CrawlWarning]
@@ -24,7 +26,7 @@ struct ScrapeDocument: JSONRepresentable {
         } catch {
             writer = JSONWriter()
             writer.beginObject()
-            Self.writeMetadata(of: response, nil, error: error.message, to: &writer)
+            DocumentMetadata.write(of: response, nil, error: error.message, to: &writer)
             causes = [error.message]
             writer.endObject()
             fault = error
@@ -73,10 +75,12 @@ struct ScrapeDocument: JSONRepresentable {
         where options.formats.contains(name) {
             let content = try content(of: response, as: format, options)
             writer.field(name.rawValue, content.body)
-            metadata = content.metadata
-            if content.isTruncated { warnings.append("the end of the \(format) is missing: it is too long") }
+            if format == .markdown || !response.isHTML { metadata = content.metadata }
+            if let gap = gap(in: content, as: format, of: response, options), !warnings.contains(gap) {
+                warnings.append(gap)
+            }
         }
-        if response.isHTML, options.formats.isDisjoint(with: [.markdown, .html]) {
+        if response.isHTML, metadata == nil {
             metadata = response.document.content(as: .text, wholePage: false).metadata
         }
         if options.formats.contains(.rawHtml) {
@@ -86,7 +90,9 @@ struct ScrapeDocument: JSONRepresentable {
         }
         if options.formats.contains(.links) {
             var seen: Set<String> = []
-            writer.field("links", response.links().map(\.url.href).filter { seen.insert($0).inserted })
+            let allowed = response.isHTML ? options.tags.linkTargets(in: response.document) : nil
+            let links = response.links().map(\.url.href)
+            writer.field("links", links.filter { allowed?.contains($0) != false && seen.insert($0).inserted })
         }
         if let rendering = response.rendering {
             let screenshot = rendering.screenshot.map { "data:image/png;base64," + Base64.encode($0) }
@@ -96,13 +102,24 @@ struct ScrapeDocument: JSONRepresentable {
             warnings.append("only successful HTML pages get waits, actions and screenshots")
         }
         let error = response.isSuccess ? nil : "the server returned status \(response.status)"
-        writeMetadata(of: response, metadata, error: error, to: &writer)
+        DocumentMetadata.write(of: response, metadata, error: error, to: &writer)
         writer.endObject()
         guard writer.bytes.count <= bytesMax else {
             throw APIFault(
                 422, "too_large", "the document is too large: its formats exceed \(bytesMax >> 20) MiB")
         }
         return warnings
+    }
+
+    private static func gap(
+        in content: PageContent, as format: ContentFormat, of response: borrowing Response,
+        _ options: DocumentOptions
+    ) -> String? {
+        if content.isTruncated { return "the end of the \(format) is missing: it is too long" }
+        guard content.body.isEmpty else { return content.warning(for: response.url)?.cause }
+        guard response.isSuccess else { return nil }
+        if response.bodyBytes == 0 { return "the response is empty" }
+        return options.tags.includes ? "no text matches includeTags" : "the page has no text"
     }
 
     private static func content(
@@ -121,34 +138,15 @@ struct ScrapeDocument: JSONRepresentable {
             }
         }
         let isWhole = !options.isMainContentOnly || options.tags.includes
-        var content = response.document.content(as: format, wholePage: isWhole, tags: options.tags)
-        if content.body.isEmpty, !isWhole {
-            content = response.document.content(as: format, wholePage: true, tags: options.tags)
+        let document = response.document
+        func convert(wholePage: Bool) -> PageContent {
+            format == .html
+                ? document.filteredHTML(wholePage: wholePage, tags: options.tags)
+                : document.content(as: format, wholePage: wholePage, tags: options.tags)
         }
+        var content = convert(wholePage: isWhole)
+        if content.body.isEmpty, !isWhole { content = convert(wholePage: true) }
         if let fault = response.takeExtractionFault() { throw APIFault(422, "selector", "\(fault)") }
         return content
-    }
-
-    private static func writeMetadata(
-        of response: borrowing Response, _ metadata: PageMetadata?, error: String?,
-        to writer: inout JSONWriter
-    ) {
-        let members = [
-            ("title", response.title), ("description", metadata?.description),
-            ("language", metadata?.language),
-            ("author", metadata?.author), ("publishedTime", metadata?.published),
-            ("ogImage", metadata?.image),
-            ("ogSiteName", metadata?.siteName), ("canonical", metadata?.canonical),
-            ("contentType", response.header("content-type")), ("error", error),
-        ]
-        writer.key("metadata")
-        writer.beginObject()
-        writer.field("sourceURL", (response.redirectChain.first ?? response.url).href)
-        writer.field("url", response.url.href)
-        writer.field("statusCode", response.status)
-        for case (let name, let value?) in members {
-            writer.field(name, String(decoding: value.utf8.prefix(8_192), as: UTF8.self))
-        }
-        writer.endObject()
     }
 }

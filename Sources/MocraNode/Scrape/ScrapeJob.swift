@@ -11,10 +11,13 @@ struct ScrapeJob: Codable, Sendable, Equatable {
     let limit: Int
     /// Those of its URLs, by which a cluster places the run.
     let domains: [String]
+    /// Nil for false.
+    let isSitemapOnly: Bool?
 
     init(_ request: ScrapeRequest, json: String) {
         (kind, self.json) = (request.kind, json)
         limit = request.kind == .batch ? request.urls.count : request.limit
+        isSitemapOnly = request.sitemap == .only ? true : nil
         domains = ModuleTraits.domains(of: request.urls.map(\.href))
     }
 

@@ -9,6 +9,8 @@ struct ScrapeModule: Module {
         let documents = Atomic(0)
         /// Why a scrape's document has no content.
         let fault = Mutex<APIFault?>(nil)
+        /// The last host that has made the run wait.
+        let refusingHost = Mutex<Substring?>(nil)
     }
 
     static let name = "scrape-api"
@@ -22,8 +24,20 @@ struct ScrapeModule: Module {
     /// Set for a job.
     var results: JobResults?
     private var fetchTimeout: Duration?
+    /// Set if a caller waits.
+    private let refusals: HostRefusals?
+    private let createdAt = LoopInstant.now()
 
-    init(_ request: ScrapeRequest) { self.request = request }
+    init(_ request: ScrapeRequest, refusals: HostRefusals? = nil) {
+        (self.request, self.refusals) = (request, refusals)
+    }
+
+    /// The status that has made the run wait, as a sentence.
+    var refusal: String? {
+        let hosts =
+            request.urls.prefix(1).map(\.host) + [tally.refusingHost.withLock { $0 }].compactMap(\.self)
+        return refusals?.latest(of: hosts, since: createdAt)
+    }
 
     var isCrawling: Bool { request.kind == .crawl || request.kind == .map }
     var headers: [HeaderField] { request.document.headers }
@@ -38,7 +52,13 @@ struct ScrapeModule: Module {
 
     var workflow: Workflow {
         let step = ScrapeStep(module: self)
-        return SiteParts.workflow(around: step, describeGaps: ScrapeDocument.describe, listed: step.listed)
+        let hooks = PageHooks(accepts: request.links.accepts) { [tally, refusals] url, status, retryAfterMs in
+            tally.refusingHost.withLock { $0 = url.host }
+            refusals?.add(url, status: status, retryAfterMs: retryAfterMs)
+        }
+        return SiteParts.workflow(around: step, describeGaps: ScrapeDocument.describe, hooks: hooks) {
+            step.listed($0, root: step.request.urls[0])
+        }
     }
 
     /// Applies the request's limits where they are stricter than the node's.
@@ -76,20 +96,29 @@ private struct ScrapeStep: Node {
 
     let module: ScrapeModule
 
-    private var request: ScrapeRequest { module.request }
+    var request: ScrapeRequest { module.request }
 
     func generate(_ input: NoInput, _ context: GenerateContext) async throws -> [Request] {
-        request.urls.map { prepared(Request($0)) }
-            + (request.sitemap == .skip ? [] : SiteParts.sitemapRequests(for: request.urls))
+        let seeds = zip(request.urls, request.sources).map { url, source in
+            var seed = prepared(Request(url))
+            seed.meta[DocumentMetadata.sourceKey] = source
+            return seed
+        }
+        return seeds + (request.sitemap == .skip ? [] : SiteParts.sitemapRequests(for: request.urls))
     }
 
     func parse(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
+        if module.isCrawling, response.parent == nil, let listing = readSitemap(response) { return listing }
         var output = NodeOutput()
         if let map = module.map {
             if response.parent == nil { map.add(seed: response.url) }
             map.setTitle(response.title, of: response.url)
         } else if response.parent == nil {
             emit(response, to: &output)
+        } else if !response.redirectChain.isEmpty, !request.links.accepts(redirect: response.url) {
+            // A script has led there.
+            output.skip(for: .filter)
+            return output
         } else if response.robots.forbidsIndexing(at: response.fetchedAt) {
             output.skip(for: .noindex)
         } else if ScrapeDocument.canRead(response) {
@@ -107,22 +136,46 @@ private struct ScrapeStep: Node {
 
     func handleStatus(_ response: borrowing Response, _ context: ParseContext) async throws -> NodeOutput {
         var output = NodeOutput()
-        if response.redirectTarget == nil, module.map == nil { emit(response, to: &output) }
+        // A successful response gets here if it refreshes to another page.
+        if response.redirectTarget == nil, !response.isSuccess, module.map == nil {
+            emit(response, to: &output)
+        }
         return output
     }
 
     /// Takes the pages of a sitemap.
-    @Sendable func listed(_ pages: [Request]) -> NodeOutput {
+    func listed(_ pages: [Request], root: WebURL) -> NodeOutput {
         var output = NodeOutput()
-        let accepted = request.links.select(pages, root: request.urls[0], &output)
+        let accepted = request.links.select(pages, root: root, &output)
         guard let map = module.map else {
-            output.follow(contentsOf: accepted.map(prepared))
+            output.follow(contentsOf: accepted.map { prepared($0, root: root) })
             return output
         }
         // A request that bypasses the filter is for a page to which a missing sitemap redirected.
         map.add(accepted.filter { !$0.dontFilter }.map(\.url), fromSitemap: true)
         if map.isFull { output.stop() }
         return output
+    }
+
+    /// A seed that is a sitemap or a feed stands for the pages that it lists, anywhere on its site.
+    private func readSitemap(_ response: borrowing Response) -> NodeOutput? {
+        guard let root = try? WebURL("/", base: response.url) else { return nil }
+        return SiteParts.readSitemap(response) { pages in
+            var output = listed(pages, root: root)
+            var ignored = NodeOutput()
+            if let first = pages.first, request.links.select(pages, root: root, &ignored).isEmpty {
+                output.warn(Self.allLinksRefused(example: first.url))
+            }
+            return output
+        }
+    }
+
+    private static func allLinksRefused(example: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "seed_links_refused", example: example.href,
+            cause: "no link of the first page was followed, because none is below its path and allowed by the"
+                + " patterns",
+            remedy: "start higher up, set crawlEntireDomain, or change includePaths and excludePaths")
     }
 
     private func emit(_ response: borrowing Response, to output: inout NodeOutput) {
@@ -141,7 +194,7 @@ private struct ScrapeStep: Node {
         var root = response.meta[Self.rootKey].flatMap { try? WebURL($0) } ?? seed
         if !rules.isWithin(root, response.url) {
             guard response.parent == nil else { return }
-            root = response.url
+            root = rules.root(afterRedirectTo: response.url, links: response.followableLinks.map(\.url))
         }
         let isPlain = root == seed && request.document.render == nil && module.map == nil
         if isPlain, rules.acceptsWholeScope(from: root) { return output.followLinks(of: response) }
@@ -151,15 +204,20 @@ private struct ScrapeStep: Node {
             if map.isFull { output.stop() }
         }
         guard follows else { return }
-        for link in links {
-            var next = prepared(link)
-            if root != seed { next.meta[Self.rootKey] = root.href }
-            output.follow(next)
-        }
+        output.follow(contentsOf: links.map { prepared($0, root: root) })
+        let url = response.url
+        guard response.parent == nil, request.limit > 1, request.depthMax != 0,
+            links.allSatisfy({ $0.url.requestTarget == url.requestTarget }),
+            let refused = response.followableLinks.first(where: {
+                $0.url.host == url.host && $0.url.path != url.path
+            })
+        else { return }
+        output.warn(Self.allLinksRefused(example: refused.url))
     }
 
-    private func prepared(_ page: Request) -> Request {
+    private func prepared(_ page: Request, root: WebURL? = nil) -> Request {
         var page = page
+        if let root, root != request.urls[0] { page.meta[Self.rootKey] = root.href }
         page.render = request.document.render
         return page
     }

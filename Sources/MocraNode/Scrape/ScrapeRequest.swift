@@ -21,6 +21,8 @@ struct ScrapeRequest: Sendable {
 
     let kind: Kind
     private(set) var urls: [WebURL] = []
+    /// For each of `urls`, as the caller wrote it.
+    private(set) var sources: [String] = []
     /// Those that a batch leaves out.
     private(set) var invalidURLs: [String] = []
     private(set) var document = DocumentOptions()
@@ -56,7 +58,7 @@ struct ScrapeRequest: Sendable {
         guard kind != .batch else { return }
         let text = try fields.requiredText("url")
         do {
-            urls = [try Self.url(text)]
+            (urls, sources) = ([try Self.url(text)], [text])
         } catch {
             throw fields.unusable("url", error.message)
         }
@@ -72,7 +74,9 @@ struct ScrapeRequest: Sendable {
 
     private mutating func readCrawl(_ fields: RequestFields) throws(APIFault) {
         try fields.refuse(["prompt", "ignoreRobotsTxt", "robotsUserAgent"])
-        sitemap = try fields.choice("sitemap") ?? .include
+        // n8n still sends the name from version 1 of the API.
+        let ignoresSitemap = try fields.flag("ignoreSitemap") == true
+        sitemap = try fields.choice("sitemap") ?? (ignoresSitemap ? .skip : .include)
         limit = try fields.integer("limit", Self.crawlLimits) ?? 10_000
         depthMax = try fields.integer("maxDiscoveryDepth", Self.depths)
         concurrencyMax = try fields.integer("maxConcurrency", Self.concurrencies)
@@ -95,6 +99,7 @@ struct ScrapeRequest: Sendable {
         for (index, text) in try fields.texts("urls", max: Self.urlsMax).enumerated() {
             do {
                 urls.append(try Self.url(text))
+                sources.append(text)
             } catch {
                 guard ignoresInvalid else { throw fields.unusable("urls[\(index)]", error.message) }
                 invalidURLs.append(text)

@@ -15,6 +15,16 @@ struct ScrapeRoutes: RouteGroup {
         (422, "An option is invalid, or the page is unreachable, too large or unreadable."),
     ]
 
+    /// Clients stop when their credits are low, so they get the largest number that any of them can read.
+    private static var credits: APIAnswer {
+        .scrapeAPI { writer in
+            writer.key("data")
+            writer.beginObject()
+            for name in ["remainingCredits", "planCredits"] { writer.field(name, Int(Int32.max)) }
+            writer.endObject()
+        }
+    }
+
     /// A request that fetches acts as an account.
     var routes: [APIRoute] {
         table.map { route in
@@ -39,6 +49,10 @@ struct ScrapeRoutes: RouteGroup {
                 text: "List the URLs of a site.",
                 body: ScrapeSchemas.map, others: Self.fetchFaults, answers: (200, ScrapeSchemas.mapped),
                 handle: { call in try await direct.map(try await admit(.map, call), call) }),
+            APIRoute(
+                method: .get, pattern: "/v2/team/credit-usage", access: .read, scope: .accounts,
+                text: "Test a key. mocra does not count credits, so they never run out.",
+                answers: (200, ScrapeSchemas.credits), handle: { _ in Self.credits }),
         ] + jobRoutes(.crawl, "/v2/crawl", "crawl", ScrapeSchemas.crawl)
             + jobRoutes(.batch, "/v2/batch/scrape", "batch scrape", ScrapeSchemas.batch)
     }

@@ -52,7 +52,8 @@ enum ScrapeSchemas {
                 "limit": .integer(ScrapeRequest.crawlLimits),
                 "maxDiscoveryDepth": .integer(ScrapeRequest.depths),
                 "includePaths": .array(.string), "excludePaths": .array(.string), "regexOnFullURL": .boolean,
-                "sitemap": sitemap, "ignoreQueryParameters": .boolean, "crawlEntireDomain": .boolean,
+                "sitemap": sitemap, "ignoreSitemap": .boolean, "ignoreQueryParameters": .boolean,
+                "crawlEntireDomain": .boolean,
                 "allowSubdomains": .boolean, "allowExternalLinks": .boolean, "delay": .number,
                 "maxConcurrency": .integer(ScrapeRequest.concurrencies), "scrapeOptions": .openObject(page),
             ]))
@@ -78,6 +79,9 @@ enum ScrapeSchemas {
     static let mapped = response(
         [.init("links", .array(.object(url + optional(["title": .string]))))] + warning)
     static let started = response([.init("id", .string)] + url + optional(["invalidURLs": .array(.string)]))
+    static let credits = response([
+        .init("data", .object(["remainingCredits", "planCredits"].map { .init($0, .integer(nil)) }))
+    ])
     static let cancelled = response([.init("status", .choice(["cancelled"]))])
     static let status = response(
         [

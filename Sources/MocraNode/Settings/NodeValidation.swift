@@ -48,6 +48,10 @@ package enum NodeValidation {
         if asksForAPI, configuration.api.port == nil {
             throw NodeError.configuration("the API has no port: set api.port (0 picks a free port)")
         }
+        if let entry = TrustedProxies.firstInvalid(in: configuration.api.trustedProxies) {
+            throw NodeError.configuration(
+                "api.trusted_proxies: found \(entry.debugDescription), accepted: an address or a CIDR block")
+        }
         if layers.source(of: "channel_config.backend") != .builtIn, configuration.channel.backend == .memory {
             throw NodeError.configuration("a node always persists its runs: remove channel_config.backend")
         }

@@ -68,6 +68,7 @@ struct MCPTool: Sendable, JSONRepresentable {
                 .init("maxDiscoveryDepth", .integer(0...100), "Maximum number of links from the first page."),
                 .init("includePaths", .texts, "Regular expressions, one of which a URL's path must match."),
                 .init("excludePaths", .texts, "Regular expressions for paths to leave out."),
+                .init("crawlEntireDomain", .flag, "Also follow links that are not below the URL's path."),
             ] + page + [size]),
         MCPTool(
             kind: .readMore, text: "Return the next part of a long result, or further pages of a crawl.",

@@ -10,6 +10,8 @@ final class MCPTools: Sendable {
         var text: ArraySlice<UInt8> = []
         /// For a crawl that may have further documents: its path in the API, and the query for the next ones.
         var job: (path: String, query: String)?
+        /// The crawl's latest warning, which may say what it waits for.
+        var warning: String?
     }
 
     private static let cursorsMax = 32
@@ -52,7 +54,8 @@ final class MCPTools: Sendable {
             part = part[..<end]
         }
         rest.text = rest.text[part.endIndex...]
-        let text = part.isEmpty ? "No pages yet." : String(decoding: part, as: UTF8.self)
+        let waiting = "No pages yet." + (rest.warning.map { "\nWarning: \($0)" } ?? "")
+        let text = part.isEmpty ? waiting : String(decoding: part, as: UTF8.self)
         guard !rest.text.isEmpty || rest.job != nil else { return [text] }
         return [text, "There is more. Call read_more with the cursor \"\(remember(rest))\"."]
     }
@@ -92,6 +95,7 @@ final class MCPTools: Sendable {
             for document in documents {
                 rest.text += (Self.text(of: document, "markdown") + "\n\n---\n\n").utf8
             }
+            rest.warning = page["warning"]?.text
             let status = page["status"]?.text ?? ""
             if let next = page["next"]?.text {
                 query = String(next.drop { $0 != "?" })

@@ -1,5 +1,21 @@
 package import MocraFastPath
 
+/// What a step that delivers whole pages decides and hears before it gets a response. For such a step, a
+/// page that only refreshes to another is a redirect, and goes to `handleStatus`.
+package struct PageHooks: Sendable {
+    /// Whether the redirect of a page other than a seed may lead to this URL.
+    let accepts: @Sendable (WebURL) -> Bool
+    /// A page or robots.txt got a status that makes the run wait and try again.
+    let refused: @Sendable (WebURL, _ status: Int, _ retryAfterMs: Int?) -> Void
+
+    package init(
+        accepts: @escaping @Sendable (WebURL) -> Bool,
+        refused: @escaping @Sendable (WebURL, Int, Int?) -> Void
+    ) {
+        (self.accepts, self.refused) = (accepts, refused)
+    }
+}
+
 /// The parts of a site crawl, for a module that parses the pages itself.
 package enum SiteParts {
     /// The key that the step for the pages must have.
@@ -21,17 +37,11 @@ package enum SiteParts {
     ///   - listed: Decides what becomes of the requests for the pages that a sitemap lists.
     package static func workflow(
         around page: some Node, describeGaps: @escaping @Sendable (PageGaps) -> String,
-        listed: @escaping @Sendable ([Request]) -> NodeOutput
+        hooks: PageHooks, listed: @escaping @Sendable ([Request]) -> NodeOutput
     ) -> Workflow {
-        @Sendable func filtered(_ found: NodeOutput) -> NodeOutput {
-            let requests = found.requests
-            var output = listed(requests.filter { $0.node == pageKey })
-            output.follow(contentsOf: requests.filter { $0.node != pageKey })
-            for warning in found.warnings { output.warn(warning) }
-            return output
-        }
+        @Sendable func filtered(_ found: NodeOutput) -> NodeOutput { filter(found, listed) }
         var first = ErasedNode(page)
-        first.rules = StepRules(readsPDFs: true, logsRefusals: true, describeGaps: describeGaps)
+        first.rules = StepRules(readsPDFs: true, logsRefusals: true, describeGaps: describeGaps, hooks: hooks)
         let others = [ErasedNode(SiteRobots()), ErasedNode(SiteSitemap())].map { inner in
             var node = inner
             node.parse = { response, context in filtered(try await inner.parse(response, context)) }
@@ -44,5 +54,29 @@ package enum SiteParts {
             return node
         }
         return Workflow(nodes: [first] + others)
+    }
+
+    /// The output for a seed that is a sitemap or a feed; nil for any other page.
+    package static func readSitemap(_ response: borrowing Response, listed: ([Request]) -> NodeOutput)
+        -> NodeOutput?
+    {
+        guard SiteSitemap.mayBeSitemap(response), !response.isBodySkipped else { return nil }
+        // Sitemaps have a larger size limit than pages.
+        if response.isTruncated, response.isMarkup { return .requests([SiteSitemap.refetch(response.url)]) }
+        let found = SiteSitemap.read(response).output
+        // Other text may have a URL on a line of its own.
+        let isText = response.contentType?.isText == true && !response.isMarkup
+        guard found.hasRequests, !isText || response.url.path.lowercased().contains("sitemap") else {
+            return nil
+        }
+        return filter(found, listed)
+    }
+
+    private static func filter(_ found: NodeOutput, _ listed: ([Request]) -> NodeOutput) -> NodeOutput {
+        let requests = found.requests
+        var output = listed(requests.filter { $0.node == pageKey })
+        output.follow(contentsOf: requests.filter { $0.node != pageKey })
+        for warning in found.warnings { output.warn(warning) }
+        return output
     }
 }

@@ -1,0 +1,59 @@
+import MocraFastPath
+
+/// Applies the `PageHooks` of a step: follows refreshes, asks about redirects and reports refusals.
+final class PageHookStage: Feature, ResponseStage, SideResponseStage {
+    /// Asks the step whether a redirect is followed.
+    private final class RedirectFilter: ResponseStage {
+        func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+            if let next = attempt.next, !next.isStart,
+                attempt.rules?.hooks?.accepts(next.request.url) == false
+            {
+                attempt.next = nil
+            }
+            return .next
+        }
+    }
+
+    private let hooks: PageHooks
+    private let redirectsMax: Int
+
+    init?(_ context: RunContext) {
+        guard let hooks = context.modules.lazy.compactMap({ $0.nodes[0].rules?.hooks }).first else {
+            return nil
+        }
+        (self.hooks, redirectsMax) = (hooks, context.classifier.maxRedirects)
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.decision.append(self)
+        pipeline.redirect.append(RedirectFilter())
+        pipeline.sideResponse.append(self)
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let hooks = attempt.rules?.hooks else { return .next }
+        if case .retry = attempt.decision {
+            hooks.refused(response.url, response.status, response.retryAfterMs)
+        }
+        guard attempt.decision == .parse, let target = PageRefresh.target(of: response) else { return .next }
+        let chain = response.redirectChain
+        if target == response.url { return .next }
+        if chain.contains(target) || chain.count >= redirectsMax {
+            attempt.gaps.add(.redirectLoop(target))
+        } else {
+            attempt.decision = .redirect(target)
+        }
+        return .next
+    }
+
+    func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
+        .Write]
+    {
+        let status = download.status
+        if status == 429 || status >= 500, request.url.path == "/robots.txt" {
+            hooks.refused(
+                request.url, status, RetryAfter.waitMs(status: status, download.header("retry-after")))
+        }
+        return []
+    }
+}
