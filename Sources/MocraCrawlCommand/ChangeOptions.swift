@@ -17,13 +17,26 @@ struct ChangeOptions: ParsableArguments {
     var revisit: String?
     @Flag(help: "With --changes, also write the unchanged items. Every page is then fetched in full.")
     var writeUnchanged = false
-    @Flag(help: "With --changes, write removals even if a large part of a site has disappeared.")
+    @Flag(help: "With --changes, write the removals and changes that look like a failure of the site.")
     var confirmRemovals = false
+    @Option(
+        help: ArgumentHelp(
+            "Do not compare the elements that match this CSS selector. Repeatable. Implies --changes.",
+            valueName: "selector"))
+    var ignoreSelector: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Do not compare the text that matches this regular expression. Repeatable. Implies --changes.",
+            valueName: "regex"))
+    var ignorePattern: [String] = []
 
     /// Nil if no option asks for changes.
     var plan: ChangePlan? {
-        changes || revisit != nil || writeUnchanged
-            ? ChangePlan(revisit: revisit, writesUnchanged: writeUnchanged) : nil
+        let plan = ChangePlan(
+            revisit: revisit, writesUnchanged: writeUnchanged,
+            ignoredSelectors: ignoreSelector.isEmpty ? nil : ignoreSelector,
+            ignoredPatterns: ignorePattern.isEmpty ? nil : ignorePattern)
+        return changes || plan != ChangePlan() ? plan : nil
     }
 }
 
@@ -35,17 +48,31 @@ struct ChangePlan: Codable, Equatable {
     var writesUnchanged = false
     /// When the pass began, as its outputs' names say it.
     var time: String?
+    var ignoredSelectors: [String]?
+    var ignoredPatterns: [String]?
 
     func merged(over earlier: ChangePlan?) -> ChangePlan {
         ChangePlan(
             revisit: revisit ?? earlier?.revisit,
-            writesUnchanged: writesUnchanged || earlier?.writesUnchanged == true, time: earlier?.time ?? time)
+            writesUnchanged: writesUnchanged || earlier?.writesUnchanged == true, time: earlier?.time ?? time,
+            ignoredSelectors: ignoredSelectors ?? earlier?.ignoredSelectors,
+            ignoredPatterns: ignoredPatterns ?? earlier?.ignoredPatterns)
     }
 
     /// - Parameter own: What a module's file says.
     func tracking(over own: ChangeTracking? = nil) throws -> ChangeTracking {
         var tracking = own ?? ChangeTracking()
         if writesUnchanged { tracking.writesUnchanged = true }
+        do {
+            tracking.rules.selectors += try (ignoredSelectors ?? []).map { try HTMLSelector($0) }
+        } catch {
+            throw Ending(Ending.wrongUse, "--ignore-selector: \(error)")
+        }
+        do {
+            tracking.rules.patterns += try (ignoredPatterns ?? []).map { try TextPattern($0) }
+        } catch {
+            throw Ending(Ending.wrongUse, "--ignore-pattern: \(error)")
+        }
         guard let revisit else { return tracking }
         guard let range = ChangeTracking.revisit(revisit) else {
             throw Ending(
@@ -85,6 +112,9 @@ extension CrawlPlan {
         var plan = CrawlPlan()
         (plan.content, plan.files, plan.sitemap, plan.followRel) = (content, files, sitemap, followRel)
         plan.select = (select ?? []).sorted()
+        let ignored = ChangePlan(
+            ignoredSelectors: changes?.ignoredSelectors?.sorted(), ignoredPatterns: changes?.ignoredPatterns)
+        if ignored != ChangePlan() { plan.changes = ignored }
         // Texts and flags always have a JSON form.
         return String(decoding: (try? encoder.encode(plan)) ?? Data(), as: UTF8.self)
     }
@@ -95,6 +125,12 @@ extension CrawlPlan {
         _ = try changes?.tracking()
         guard !checksLinks else {
             throw Ending(Ending.wrongUse, "--check-links must see every page: omit --changes and --revisit")
+        }
+        if changes?.ignoredSelectors != nil, module != nil || select?.isEmpty == false && content == nil {
+            throw Ending(
+                Ending.wrongUse,
+                "--ignore-selector: --select and --module compare only fields; use --ignore-pattern"
+            )
         }
         let fields = try declaredModules()?.filter { $0.changes != nil }.flatMap(\.ownFields)
         let names = fields ?? (select ?? []).map(SiteField.name(in:))

@@ -16,7 +16,7 @@ extension CrawlPlan {
     package func openFeatures(
         state: String?, canonicalization: URLCanonicalization = .default
     ) throws -> SiteFeatures? {
-        let comparesBodies = changes != nil && (select ?? []).isEmpty
+        let comparesBodies = changes != nil && ((select ?? []).isEmpty || content != nil)
         guard content != nil || files != nil || comparesBodies else { return nil }
         try makeOutputDirectories()
         let index = checksLinks || content?.dropsDuplicates == true ? try Self.index(state: state) : nil
@@ -25,7 +25,7 @@ extension CrawlPlan {
             assets: files?.assetKinds ?? [],
             links: checksLinks
                 ? index.map { LinkRecorder(index: $0, canonicalization: canonicalization) } : nil,
-            comparesBodies: comparesBodies)
+            comparison: comparesBodies ? try changes?.tracking().rules : nil)
     }
 
     private func makeOutputDirectories() throws {

@@ -80,7 +80,10 @@ final class ProgressReport: Sendable {
 
     /// Prints, once per host, the warnings that a continuous crawl cannot keep for its summary.
     private static func showUrgent(_ warnings: [CrawlWarning], _ shown: inout Set<String>, _ form: Form) {
-        let codes = [CrawlWarning.revisitsBehindCode, CrawlWarning.removalsWithheldCode]
+        let codes = [
+            CrawlWarning.revisitsBehindCode, CrawlWarning.removalsWithheldCode,
+            CrawlWarning.changesWithheldCode,
+        ]
         for warning in warnings
         where codes.contains(warning.code) && shown.insert("\(warning.code) \(warning.subject)").inserted {
             if form == .live { Terminal.clearLive() }

@@ -1,6 +1,6 @@
 /// The keys with which a declared module tracks changes.
 extension TableReader {
-    /// Reads `changes`, `revisit` and `write_unchanged`.
+    /// Reads `changes`, `revisit`, `write_unchanged` and `ignore_patterns`.
     mutating func changeTracking() -> ChangeTracking? {
         let (isOn, writesUnchanged) = (flag("changes"), flag("write_unchanged") ?? false)
         let revisit = read("revisit", ChangeTracking.revisitAccepted) { kind in
@@ -8,7 +8,29 @@ extension TableReader {
         }
         let isImplied = revisit != nil || writesUnchanged
         if isOn == false, isImplied { fault("changes", "revisit and write_unchanged need it to be true") }
-        return isOn ?? isImplied ? ChangeTracking(revisit: revisit, writesUnchanged: writesUnchanged) : nil
+        var tracking = ChangeTracking(revisit: revisit, writesUnchanged: writesUnchanged)
+        tracking.rules.patterns = ignoredPatterns()
+        if !(isOn ?? isImplied), !tracking.rules.patterns.isEmpty {
+            fault("ignore_patterns", "requires changes = true")
+        }
+        return isOn ?? isImplied ? tracking : nil
+    }
+
+    private mutating func ignoredPatterns() -> [TextPattern] {
+        guard value("ignore_patterns") != nil else { return [] }
+        var patterns: [TextPattern] = []
+        for value in list("ignore_patterns") {
+            guard let text = value.string else {
+                fault("ignore_patterns", value, "accepted: regular expressions")
+                continue
+            }
+            do {
+                patterns.append(try TextPattern(text))
+            } catch {
+                fault("ignore_patterns", value, "\(error)")
+            }
+        }
+        return patterns
     }
 
     /// Reads `item_key` of a module or a step.

@@ -9,12 +9,15 @@ public struct ChangeTracking: Sendable, Equatable {
     public var revisit: ClosedRange<Duration>?
     /// Whether unchanged items are emitted too. This turns conditional requests off.
     public var writesUnchanged: Bool
+    package var rules: ComparisonRules = ComparisonRules()
 
     /// Tracks changes from run to run, or continuously with `revisit`.
     public init(revisit: ClosedRange<Duration>? = nil, writesUnchanged: Bool = false) {
         self.revisit = revisit
         self.writesUnchanged = writesUnchanged
     }
+
+    func applied(to nodes: [ErasedNode]) -> [ErasedNode] { nodes.map { $0.trackingChanges(rules) } }
 
     package static let revisitAccepted =
         "MIN..MAX with the units s, m, h or d, such as 1h..30d, from 1s to 366d"
@@ -64,12 +67,14 @@ struct Validators: Sendable, Equatable {
 }
 
 extension ErasedNode {
-    /// The step of a module that tracks changes: it reports validators, and does not see 304 responses.
-    var trackingChanges: ErasedNode {
+    /// The step of a module that tracks changes: it reports validators and a reading, and does not see 304
+    /// responses.
+    fileprivate func trackingChanges(_ rules: ComparisonRules) -> ErasedNode {
         var outer = self
         outer.parse = { [parse] response, context in
             var output = try await parse(response, context)
             output.validators = Validators(response)
+            if output.reading == nil { output.reading = PageReading(startOf: response, rules) }
             return output
         }
         outer.handleStatus = { [handleStatus] response, context in

@@ -223,7 +223,7 @@ package struct CompiledModule: Sendable {
         try Self.check(cookies, module.name)
         (changes, itemKey) = (options.changes, options.itemKey)
         (definition, selectedFields) = (options.definition, options.selectedFields)
-        self.nodes = options.changes == nil ? nodes : nodes.map(\.trackingChanges)
+        self.nodes = options.changes?.applied(to: nodes) ?? nodes
         nodeIndices = indices
         stepIdentities = nodes.map { URLFingerprint(Array("\(module.name)/\($0.key.name)".utf8).span) }
         (taskRules, trustedOrigins) = (module.taskRules, Set(options.trustedOrigins.map(\.origin)))

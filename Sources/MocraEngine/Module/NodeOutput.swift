@@ -39,8 +39,8 @@ public struct NodeOutput: Sendable {
     var itemStep: NodeKey?
     /// Set once the step of a module that tracks changes has parsed the page.
     var validators: Validators?
-    /// A hash of content that counts as a part of each item when changes are tracked.
-    var contentDigest: UInt64 = 0
+    /// Set with `validators`, unless the step has set it. Its digest counts as a part of each item.
+    var reading: PageReading?
     /// The `lastmod` times of a sitemap or feed.
     var announcements: [(url: WebURL, lastModified: WallClockInstant)] = []
 

@@ -7,15 +7,15 @@ package final class SiteFeatures: Sendable {
     /// The kinds of embedded files to fetch, from any host.
     private let assets: Set<PageAsset.Kind>
     let links: LinkRecorder?
-    /// Whether an item without content or a file changes with its page.
-    private let comparesBodies: Bool
+    /// Set if an item without a file changes with its page.
+    private let comparison: ComparisonRules?
 
     /// A link check fetches all assets.
     package init(
         content: SiteContent?, saving: FileSaving?, assets: Set<PageAsset.Kind>, links: LinkRecorder?,
-        comparesBodies: Bool = false
+        comparison: ComparisonRules? = nil
     ) {
-        self.comparesBodies = comparesBodies
+        self.comparison = comparison
         (self.content, self.saving, self.links) = (content, saving, links)
         self.assets = links == nil ? assets : Set(PageAsset.Kind.allCases)
     }
@@ -39,24 +39,13 @@ package final class SiteFeatures: Sendable {
         var fields = Fields(file: try await saving?.file(of: response))
         if let warning = fields.file?.warning(for: response.url) { output.warn(warning) }
         if isIndexable { fields.content = try await content?.fields(of: response, &output) }
-        if comparesBodies, fields.file == nil, fields.content == nil {
-            output.contentDigest = await Self.digest(of: response)
+        if let comparison, fields.file == nil {
+            let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
+            output.reading = PageReading(
+                response, content: converted, isWholePage: content?.isWholePage == true, comparison)
+            if fields.content?.failure != nil { output.reading?.problem = .unreadable }
         }
         return fields
-    }
-
-    /// A hash of a page's main content, or of any other body. The validators stand in for a skipped body.
-    private static func digest(of response: borrowing Response) async -> UInt64 {
-        var text = ""
-        // An error means that the page has no content, and its markup may still hold tokens.
-        if response.isHTML { text = "html " + ((try? await response.content(.markdown))?.body ?? "") }
-        if !response.isHTML, response.isBodySkipped || response.isTruncated {
-            for name in ["etag", "last-modified", "content-length"] { text += response.header(name) ?? "" }
-        }
-        guard text.isEmpty else { return text.withUTF8 { URLFingerprint(unsafe $0.span).low } }
-        return response.withBody { body in
-            unsafe body.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span).low }
-        }
     }
 
     /// Requests the assets of a page or a style sheet, and records its links.

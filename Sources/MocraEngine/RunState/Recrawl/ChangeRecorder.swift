@@ -26,8 +26,10 @@ struct ChangeRecorder {
     private let rows: HistoryWriter
     private let now: Int64
     private var page: PageRow
-    private var result = HistoryResult()
+    private var items: ItemRecorder
     private var hasChanged = false
+
+    private var url: WebURL { visit.page.request.url }
 
     static func record(
         _ visit: PageVisit, _ pass: HistoryPass, _ rows: HistoryWriter
@@ -35,13 +37,16 @@ struct ChangeRecorder {
         let (key, step) = (pass.keys.row(.page, visit.id), pass.module.nodes[visit.page.nodeIndex].key.name)
         let stored: PageRow? = try rows.row(key)
         if stored == nil, visit.outcome == .refused { return HistoryResult() }
+        let (url, now) = (visit.page.request.url, pass.now)
+        let itemStep = pass.module.nodes[visit.itemStep].key.name
         var recorder = ChangeRecorder(
-            visit: visit, pass: pass, rows: rows, now: pass.now,
-            page: stored ?? PageRow(url: visit.page.request.url.href, step: step))
+            visit: visit, pass: pass, rows: rows, now: now,
+            page: stored ?? PageRow(url: url.href, step: step),
+            items: ItemRecorder(pass: pass, rows: rows, page: visit.id, url: url, step: itemStep, now: now))
         if let request = visit.request { (recorder.page.request, recorder.page.step) = (request, step) }
         try recorder.apply()
         rows.put(key, recorder.page)
-        return recorder.result
+        return recorder.items.result
     }
 
     private mutating func apply() throws(StoreError) {
@@ -58,17 +63,18 @@ struct ChangeRecorder {
         case .notModified: try recordNotModified()
         case .content where isEmptiedList, .permanentRedirect where isEmptiedList:
             (isRead, page.isFailing, page.validators) = (false, true, Validators())
-            result.warnings.append(.listEmptied(visit.page.request.url))
-        case .content, .permanentRedirect, .temporaryRedirect: try recordContent()
+            items.result.warnings.append(.listEmptied(url))
+        case .content, .permanentRedirect, .temporaryRedirect: isRead = try recordContent()
         }
         if isRead { page.readAt = now }
+        if items.hasChanged { hasChanged = true }
         if hasChanged { page.changedAt = now }
         guard let machine = pass.revisits else { return }
         if let due = RepeatedRequest.dueTime(of: visit.page) {
-            result.counts.overdue -= 1
+            items.result.counts.overdue -= 1
             // Timers and retries make any visit a little late.
             if isRead, now - due > max(page.revisit.intervalMs, 2_000) {
-                result.warnings.append(.revisitsBehind(visit.page.request.url))
+                items.result.warnings.append(.revisitsBehind(url))
             }
         }
         let waitMs =
@@ -97,14 +103,15 @@ struct ChangeRecorder {
         page.isFailing = visit.page.isStart && page.hasLinks && now - page.goneSince < HistoryPass.horizonMs
         if page.itemCount > page.unkeyedCount { page.isList = true }
         (page.itemCount, page.hasContent, page.validators) = (page.unkeyedCount, false, Validators())
+        page.isHeld = false
     }
 
     private mutating func recordNotModified() throws(StoreError) {
         page.isFailing = false
-        result.counts.notModified += 1
-        if pass.module.listsPages { result.counts.unchanged += page.itemCount }
+        items.result.counts.notModified += 1
+        if pass.module.listsPages { items.result.counts.unchanged += page.itemCount }
         for (hash, digest) in visit.knownItems {
-            let key = itemKey(hash)
+            let key = items.key(of: hash)
             let stored: ItemRow? = try rows.row(key)
             // Another page has had a say on this item, so the next visit must read this one in full.
             if stored?.digest != digest || stored?.kind == .removed || pass.isUndelivered(stored?.sentAt ?? 0)
@@ -112,26 +119,61 @@ struct ChangeRecorder {
                 page.validators = Validators()
             }
             guard var item = stored, item.kind != .removed, item.seenAt != now else { continue }
-            result.counts.unchanged += 1
-            markSeen(&item)
+            items.result.counts.unchanged += 1
+            items.markSeen(&item)
             rows.put(key, item)
         }
     }
 
-    private mutating func recordContent() throws(StoreError) {
+    private var keysDigest: UInt64 { pass.module.listsPages ? 0 : visit.items.reduce(0) { $0 &+ $1.key.low } }
+
+    /// Whether the visit would add, change or lose an item, or lose all links.
+    private func altersPage() throws(StoreError) -> Bool {
+        if keysDigest != page.keysDigest || page.hasLinks && !visit.hasLinks { return true }
+        for item in visit.items where try items.differs(item) { return true }
+        return false
+    }
+
+    /// Why the visit may show a failure instead of the page. A problem that the page has always had is
+    /// harmless, and so is one that came without any change.
+    private func suspicion() throws(StoreError) -> String? {
+        guard !pass.confirmsRemovals, now - page.readAt < HistoryPass.horizonMs else { return nil }
+        // Version 0.2 mixed the doubts with the inputs.
+        let usual: [UInt64] = [page.inputDigest, page.inputDigest ^ pass.inputDigest(of: visit.page)]
+        var cause: String?
+        if visit.doubts != 0, !usual.contains(visit.doubts) {
+            cause = "an incomplete page, such as one with a failed data request"
+        } else if let problem = visit.reading?.problem, page.wasHealthy || !problem.mayBeNormal,
+            // A counter finds the end of a list by running past it.
+            !visit.page.request.has(.guessed) || problem == .errorMessage
+        {
+            cause = problem.description
+        }
+        guard cause != nil, try altersPage() else { return nil }
+        return cause
+    }
+
+    /// Returns whether the visit counts as a reading.
+    private mutating func recordContent() throws(StoreError) -> Bool {
+        if let cause = try suspicion() {
+            page.isFailing = true
+            items.result.warnings.append(.pageSuspect(url, cause: cause))
+            return false
+        }
         let listsPages = pass.module.listsPages
-        let keysDigest: UInt64 = listsPages ? 0 : visit.items.reduce(0) { $0 &+ $1.key.low }
-        let inputDigest = pass.inputDigest(of: visit.page) ^ visit.doubts
-        // Gaps are harmless if the page has always had them, or if they came without a change to its items.
-        let isTrusted =
-            visit.doubts == 0 || inputDigest == page.inputDigest || page.readAt == 0 || pass.confirmsRemovals
-            || !page.isFailing && keysDigest == page.keysDigest && keysDigest != 0
-        if isTrusted { page.inputDigest = inputDigest }
-        (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete || !isTrusted)
+        page.isHeld = try holdChange()
+        page.inputDigest = visit.doubts == 0 ? pass.inputDigest(of: visit.page) : visit.doubts
+        (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete || page.isHeld)
         (page.hasContent, page.hasLinks) = (visit.outcome == .content, visit.hasLinks)
-        page.validators = visit.validators
-        for item in visit.items { try record(item) }
-        if result.itemCount > 0 {
+        if !page.isHeld {
+            for item in visit.items { try items.record(item) }
+            if let reading = visit.reading, items.hasChanged || !page.wasHealthy, !visit.items.isEmpty {
+                rows.put(pass.keys.row(.sketch, visit.id), SketchRow(reading.sketch))
+            }
+        }
+        page.wasHealthy = visit.reading?.problem == nil
+        page.validators = page.isHeld || items.hasConflict ? Validators() : visit.validators
+        if items.result.itemCount > 0 {
             page.sentAt = now
         } else if pass.isUndelivered(page.sentAt) {
             page.sentAt = 0
@@ -143,6 +185,37 @@ struct ChangeRecorder {
         page.itemCount = listsPages ? max(page.itemCount, visit.items.count) : visit.items.count
         page.unkeyedCount = listsPages ? page.itemCount : visit.items.count { !$0.isKeyed }
         recordTrail()
+        return true
+    }
+
+    /// Stores the item of a page whose text was replaced by a short one, instead of emitting it.
+    private mutating func holdChange() throws(StoreError) -> Bool {
+        guard let reading = visit.reading, let text = reading.noticeDigest, page.hasContent, !pass.isPartial,
+            !pass.confirmsRemovals || pass.revisits != nil, page.itemCount == 1, visit.items.count == 1,
+            !visit.isIncomplete, try items.differs(visit.items[0])
+        else { return false }
+        let stored: SketchRow? = try rows.row(pass.keys.row(.sketch, visit.id))
+        // Version 0.2 has no sketches. Selected fields can change under a text that many pages always share.
+        guard stored.map({ !$0.sketch.resembles(reading.sketch) }) ?? (reading.digest != 0) else {
+            return false
+        }
+        let key = pass.keys.row(.held, visit.id)
+        var change = HeldChange(
+            url: url.href, step: items.step, visit.items[0], text: text, sketch: reading.sketch,
+            previous: stored?.sketch ?? TextSketch(bits: visit.id.hash.low), heldAt: now)
+        let earlier: HeldChange? = page.isHeld ? try rows.row(key) : nil
+        if let earlier, earlier.text == text {
+            // A confirmation is for what was withheld before the run, not for later outages.
+            let isConfirmed = pass.confirmsRemovals && earlier.heldAt < pass.stamp
+            if isConfirmed || now - earlier.heldAt >= HistoryPass.horizonMs { return false }
+            (change.heldAt, change.isWithheld) = (earlier.heldAt, earlier.isWithheld)
+        } else {
+            // A page that has a new text at each visit must not wait forever.
+            if let earlier, !earlier.isWithheld { change.heldAt = earlier.heldAt }
+            hasChanged = true
+        }
+        rows.put(key, change)
+        return true
     }
 
     private mutating func recordTrail() {
@@ -154,38 +227,6 @@ struct ChangeRecorder {
         let isHub = visit.items.isEmpty || visit.page.isStart || !visit.announcements.isEmpty
         if isHub { hasChanged = true }
         page.trailDigest = digest
-    }
-
-    private mutating func record(_ found: PageVisit.Item) throws(StoreError) {
-        let (key, listsPages) = (itemKey(found.key), pass.module.listsPages)
-        let stored: ItemRow? = try rows.row(key)
-        var item = stored ?? ItemRow(createdAt: now)
-        let exists = stored != nil && item.kind != .removed
-        if exists, item.seenAt == now {
-            guard item.digest != found.digest else { return }
-            page.validators = Validators()
-            if !listsPages { result.warnings.append(.itemKeyConflict(page.url, module: pass.module.name)) }
-            return
-        }
-        markSeen(&item)
-        if !exists || item.digest != found.digest {
-            let previous = exists && !listsPages ? ChangeItem(item.json) : nil
-            (item.kind, item.digest, item.isKeyed) = (exists ? .changed : .new, found.digest, found.isKeyed)
-            item.beginRevision(pass)
-            (item.sentAt, hasChanged) = (now, true)
-            item.json = listsPages ? Self.json(url: page.url) : found.line
-            result.emit(
-                item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))
-        } else if pass.isUndelivered(item.sentAt) {
-            item.sentAt = now
-            result.emit(item.kind, found.members.line(item.kind, id: item.id(key: found.key)))
-        } else if pass.module.changes?.writesUnchanged == true {
-            result.emit(.unchanged, found.members.line(.unchanged, id: item.id(key: found.key)))
-        } else {
-            result.counts.unchanged += 1
-        }
-        item.step = pass.module.nodes[visit.itemStep].key.name
-        rows.put(key, item)
     }
 
     /// Brings forward the visits of pages that a sitemap or feed says have changed.
@@ -200,23 +241,6 @@ struct ChangeRecorder {
             }
             if listed.revisit != before { rows.put(key, listed) }
         }
-    }
-
-    private func markSeen(_ item: inout ItemRow) {
-        (item.seenAt, item.misses, item.missedAt) = (now, 0, 0)
-        (item.page, item.host, item.scope) = (visit.id.hash, String(visit.page.request.url.host), pass.scope)
-    }
-
-    private func itemKey(_ hash: URLFingerprint) -> [UInt8] {
-        pass.keys.row(.item, HistoryKeys.ID(host: visit.id.host, hash: hash))
-    }
-
-    private static func json(url: String) -> [UInt8] {
-        var writer = JSONWriter()
-        writer.beginObject()
-        writer.field("url", url)
-        writer.endObject()
-        return writer.bytes
     }
 }
 

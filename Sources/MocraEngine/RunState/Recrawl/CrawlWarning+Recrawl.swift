@@ -3,6 +3,7 @@ import MocraFastPath
 extension CrawlWarning {
     package static let revisitsBehindCode = "revisits_behind"
     package static let removalsWithheldCode = "removals_withheld"
+    package static let changesWithheldCode = "changes_withheld"
 
     static func itemKeyMissing(_ url: WebURL, module: String) -> CrawlWarning {
         CrawlWarning(
@@ -51,6 +52,29 @@ extension CrawlWarning {
             cause: "so many items disappeared at once that the site may be broken; none of them was removed",
             remedy: "if they are really gone, crawl again with --confirm-removals (on a node: dispatch with"
                 + " meta.confirm_removals = \"true\")")
+    }
+
+    static func changesWithheld(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: changesWithheldCode, subject: String(url.host), example: url.href,
+            cause: "many pages turned into the same text, as during maintenance or after a logout; their"
+                + " changes were withheld",
+            remedy: "if that is their new content, crawl again with --confirm-removals")
+    }
+
+    static func pageSuspect(_ url: WebURL, cause: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "page_suspect", subject: String(url.host), example: url.href,
+            cause: "a page turned into \(cause); it counts as failed, and its change was withheld",
+            remedy: "if that is its new content, crawl again with --confirm-removals")
+    }
+
+    static func historyUpgraded(_ url: WebURL, module: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "history_upgraded", subject: module, example: url.href,
+            cause: "pages were last read by another version of mocra, so the upgrade alone may be why they"
+                + " were written as changed",
+            remedy: "this happens at most once for each page")
     }
 
     static func listEmptied(_ url: WebURL) -> CrawlWarning {

@@ -8,10 +8,15 @@ import MocraFastPath
 /// prefix | 1 | due time (8 bytes) | host key | page id     the revisit schedule, without values
 /// prefix | 2 | host key | kind | id (16 bytes)             PageRow, PageTrail or ItemRow
 /// prefix | 3                                               RestoreRow
+/// prefix | 4 | host key | kind | id (16 bytes)             SketchRow
+/// prefix | 5 | host key | kind | id (16 bytes)             HeldChange
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
-        case page, trail, item
+        case page, trail, item, sketch, held
+
+        /// Version 0.2 reads section 2, and knows only the first three kinds.
+        fileprivate var section: UInt8 { self == .sketch ? 4 : self == .held ? 5 : 2 }
     }
 
     /// A page or an item.
@@ -58,13 +63,14 @@ struct HistoryKeys: Sendable {
 
     var header: [UInt8] { prefix + [0] }
     var schedule: [UInt8] { prefix + [1] }
-    var hosts: [UInt8] { prefix + [2] }
     var restore: [UInt8] { prefix + [3] }
 
-    func rows(_ kind: Kind, of host: UInt64) -> [UInt8] { start(2, host, kind).bytes }
+    func section(of kind: Kind) -> [UInt8] { prefix + [kind.section] }
+
+    func rows(_ kind: Kind, of host: UInt64) -> [UInt8] { start(kind.section, host, kind).bytes }
 
     func row(_ kind: Kind, _ id: ID) -> [UInt8] {
-        var writer = start(2, id.host, kind)
+        var writer = start(kind.section, id.host, kind)
         writer.sortable(id.hash.high)
         writer.sortable(id.hash.low)
         return writer.bytes

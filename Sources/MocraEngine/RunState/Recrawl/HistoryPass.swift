@@ -5,11 +5,13 @@ struct HistoryPass: Sendable {
     /// How long a page that cannot be read holds removals back, and how long a removal is remembered.
     static let horizonMs: Int64 = 30 * 86_400_000
     /// The fields of a site crawl's items that say how a page was fetched, or vary with its surroundings.
-    private static let siteNoise: [ArraySlice<UInt8>] =
-        ([
+    private static let siteNoise: [String] =
+        [
             "redirect_chain", "depth", "parent", "bytes", "wire_bytes", "links", "message", "fetch_ms",
             "fetched_at",
-        ] + PageMetadata.fieldNames).map(ChangeItem.quoted)
+        ] + PageMetadata.fieldNames
+    /// The fields for which `PageReading.digest` stands in.
+    private static let siteContent: [String] = ["content_hash"] + ContentFormat.all.map(\.description)
 
     let module: CompiledModule
     let reader: HistoryReader
@@ -29,8 +31,9 @@ struct HistoryPass: Sendable {
     private let salt: URLFingerprint
     /// By step.
     private let keyNames: [[ArraySlice<UInt8>]?]
-    /// A selected field may have the name of a metadata field.
-    private let ignoredNames: [ArraySlice<UInt8>]
+    /// The members of a site crawl's items that do not count. A selected field may have any name.
+    private let ignoredNames: Set<String>
+    private let rules: ComparisonRules
 
     init(
         _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
@@ -44,8 +47,9 @@ struct HistoryPass: Sendable {
         keyNames = module.nodes.map { node in
             (node.itemKey ?? module.itemKey).flatMap { $0.isEmpty ? nil : $0.map(ChangeItem.quoted) }
         }
-        let selected = module.selectedFields.map(ChangeItem.quoted)
-        ignoredNames = module.listsPages ? Self.siteNoise.filter { !selected.contains($0) } : []
+        ignoredNames =
+            module.listsPages ? Set(Self.siteNoise + Self.siteContent).subtracting(module.selectedFields) : []
+        rules = module.changes?.rules ?? ComparisonRules()
     }
 
     var keys: HistoryKeys { reader.keys }
@@ -105,9 +109,29 @@ struct HistoryPass: Sendable {
             }
             return PageVisit.Item(
                 key: hash.mixed(with: salt), isKeyed: key != nil,
-                digest: item.digest(ignoring: ignoredNames) &+ output.contentDigest, line: line, members: item
-            )
+                digest: ItemDigest.of(hash: self.hash(of: line, item, output.reading)), line: line,
+                members: item,
+                bodyDigest: output.reading?.bodyDigest ?? 0)
         }
+    }
+
+    /// Whether an item is no change from its stored version.
+    func isSame(_ stored: ItemRow, _ found: PageVisit.Item) -> Bool {
+        if ItemDigest.haveSameHash(stored.digest, found.digest) { return true }
+        guard module.listsPages else {
+            return rules.digest(ofItem: stored.json, ignoring: [])
+                == rules.digest(ofItem: found.line, ignoring: [])
+        }
+        guard ItemDigest.isFromOtherVersion(stored.digest) else { return false }
+        // Version 0.2 hashed the members as they are written.
+        let noise = Self.siteNoise.filter(ignoredNames.contains).map(ChangeItem.quoted)
+        return stored.digest == found.members.digest(ignoring: noise) &+ found.bodyDigest
+    }
+
+    /// A module's row has the item itself, so the rules are applied only when its hash differs.
+    private func hash(of line: [UInt8], _ item: ChangeItem, _ reading: PageReading?) -> UInt64 {
+        guard module.listsPages else { return item.digest(ignoring: []) }
+        return rules.digest(ofItem: line, ignoring: ignoredNames) &+ (reading?.digest ?? 0)
     }
 
     // MARK: Conditional requests

@@ -34,11 +34,19 @@ struct HistoryReader: Sendable {
     }
 
     /// The next host with history, in the order of host keys. Nil starts at the first.
-    func host(after previous: UInt64?) throws(StoreError) -> UInt64? {
-        let lower = previous.map { HistoryKeys.end(of: keys.rows(.item, of: $0)) } ?? keys.hosts
+    func host(after previous: UInt64?) throws(StoreError) -> UInt64? { try host(after: previous, .item) }
+
+    func hostWithHeldChanges(after previous: UInt64?) throws(StoreError) -> UInt64? {
+        try host(after: previous, .held)
+    }
+
+    /// - Parameter kind: The last kind of its section.
+    private func host(after previous: UInt64?, _ kind: HistoryKeys.Kind) throws(StoreError) -> UInt64? {
+        let section = keys.section(of: kind)
+        let lower = previous.map { HistoryKeys.end(of: keys.rows(kind, of: $0)) } ?? section
         var host: UInt64?
         try store.scan(
-            HistoryKeys.table, from: lower, below: HistoryKeys.end(of: keys.hosts), reversed: false
+            HistoryKeys.table, from: lower, below: HistoryKeys.end(of: section), reversed: false
         ) {
             key, _ in
             let bytes: [UInt8] = unsafe key.withUnsafeBytes { unsafe Array($0) }

@@ -97,7 +97,8 @@ struct PageRow: HistoryRow, Sendable {
     /// A `FrontierRow`. Empty if the request must not be repeated on its own.
     var request: [UInt8] = []
     var validators = Validators()
-    /// Everything but the response that the page's output depended on, including its usual gaps.
+    /// Everything but the response that the page's output depended on. For a page that usually has gaps,
+    /// and so gets no conditional requests, their `PageGaps.doubts`.
     var inputDigest: UInt64 = 0
     var trailDigest: UInt64 = 0
     var keysDigest: UInt64 = 0
@@ -121,6 +122,10 @@ struct PageRow: HistoryRow, Sendable {
     var hasLinks = false
     /// Whether items may move to or from it.
     var isList = false
+    /// Whether its last reading is a `HeldChange`.
+    var isHeld = false
+    /// Whether its last reading had no `PageReading.Problem`. Version 0.2 did not check that.
+    var wasHealthy = false
     var revisit = RevisitMachine.State()
 
     init(url: String, step: String) { (self.url, self.step) = (url, step) }
@@ -138,6 +143,7 @@ struct PageRow: HistoryRow, Sendable {
         (isList, revisit.isAnnounced, revisit.wasSurprised) = (
             flags & 8 != 0, flags & 16 != 0, flags & 32 != 0
         )
+        (isHeld, wasHealthy) = (flags & 64 != 0, flags & 128 != 0)
         (revisit.intervalMs, revisit.lastModified) = (try reader.signed(), try reader.signed())
         (revisit.failures, revisit.falseAnnouncements) = (try reader.count(), try reader.count())
         revisit.visits = Double(try reader.number()) / 1_000
@@ -159,7 +165,10 @@ struct PageRow: HistoryRow, Sendable {
         for time in [triedAt, readAt, changedAt, sentAt, goneSince, witnessedAt, dueAt] {
             writer.signed(time)
         }
-        let flags = [isFailing, hasContent, hasLinks, isList, revisit.isAnnounced, revisit.wasSurprised]
+        let flags = [
+            isFailing, hasContent, hasLinks, isList, revisit.isAnnounced, revisit.wasSurprised, isHeld,
+            wasHealthy,
+        ]
         writer.byte(flags.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
         writer.signed(revisit.intervalMs)
         writer.signed(revisit.lastModified)
@@ -177,6 +186,7 @@ struct ItemRow: HistoryRow, Sendable {
     var kind = ChangeItem.Kind.new
     var isKeyed = false
     var revision = 0
+    /// See `ItemDigest`.
     var digest: UInt64 = 0
     /// The page that last had it, on the same host.
     var page = URLFingerprint(high: 0, low: 0)

@@ -20,6 +20,8 @@ struct PageVisit: Sendable {
         var digest: UInt64
         let line: [UInt8]
         let members: ChangeItem
+        /// `PageReading.bodyDigest`.
+        var bodyDigest: UInt64 = 0
     }
 
     let id: HistoryKeys.ID
@@ -40,6 +42,7 @@ struct PageVisit: Sendable {
     var isIncomplete = false
     /// As `PageGaps.doubts`. Set it before `add`.
     var doubts: UInt64 = 0
+    var reading: PageReading?
     /// The `lastmod` times of a sitemap or feed, for pages of the same host.
     var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
 
@@ -78,6 +81,8 @@ struct PageVisit: Sendable {
         _ output: NodeOutput, isRendered: Bool, _ pass: HistoryPass, _ warnings: inout [CrawlWarning]
     ) {
         let (module, url) = (pass.module, page.request.url)
+        // The item of a file comes from another page.
+        if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.reading }
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
         // The target of such a redirect often has a token.

@@ -66,7 +66,7 @@ struct HistorySweeper: Sendable {
             try await sweep(
                 host, try await survey(host, isComplete: isComplete, confirms: confirms), &warnings)
         }
-        recrawl.setWarnings(warnings.sorted, module: module)
+        recrawl.setWarnings(warnings.sorted, module: module, of: .remove)
     }
 
     private func sweep(_ host: UInt64, _ machine: RemovalMachine, _ warnings: inout WarningTable) async throws
@@ -164,6 +164,7 @@ struct HistorySweeper: Sendable {
                     case .forget:
                         rows.schedule(&page, id, at: 0, pass.keys)
                         rows.delete(pass.keys.row(.trail, id))
+                        rows.delete(pass.keys.row(.sketch, id))
                         rows.delete(key)
                         continue
                     // A response that came after the survey has not been considered for the items.

@@ -25,8 +25,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
     private let counts: Mutex<[Int: ChangeCounts]>
     private let replayed: [ReplayedLinks]
     private let openingWarnings: [CrawlWarning]
-    /// Those of the latest sweep, by module.
-    private let sweepWarnings = Mutex<[Int: [CrawlWarning]]>([:])
+    /// Those of the latest sweep, by module and stage.
+    private let sweepWarnings = Mutex<[Int: [SweepOrder.Stage: [CrawlWarning]]]>([:])
 
     /// Begins or resumes the passes of a run. Nil if no module tracks changes.
     static func open(
@@ -117,6 +117,9 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         case .content, .permanentRedirect, .temporaryRedirect:
             var warnings: [CrawlWarning] = []
             (visit.isIncomplete, visit.doubts) = (attempt.gaps.isIncomplete, attempt.gaps.doubts)
+            if attempt.gaps.warnings.contains(where: { $0.code == "response_incomplete" }) {
+                visit.doubts |= 1
+            }
             visit.add(attempt.output, isRendered: attempt.isBodyReplaced, pass, &warnings)
             for warning in warnings { attempt.gaps.add(warning) }
         case .notModified:
@@ -158,7 +161,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         async throws(StoreError)
     {
         try await durable.commit(host: host[...], change(host: host[...], step: step, pass, edit))
-        if !durable.outbox.hasRoom { await durable.outbox.waitForRoom() }
+        if !durable.outbox.hasRoom, !coordinator.hasEnded { await durable.outbox.waitForRoom() }
     }
 
     private func change(recording visit: PageVisit, _ pass: HistoryPass) -> PageCommit.Change {
@@ -196,8 +199,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
 
     func stop() async { await sweep.stop() }
 
-    func setWarnings(_ warnings: [CrawlWarning], module: Int) {
-        sweepWarnings.withLock { $0[module] = warnings }
+    func setWarnings(_ warnings: [CrawlWarning], module: Int, of stage: SweepOrder.Stage) {
+        sweepWarnings.withLock { $0[module, default: [:]][stage] = warnings }
     }
 
     func report(to progress: inout RunProgress) {
@@ -205,7 +208,8 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         total.overdue = max(0, min(total.overdue, progress.ledger.queued + progress.ledger.leased))
         progress.changes = total
         progress.counters.warnings.add(contentsOf: openingWarnings)
-        progress.counters.warnings.add(contentsOf: sweepWarnings.withLock { Array($0.values.joined()) })
+        progress.counters.warnings.add(
+            contentsOf: sweepWarnings.withLock { $0.values.flatMap { $0.values.joined() } })
     }
 
     /// Records that the sinks have all items so far. Otherwise the next pass emits them again.

@@ -6,7 +6,7 @@ package struct SweepOrder: Codable, Sendable, Equatable {
     package enum Stage: String, Codable, Sendable {
         /// Queues the known pages that no link has led to.
         case recheck
-        /// Finds out whether the pass was complete.
+        /// Emits the held changes, and finds out whether the pass was complete.
         case inspect
         case remove
     }
@@ -59,12 +59,16 @@ final class RecrawlTasks: Sendable {
 
     /// Returns when no task is left.
     func stop() async {
-        let tasks = state.withLock { state in
-            (state.sweepers, state.context) = (nil, nil)
-            return exchange(&state.tasks, with: [])
+        let (tasks, sweepers, context) = state.withLock { state in
+            (exchange(&state.tasks, with: []), state.sweepers.take(), state.context.take())
         }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }
+        // A crawl with a limit may never get to the end of a pass.
+        guard let context, [.maxPages, .maxBytes, .maxTime].contains(context.coordinator.stopCause) else {
+            return
+        }
+        for sweeper in sweepers ?? [] { await Self.run(context) { try await sweeper.releaseHeldChanges() } }
     }
 
     /// For an unsharded run without outstanding work. Returns whether the pass has a stage left.
@@ -110,7 +114,9 @@ final class RecrawlTasks: Sendable {
         for sweeper in sweepers {
             switch order.stage {
             case .recheck: try await sweeper.recheck()
-            case .inspect: if try await !sweeper.isComplete() { isComplete = false }
+            case .inspect:
+                try await sweeper.releaseHeldChanges()
+                if try await !sweeper.isComplete() { isComplete = false }
             case .remove:
                 try await sweeper.remove(
                     isComplete: order.isComplete, confirms: sweeper.recrawl.confirmsRemovals)

@@ -47,6 +47,7 @@ struct RevisitFeeder: Sendable {
         while !pass.isPartial {
             try await Task.sleep(for: .milliseconds(waitMs))
             let startedAt = LoopInstant.now()
+            try await sweeper.releaseHeldChanges(heldUntil: pass.now - machine.minMs)
             try await sweeper.remove(isComplete: true, confirms: exchange(&confirms, with: false))
             // A large history gets at most 2 % of a core.
             waitMs = max(machine.minMs, 50 * Int64(startedAt.milliseconds(to: .now())))

@@ -1,0 +1,151 @@
+import MocraFastPath
+
+/// What a successful response says to a reader, as far as a recrawl needs to know it.
+struct PageReading: Sendable {
+    /// Why the response may stand in for the page instead of being it.
+    enum Problem: Sendable {
+        case emptyBody, errorMessage, unreadable, blankPage, loginForm
+
+        /// Whether some pages are always like this, such as the shell of an application.
+        var mayBeNormal: Bool { self == .blankPage || self == .loginForm }
+
+        var description: String {
+            switch self {
+            case .emptyBody: "an empty response"
+            case .errorMessage: "an error message"
+            case .unreadable: "a document that could not be read"
+            case .blankPage: "a page without text"
+            case .loginForm: "a login form"
+            }
+        }
+    }
+
+    /// A longer text is no maintenance notice or login page.
+    private static let noticeBytesMax: Int = 4_096
+    /// A longer text has content besides its error message or login form.
+    private static let messageBytesMax: Int = 400
+    private static let errorPhrases = TextPattern(
+        literal: "(?i)something went wrong|(?:application|unexpected|internal server|network) error"
+            + "|error (?:has )?occurred|service (?:temporarily )?unavailable|bad gateway|gateway time-?out"
+            + "|(?:failed|unable) to (?:load|fetch)|could(?: not|n.t) (?:be )?load|try again later"
+            + "|error (?:loading|establishing)|down for maintenance")
+
+    /// A hash of everything in the page that counts. It is 0 where only the items are compared.
+    private(set) var digest: UInt64 = 0
+    /// The hash of the body, which is what version 0.2 compared for anything but HTML and converted content.
+    private(set) var bodyDigest: UInt64 = 0
+    private(set) var sketch = TextSketch(bits: 0)
+    /// The hash of the text, if that is short enough to be a notice.
+    private(set) var noticeDigest: UInt64?
+    var problem: Problem?
+
+    /// Reads only enough to recognize a failure.
+    init(startOf response: borrowing Response, _ rules: ComparisonRules) {
+        guard response.download.savedFile == nil, !response.isBodySkipped else { return }
+        if response.isHTML {
+            _ = read(response.document, .start(bytes: Self.noticeBytesMax + 1), rules)
+        } else if response.bodyBytes <= Self.noticeBytesMax, response.contentType?.isText == true {
+            _ = readText(of: response, rules)
+        }
+        checkResponse(response)
+    }
+
+    /// Reads all of a page.
+    ///
+    /// - Parameter content: What a response that is not HTML was converted to.
+    init(_ response: borrowing Response, content: String?, isWholePage: Bool, _ rules: ComparisonRules) {
+        let isPartial = response.isBodySkipped || response.isTruncated
+        if response.isHTML, response.documentFormat == nil {
+            digest = read(response.document, isWholePage ? .wholePage : .main, rules)
+        } else if let content {
+            digest = note(rules.comparable(text: Array(content.utf8)))
+        } else {
+            bodyDigest = Self.bodyDigest(of: response)
+            digest =
+                !isPartial && response.contentType?.isText == true
+                ? readText(of: response, rules) : bodyDigest
+        }
+        checkResponse(response)
+    }
+
+    private mutating func read(
+        _ document: HTMLDocument, _ extent: VisibleText.Extent, _ rules: ComparisonRules
+    )
+        -> UInt64
+    {
+        let visible = VisibleText(of: document, extent, ignoring: rules.selectors)
+        let textDigest = note(rules.comparable(text: Array(visible.text.utf8)))
+        if visible.text.isEmpty, visible.references.isEmpty {
+            problem = .blankPage
+        } else if visible.text.utf8.count <= Self.messageBytesMax, !document.isXML {
+            if visible.hasPasswordField {
+                problem = .loginForm
+            } else if Self.errorPhrases.firstMatch(in: visible.text) != nil {
+                problem = .errorMessage
+            }
+        }
+        if case .start = extent { return textDigest }
+        let references = rules.comparable(references: visible.references)
+        return textDigest &+ URLFingerprint(references.span).high
+    }
+
+    /// Reads JSON, XML or any other text.
+    private mutating func readText(of response: borrowing Response, _ rules: ComparisonRules) -> UInt64 {
+        if response.isMarkup {
+            // With faults of its own, because the step may not care whether the XML is well-formed.
+            let (url, type) = (response.url, response.contentType)
+            let document = response.withBody {
+                HTMLDocument($0, url: url, contentType: type, faults: ExtractionFaults())
+            }
+            return read(document, .wholePage, rules)
+        }
+        let text = response.text()
+        guard let root = (try? JSONDocument(text))?.root else {
+            return note(rules.comparable(text: Array(text.utf8)))
+        }
+        if text.utf8.count <= Self.noticeBytesMax, Self.isError(root) { problem = .errorMessage }
+        return note(rules.comparable(text: SortedJSON.text(of: root)))
+    }
+
+    /// Returns the text's hash.
+    private mutating func note(_ text: [UInt8]) -> UInt64 {
+        let hash = URLFingerprint(text.span).low
+        sketch = TextSketch(Array(text.prefix(Self.noticeBytesMax)))
+        if (1...Self.noticeBytesMax).contains(text.count) { noticeDigest = hash }
+        return hash
+    }
+
+    private mutating func checkResponse(_ response: borrowing Response) {
+        let isEmpty = response.withBody { body in
+            unsafe body.withUnsafeBytes { bytes in unsafe bytes.allSatisfy(ASCII.isWhitespace) }
+        }
+        if BotChallenge.isShown(by: response) {
+            problem = .errorMessage
+        } else if isEmpty, !response.isBodySkipped {
+            problem = .emptyBody
+        }
+    }
+
+    /// Whether an API's response has an error and no data, as GraphQL sends it with status 200.
+    private static func isError(_ root: JSONNode) -> Bool {
+        guard let error = root["error"] ?? root["errors"],
+            error.count > 0 || error.bool == true || error.kind == .string && !error.text.isEmpty
+        else { return false }
+        let envelope: Set<String> = ["error", "errors", "message", "code", "status", "success", "extensions"]
+        return zip(root.names, root.elements).allSatisfy { envelope.contains($0) || $1.isNull }
+    }
+
+    /// The validators stand in for a body that was not read to its end.
+    private static func bodyDigest(of response: borrowing Response) -> UInt64 {
+        var validators: [UInt8] = []
+        if response.isBodySkipped || response.isTruncated {
+            for name in ["etag", "last-modified", "content-length"] {
+                validators += (response.header(name) ?? "").utf8
+            }
+        }
+        guard validators.isEmpty else { return URLFingerprint(validators.span).low }
+        return response.withBody { body in
+            unsafe body.withUnsafeBytes { unsafe URLFingerprint($0.bindMemory(to: UInt8.self).span).low }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+import MocraFastPath
+
+/// Compares the items of one page with their rows, updates those, and emits what has changed.
+struct ItemRecorder {
+    let pass: HistoryPass
+    let rows: HistoryWriter
+    let page: HistoryKeys.ID
+    let url: WebURL
+    /// The step whose sinks take the items.
+    let step: String
+    let now: Int64
+    var result = HistoryResult()
+    var hasChanged: Bool = false
+    /// Whether another page has had a different item with the same key.
+    var hasConflict: Bool = false
+
+    func key(of hash: URLFingerprint) -> [UInt8] {
+        pass.keys.row(.item, HistoryKeys.ID(host: page.host, hash: hash))
+    }
+
+    /// Whether `record` would find the item new or changed.
+    func differs(_ found: PageVisit.Item) throws(StoreError) -> Bool {
+        guard let item: ItemRow = try rows.row(key(of: found.key)), item.kind != .removed else { return true }
+        return !pass.isSame(item, found)
+    }
+
+    mutating func record(_ found: PageVisit.Item) throws(StoreError) {
+        let (key, listsPages) = (key(of: found.key), pass.module.listsPages)
+        let stored: ItemRow? = try rows.row(key)
+        var item = stored ?? ItemRow(createdAt: now)
+        let exists = stored != nil && item.kind != .removed
+        let isSame = exists && pass.isSame(item, found)
+        if exists, item.seenAt == now {
+            guard !isSame else { return }
+            hasConflict = true
+            if !listsPages { result.warnings.append(.itemKeyConflict(url.href, module: pass.module.name)) }
+            return
+        }
+        markSeen(&item)
+        if !isSame {
+            if exists, ItemDigest.isFromOtherVersion(item.digest) {
+                result.warnings.append(.historyUpgraded(url, module: pass.module.name))
+            }
+            let previous = exists && !listsPages ? ChangeItem(item.json) : nil
+            (item.kind, item.isKeyed) = (exists ? .changed : .new, found.isKeyed)
+            item.beginRevision(pass)
+            (item.sentAt, hasChanged) = (now, true)
+            item.json = listsPages ? Self.json(url: url.href) : found.line
+            result.emit(
+                item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))
+        } else if pass.isUndelivered(item.sentAt) {
+            item.sentAt = now
+            result.emit(item.kind, found.members.line(item.kind, id: item.id(key: found.key)))
+        } else if pass.module.changes?.writesUnchanged == true {
+            result.emit(.unchanged, found.members.line(.unchanged, id: item.id(key: found.key)))
+        } else {
+            result.counts.unchanged += 1
+        }
+        (item.digest, item.step) = (found.digest, step)
+        rows.put(key, item)
+    }
+
+    func markSeen(_ item: inout ItemRow) {
+        (item.seenAt, item.misses, item.missedAt) = (now, 0, 0)
+        (item.page, item.host, item.scope) = (page.hash, String(url.host), pass.scope)
+    }
+
+    private static func json(url: String) -> [UInt8] {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.field("url", url)
+        writer.endObject()
+        return writer.bytes
+    }
+}

@@ -1,0 +1,242 @@
+"""What a recrawl calls a change, and what it calls a failure: readings.py MOCRA [--full] [--only REGEX]."""
+
+import argparse
+import json
+import os
+import random
+import shutil
+import signal
+import sys
+from pathlib import Path
+
+from recrawls import Crawl, changes
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "Content"))
+from harness import Lab, Skip, main, wait_until  # noqa: E402
+from sites import Reply, Site, links  # noqa: E402
+
+JSON, XML = "application/json", "application/xml"
+NOTICE = "<h1>Back soon</h1><p>Our engineers are moving the catalogue to new machines."
+
+
+def words(seed: object, count: int = 60) -> str:
+    rng = random.Random(str(seed))
+    return " ".join("".join(rng.choices("aeioulmnrst", k=7)) for _ in range(count))
+
+
+def page(main: str, around: str = "") -> Reply:
+    return Reply(f"<!doctype html><title>Shop</title><body>{around}<main>{main}</main>")
+
+
+def product(name: str, price: int = 20, more: str = "") -> str:
+    paragraphs = "".join(f"<p>{words((name, number))}.</p>" for number in range(4))
+    return f"<div><div><h1>{name}</h1><span>{price} EUR</span></div><div>{paragraphs}{more}</div></div>"
+
+
+def serve(lab: Lab, pages: dict[str, Reply]) -> Site:
+    return Site(lab, pages | {"/": links(*pages)})
+
+
+def changed(*paths: str) -> list[tuple[str, str]]:
+    return sorted(("changed", path) for path in paths)
+
+
+def noisy(run: int) -> dict[str, Reply]:
+    """Pages that a reader would call the same in both runs."""
+    token, text = os.urandom(12).hex(), product("lamp")
+    members = [("a", {"x": 1, "y": "é"}), ("b", [1, 2]), ("generated_at", f"2026-01-0{run}")]
+    if run == 2:
+        members = [*reversed(members[1:]), ("a", {"y": "é", "x": 1})]
+    entry = "<entry><title>Open</title><updated>2026-01-01</updated></entry>"
+    return {
+        "/json": Reply(json.dumps(dict(members), indent=run, ensure_ascii=run == 1), JSON),
+        "/atom": Reply(f"<feed><!-- {token} --><updated>2026-01-0{run}</updated>{entry}</feed>", XML),
+        "/rss": Reply(f"<rss><channel><lastBuildDate>{run}</lastBuildDate><item/></channel></rss>", XML),
+        "/built": page(text + f"<p>Generated on Tue Jan {run} 2026 10:0{run}:00 by a tool"),
+        "/signed": page(text + f'<a href="mailto:a?body=b&token={token[:6]}">Mail</a><img src="a?v={run}">'),
+        "/fragment": page(text + f'<a href="/#{token[:5]}">Home</a><img src="logo.{token}.png">'),
+        "/hidden": page(text + f'<input type=hidden value="{token}"><script>"{token}"</script>'),
+        "/around": page(text, f"<nav>{token}</nav>"),
+        "/no-main": Reply(f"<body>{text}<div class=footer>{token}</div>"),
+    }
+
+
+def edited(run: int) -> dict[str, Reply]:
+    """Pages with one small edit."""
+    return {
+        "/price": page(product("kettle", 20 + run)),
+        "/bare-price": Reply("<body><nav>Home</nav>" + product("kettle", 20 + run)),
+        "/button": page(product("pan") + f"<button>{['Buy', 'Sold out'][run - 1]}</button>"),
+        "/target": page(product("pot", more=f'<a href="mailto:sales{run}@example.org">Write</a>')),
+        "/year": page(product("mill", more=f"<p>Built in 192{run}. It generated {run}00 kWh.")),
+        "/order": Reply(json.dumps([run, 3 - run]), JSON),
+        "/entry": Reply(f'<feed><entry><link rel="{run}"/></entry></feed>', XML),
+    }
+
+
+def test_a_change_is_what_a_reader_would_call_one(lab: Lab) -> None:
+    site = serve(lab, noisy(1) | edited(1))
+    plain = Crawl(lab, site.url, "--changes")
+    content = Crawl(lab, site.url, "--changes", "--content", "markdown", name="content")
+    assert len(plain.run()) == len(content.run()) == len(site.pages)
+    site.pages |= noisy(2) | edited(2)
+    for crawl in (plain, content):
+        assert changes(crawl.run()) == changed(*edited(2)), changes(crawl.items)
+        assert "history_upgraded" not in crawl.warnings
+
+
+def test_ignore_rules(lab: Lab) -> None:
+    def pages(run: int, price: int) -> dict[str, Reply]:
+        return {
+            "/a": page(product("a", price, f"<p class=stock>{run} left</p><p>{run} people are looking")),
+            "/b": Reply(json.dumps({"id": f"r{run}", "price": price}), JSON),
+        }
+
+    site = serve(lab, pages(1, 5))
+    rules = ["--ignore-selector", ".stock", "--ignore-pattern", r"\d+ people", "--ignore-pattern", r"r\d"]
+    crawl = Crawl(lab, site.url, *rules)
+    assert len(crawl.run()) == 3
+    site.pages |= pages(2, 5)
+    assert crawl.run() == []
+    site.pages |= pages(3, 6)
+    assert changes(crawl.run()) == changed("/a", "/b")
+    for flags in (["--ignore-selector", "a["], ["--ignore-pattern", "("], ["--select", "a=css:a"]):
+        crawl.run(*flags, code=2)
+        assert "--ignore-" in crawl.log
+
+
+def test_fields_are_compared_by_their_meaning(lab: Lab) -> None:
+    def body(run: int, photo: str) -> Reply:
+        size = {"w": 1, "h": 2} if run == 1 else {"h": 2, "w": 1}
+        item = {
+            "size": size,
+            "photo": f"https://cdn.test/{photo}?X-Amz-Signature={run}",
+            "note": f"{run} views",
+        }
+        return Reply(json.dumps(item), JSON)
+
+    site = Site(lab, {"/": body(1, "a")})
+    step = {"key": "item", "fields": {name: f"json:$.{name}" for name in ("size", "photo", "note")}}
+    module = {"name": "api", "start": [site.url], "changes": True, "ignore_patterns": [r"\d+ views"]}
+    crawl = Crawl(lab, module=module | {"nodes": [step]})
+    assert len(crawl.run()) == 1
+    site.pages["/"] = body(2, "a")
+    assert crawl.run() == []
+    site.pages["/"] = body(3, "b")
+    assert [item["change"] for item in crawl.run()] == ["changed"]
+
+
+def shop_crawls(lab: Lab, site: Site) -> list[Crawl]:
+    """A site crawl, and a module with one item for each product page."""
+    fields = {"url": {"value": "{{page.url}}"}, "name": {"css": "h1::text", "default": ""}}
+    steps = [{"key": "home", "follow": [{"css": "a", "to": "product"}]}, {"key": "product", "fields": fields}]
+    module = {"name": "shop", "start": [site.url], "changes": True, "nodes": steps}
+    return [Crawl(lab, site.url, "--changes", "--content", "text"), Crawl(lab, module=module, name="module")]
+
+
+def test_a_failure_is_no_change(lab: Lab) -> None:
+    failures = {
+        "/empty": Reply(""),
+        "/spaces": Reply(" \n"),
+        "/shell": Reply("<title>Shop</title><div id=app></div>"),
+        "/crash": page("<h1>Oops</h1>Application error: a client-side exception has occurred"),
+        "/login": page("<h1>Sign in</h1><form><input type=password></form>"),
+        "/graphql": Reply('{"data": null, "errors": [{"message": "timeout"}]}', JSON),
+        "/challenge": Reply("<h1>One moment</h1>", status=202, headers={"x-amzn-waf-action": "challenge"}),
+    }
+    healthy = {path: page(product(path)) for path in failures}
+    site = serve(lab, healthy)
+    crawls = shop_crawls(lab, site)
+    assert [len(crawl.run()) for crawl in crawls] == [8, 7]
+    site.pages |= failures
+    for crawl in [*crawls, crawls[1]]:
+        assert crawl.run() == [], changes(crawl.items)
+        assert [each["count"] for each in crawl.summary["warnings"] if each["code"] == "page_suspect"] == [7]
+    site.pages |= healthy
+    assert [crawl.run() for crawl in crawls] == [[], []]
+    site.pages |= {"/empty": failures["/empty"], "/crash": Reply(status=410)}
+    assert changes(crawls[0].run("--confirm-removals")) == [("changed", "/empty"), ("removed", "/crash")]
+    assert crawls[0].run() == [] and "page_suspect" not in crawls[0].warnings
+
+
+def test_many_pages_with_one_text_are_withheld(lab: Lab) -> None:
+    healthy = {f"/{number}": page(product(f"item {number}")) for number in range(8)}
+    site = serve(lab, healthy)
+    crawls = shop_crawls(lab, site)
+    assert all([crawl.run() for crawl in crawls])
+    site.pages |= dict.fromkeys(healthy, page(NOTICE)) | {"/0": page("<h1>Moved</h1>" + words("new"))}
+    for crawl in crawls:
+        assert changes(crawl.run()) == changed("/0") and "changes_withheld" in crawl.warnings
+    # The last pages to recover are too few for the rule, and are still withheld.
+    site.pages |= {path: healthy[path] for path in list(healthy)[2:]}
+    for crawl in crawls:
+        assert crawl.run() == [] and "changes_withheld" in crawl.warnings
+    assert changes(crawls[0].run("--confirm-removals")) == changed("/1")
+
+    # Two pages are not many, and a pass that ends at a limit writes them too.
+    site.pages |= dict.fromkeys(["/2", "/3"], page("<h1>Discontinued</h1>"))
+    site.pages["/7"] = links("/more", "/again")
+    assert set(changed("/2", "/3")) <= set(changes(crawls[0].run("--max-pages", "9", code=None)))
+    assert "removed" not in {item["change"] for item in crawls[0].items}
+
+
+def test_a_continuous_crawl_withholds_one_text(lab: Lab) -> None:
+    healthy = {f"/{number}": page(product(f"item {number}")) for number in range(8)}
+    site = serve(lab, healthy)
+    crawl = Crawl(lab, site.url, "--revisit", "2s..2s")
+    process = crawl.start()
+    wait_until("the first reading", lambda: len(crawl.items) == 9)
+    site.pages |= dict.fromkeys(healthy, page(NOTICE))
+    wait_until("the warning", lambda: "changes_withheld" in crawl.log)
+    site.pages |= healthy | {"/0": page(words("new"))}
+    wait_until("the replaced page", lambda: ("changed", "/0") in changes(crawl.items))
+    process.send_signal(signal.SIGTERM)
+    process.wait(60)
+    assert changes(crawl.items[9:]) == changed("/0")
+
+
+def test_a_failed_data_request_is_no_change(lab: Lab) -> None:
+    if not shutil.which("chromium-headless-shell"):
+        raise Skip("chromium-headless-shell is not installed: run scripts/bootstrap --test")
+    script = "fetch('/price').then(r => r.json()).then(n => price.textContent = n)"
+    site = Site(lab, {"/": page(product("kettle") + f"<p id=price></p><script>{script}</script>")})
+    crawl, seen = Crawl(lab, site.url, "--changes", "--render", "always"), []
+    for reply in (Reply("1", JSON), Reply(status=403), Reply("1", JSON), Reply("2", JSON)):
+        site.pages["/price"] = reply
+        seen.append([item["change"] for item in crawl.run()])
+    assert seen == [["new"], [], [], ["changed"]], seen
+
+
+def test_the_history_of_the_last_release(lab: Lab) -> None:
+    if not (released := lab.options.released):
+        raise Skip("it needs --released")
+    site = serve(lab, {"/same": page(product("a")), "/price": page(product("b")), "/json": Reply("{}", JSON)})
+    plain = Crawl(lab, site.url, "--changes")
+    selected = Crawl(lab, site.url, "--changes", "--select", "price=css:span::text", name="selected")
+    current, lab.binary = lab.binary, released
+    assert len(plain.run()) == len(selected.run()) == 4
+    lab.binary, site.pages["/price"] = current, page(product("b", 15))
+    assert changes(plain.run()) == changed("/", "/price", "/same") and plain.warnings == {"history_upgraded"}
+    assert changes(selected.run()) == changed("/price") and "definition_changed" not in selected.warnings
+    for crawl in (plain, selected):
+        assert crawl.run() == [] and "history_upgraded" not in crawl.warnings
+
+
+QUICK = [
+    test_a_change_is_what_a_reader_would_call_one,
+    test_ignore_rules,
+    test_fields_are_compared_by_their_meaning,
+    test_a_failure_is_no_change,
+    test_many_pages_with_one_text_are_withheld,
+]
+SLOW = [
+    test_a_continuous_crawl_withholds_one_text,
+    test_a_failed_data_request_is_no_change,
+    test_the_history_of_the_last_release,
+]
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--full", action="store_true", help="run the slow tests too")
+    parser.add_argument("--released", help="path of the last release's binary")
+    main(QUICK + SLOW if parser.parse_known_args()[0].full else QUICK, parser)
