@@ -17,6 +17,13 @@ final class LinkCheckStage: Feature, ResponseStage {
         guard checksLinks[attempt.module] else { return .next }
         if response.status >= 500, BotChallenge.isShown(by: response) {
             attempt.decision = .status(isDeadLetter: false)
+            // Each 503 lengthens the host's delay, so its other URLs would hold up the report.
+            if response.status == 503, !attempt.isInScope {
+                attempt.host.abandon(
+                    FetchFailure(
+                        kind: .http429, message: "the host shows a bot challenge", isRetryable: false))
+                return .next
+            }
         }
         let waitMs = response.retryAfterMs
         guard response.status == 429 || waitMs != nil, waitMs ?? 0 > Self.waitMsMax || !attempt.isInScope
