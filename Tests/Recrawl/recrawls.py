@@ -92,7 +92,8 @@ def test_only_changes_are_written(lab: Lab) -> None:
     # Product 9 is no longer linked, but exists.
     shop.unlisted, ids = {9}, set()
     del shop.prices[8]
-    assert changes(crawl.run()) == [("removed", "/list/3"), ("removed", "/p/8")]
+    # The second page of the list loses its link to the third.
+    assert changes(crawl.run()) == [("changed", "/list/2"), ("removed", "/list/3"), ("removed", "/p/8")]
     for price in (1, 2, 1):
         shop.prices[9] = price
         [item] = crawl.run()
@@ -126,7 +127,7 @@ def test_outages_and_limits_remove_nothing(lab: Lab) -> None:
             assert crawl.run(*limit, code=None) == [], limit
 
     shop.prices = {sku: shop.prices[sku] for sku in range(4)}
-    assert crawls[0].run() == [] and "removals_withheld" in crawls[0].warnings
+    assert changes(crawls[0].run()) == [("changed", "/list/1")] and "removals_withheld" in crawls[0].warnings
     assert Counter(item["change"] for item in crawls[0].run("--confirm-removals")) == {"removed": 10}
 
 
