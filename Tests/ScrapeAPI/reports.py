@@ -1,5 +1,6 @@
 """What the scrape API says about a request, and what n8n and Dify send: reports.py MOCRA [--only REGEX]."""
 
+import subprocess
 from typing import Any
 from urllib.parse import quote
 
@@ -150,7 +151,8 @@ def test_forwarded_schemes(lab: Lab) -> None:
     for field, scheme in [("https", "https"), ("HTTPS, http", "https"), ("ftp", "http")]:
         job = node.call("POST", "/v2/crawl", {"url": site.url}, {"X-Forwarded-Proto": field})
         assert job["url"].startswith(scheme + "://"), (field, job)
-    done = lab.mocra("serve", "--port=0", "--set=api.trusted_proxies=proxy", check=False)
+    command = [lab.binary, "serve", "--port=0", "--set=api.trusted_proxies=proxy"]
+    done = subprocess.run(command, cwd=lab.directory, capture_output=True, text=True, timeout=120)
     assert done.returncode != 0 and "CIDR" in done.stderr, done.stderr
 
 

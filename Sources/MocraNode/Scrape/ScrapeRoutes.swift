@@ -50,7 +50,7 @@ struct ScrapeRoutes: RouteGroup {
                 body: ScrapeSchemas.map, others: Self.fetchFaults, answers: (200, ScrapeSchemas.mapped),
                 handle: { call in try await direct.map(try await admit(.map, call), call) }),
             APIRoute(
-                method: .get, pattern: "/v2/team/credit-usage", access: .read, scope: .accounts,
+                method: .get, pattern: "/v2/team/credit-usage", access: .read, scope: .shared,
                 text: "Test a key. mocra does not count credits, so they never run out.",
                 answers: (200, ScrapeSchemas.credits), handle: { _ in Self.credits }),
         ] + jobRoutes(.crawl, "/v2/crawl", "crawl", ScrapeSchemas.crawl)
