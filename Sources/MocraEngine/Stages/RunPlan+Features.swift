@@ -9,6 +9,7 @@ extension RunPlan {
             SuppliedSessionStage(context),
             ReviewStage(context),
             Forms(context),
+            PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context),
             try RunRendering(context),
