@@ -254,8 +254,8 @@ static void insert_foreign(builder *builder, const mocra_html_token *token, mocr
     if (token->closes_itself) builder_pop(builder);
 }
 
-static bool has_name(const builder *builder, const open_element *item, const mocra_html_token *token,
-                     mocra_html_element element) {
+bool builder_has_name(const builder *builder, const open_element *item, const mocra_html_token *token,
+                      mocra_html_element element) {
     if (item->start.element != element || element != MOCRA_HTML_OTHER) return item->start.element == element;
     const uint8_t *data = builder->tokenizer.data;
     uint32_t length = token->content.end - token->content.start;
@@ -273,7 +273,7 @@ static void end_foreign(builder *builder, mocra_html_token *token, mocra_html_el
             while (builder->mode(builder, token, element)) {}
             return;
         }
-        if (has_name(builder, item, token, element)) {
+        if (builder_has_name(builder, item, token, element)) {
             while (builder->depth >= place) builder_pop(builder);
             return;
         }
@@ -306,7 +306,7 @@ void builder_end_other(builder *builder, const mocra_html_token *token, mocra_ht
     for (uint32_t place = builder->depth; place > 0; place--) {
         const open_element *item = &builder->stack[place - 1];
         if (item->is_gone) continue;
-        if (item->start.space == MOCRA_HTML_SPACE_HTML && has_name(builder, item, token, element)) {
+        if (item->start.space == MOCRA_HTML_SPACE_HTML && builder_has_name(builder, item, token, element)) {
             builder_end_implied(builder, element == MOCRA_HTML_OTHER ? MOCRA_HTML_ELEMENTS_END : element);
             while (builder->depth >= place) builder_pop(builder);
             return;

@@ -114,6 +114,8 @@ void builder_insert_with_text(builder *builder, const mocra_html_token *token, m
 bool builder_split_spaces(const builder *builder, mocra_html_token *text, mocra_html_token *out);
 bool builder_has_attribute(const builder *builder, mocra_html_range attributes, const char *name,
                            const char *value);
+bool builder_has_name(const builder *builder, const open_element *item, const mocra_html_token *token,
+                      mocra_html_element element);
 
 // Formatting elements (section 13.2.4.3)
 
@@ -146,6 +148,7 @@ bool builder_in_columns(builder *builder, mocra_html_token *token, mocra_html_el
 bool builder_in_table_body(builder *builder, mocra_html_token *token, mocra_html_element element);
 bool builder_in_row(builder *builder, mocra_html_token *token, mocra_html_element element);
 bool builder_in_cell(builder *builder, mocra_html_token *token, mocra_html_element element);
+bool builder_in_snapshot(builder *builder, mocra_html_token *token, mocra_html_element element);
 // An <svg> or <math>.
 void builder_start_foreign(builder *builder, const mocra_html_token *token, mocra_html_element element);
 // Any other end tag (section 13.2.6.4.7).

@@ -88,6 +88,8 @@ static bool before_html(builder *builder, mocra_html_token *token, mocra_html_el
     builder->mode = before_head;
     if (is_start(token) && element == MOCRA_HTML_HTML) {
         builder_insert_tag(builder, token, element);
+        if (builder_has_attribute(builder, token->attributes, "data-mocra-dom", NULL))
+            builder->mode = builder_in_snapshot;
         return false;
     }
     builder_insert_implied(builder, MOCRA_HTML_HTML);
