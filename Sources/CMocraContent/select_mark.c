@@ -83,7 +83,9 @@ static void mark_elements(const marker *marker) {
             (!box->is_opaque || box->element == MOCRA_HTML_SVG || is_formula(tree, box)))
             keep_with_ancestors(marker, node);
         uint32_t size_min = marker->choice->states[index].is_disclosure ? 1 : HIDDEN_SIZE_MIN;
-        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) >= size_min)
+        // A rendered page has hidden="css" on what the browser found to be no tab or collapsed section.
+        if ((box->hints & MOCRA_HINT(HIDDEN)) != 0 && select_chosen_size(marker->choice, box) >= size_min &&
+            !span_is(span_of_attribute(tree, node, "hidden"), "css"))
             marker->keep[node] = MOCRA_CONTENT_KEEP_HIDDEN;
         node = box->is_opaque ? mocra_html_tree_skip(tree, node, 0) : mocra_html_tree_next(tree, node, 0);
     }

@@ -115,7 +115,7 @@ static uint64_t word_hints(const select_dictionary *hints, uint64_t head, uint64
 }
 
 uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
-    uint64_t found = 0;
+    uint64_t found = 0, denied = 0;
     for (size_t at = 0; at < length;) {
         uint64_t head = 0, tail = 0;
         size_t start = at;
@@ -128,7 +128,10 @@ uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *
             was_lower = is_lower;
         }
         if (at == start) at++;
-        if (at - start > 1) found |= word_hints(hints, head, tail, at - start);
+        if (at - start < 2) continue;
+        found |= word_hints(hints, head, tail, at - start) & ~denied;
+        // DataTables gives a table the class "no-footer".
+        denied = head == ('n' | 'o' << 8) ? UINT64_C(1) << HINT_BOTTOM : 0;
     }
     return found;
 }
