@@ -7,13 +7,13 @@ struct PageDriver {
 
     private let process: BrowserProcess
     private let session: String
-    private let frame: String
     private let network: PageNetwork
     private let watchdog: Watchdog
     private let settings: BrowserSettings
     private let deadline: LoopInstant
-    /// The execution context of mocra's scripts in the current document.
-    private var world: Int?
+    private let interruptions: PageInterruptions
+    private let input: InputDevices
+    private var world: ScriptWorld
     /// Set once the DOM has kept changing for a whole wait. Later waits watch only the network.
     private var isRestless = false
     private(set) var gaps: [PageGap] = []
@@ -21,9 +21,11 @@ struct PageDriver {
 
     init(
         _ process: BrowserProcess, session: String, frame: String, _ network: PageNetwork,
-        _ watchdog: Watchdog, _ settings: BrowserSettings
+        _ interruptions: PageInterruptions, _ watchdog: Watchdog, _ settings: BrowserSettings
     ) {
-        (self.process, self.session, self.frame) = (process, session, frame)
+        (self.process, self.session, self.interruptions) = (process, session, interruptions)
+        input = InputDevices(process: process, session: session, watchdog: watchdog)
+        world = ScriptWorld(process, session: session, frame: frame, watchdog)
         (self.network, self.watchdog, self.settings) = (network, watchdog, settings)
         deadline = LoopInstant.now().advanced(byMs: settings.timeoutMs)
     }
@@ -43,10 +45,11 @@ struct PageDriver {
         while LoopInstant.now() < limit {
             var waitMs = Self.pollMs
             let before = await network.activity
+            if before.hasRedirected { return }
             // The probe also shows the watchdog that the page responds.
             if before.inFlight == 0 {
                 let askedAt = LoopInstant.now()
-                let domMs = try await run(PageScripts.idleTime)?.int ?? 0
+                let domMs = try await world.run(PageScripts.idleTime)?.int ?? 0
                 let after = await network.activity
                 let networkMs = after.inFlight > 0 ? 0 : max(after.lastAt, begunAt).milliseconds(to: .now())
                 wasNetworkQuiet = networkMs >= settings.quietMs
@@ -97,9 +100,9 @@ struct PageDriver {
     {
         let limit = min(deadline, LoopInstant.now().advanced(byMs: settings.waitMs))
         while true {
-            if let value = try await run(script, action) { return value }
+            if let value = try await world.run(script, action) { return value }
             guard LoopInstant.now() < limit else {
-                throw Self.failure(action, "found no matching element within the time limit")
+                throw ScriptWorld.failure(action, "found no matching element within the time limit")
             }
             try await pause(ms: 4 * Self.pollMs)
         }
@@ -108,43 +111,50 @@ struct PageDriver {
     // MARK: Actions
 
     mutating func perform(_ action: BrowserAction) async throws(RenderFailure) {
+        await interruptions.beginActions()
+        if action.kind != .wait { _ = try await world.run(PageScripts.keepFormsInTab) }
         switch action.kind {
         case .wait:
             _ = try await waitFor(PageScripts.exists, action)
             try await pause(ms: action.pauseMs ?? 0)
-        case .click: try await click(at: try await waitFor(PageScripts.clickPoint, action))
-        case .fill: _ = try await waitFor(PageScripts.fill, action)
-        case .press: try await press(action)
+        case .click: try await input.click(at: try await waitFor(PageScripts.clickPoint, action))
+        case .fill: try await fill(action)
+        case .press: try await input.press(action)
         case .evaluate: try await evaluate(action)
-        case .scroll, .more: return try await repeatWhileGrowing(action)
+        case .scroll, .more: try await repeatWhileGrowing(action)
         }
+        if action.kind != .scroll, action.kind != .more { try await settle() }
+        guard let url = await interruptions.takeNewTab() else { return }
+        // Leaving a list would lose its rows, and a tab that opens by itself is not what an action asked for.
+        guard [.click, .press, .evaluate, .fill].contains(action.kind) else { return note(.newTab) }
+        _ = try await world.run(PageScripts.navigate, texts: [url.href])
         try await settle()
     }
 
     private mutating func repeatWhileGrowing(_ action: BrowserAction) async throws(RenderFailure) {
         for round in 0..<max(0, action.roundsMax) {
             guard LoopInstant.now() < deadline else { break }
-            _ = try await run(ListScripts.mark)
+            _ = try await world.run(ListScripts.mark, action)
             if try await !askForMore(action) {
                 // The page may hide its button while it loads.
                 if try await pendingTimersMs() > 0 { try await settle() }
                 guard try await askForMore(action) else {
-                    if round == 0, try await run(PageScripts.exists, action) == nil {
+                    if round == 0, try await world.run(PageScripts.exists, action) == nil {
                         note(.noButton(selector: action.subject))
                     }
                     return
                 }
             }
             try await settle(awaitsTimers: false)
-            var change = try await run(ListScripts.change)
+            var change = try await world.run(ListScripts.change, action)
             if change?["hasRows"]?.bool != true, try await pendingTimersMs() > 0 {
                 try await settle()
-                change = try await run(ListScripts.change)
+                change = try await world.run(ListScripts.change, action)
             }
             if change?["isReplaced"]?.bool == true { note(.replaced) }
             guard change?["hasGrown"]?.bool == true else { return }
         }
-        if action.kind == .more, try await run(PageScripts.exists, action) == nil { return }
+        if action.kind == .more, try await world.run(PageScripts.exists, action) == nil { return }
         result.isSettled = false
         note(.unfinished(action.kind))
     }
@@ -155,140 +165,57 @@ struct PageDriver {
             while try await waitFor(ListScripts.scroll, action).bool == false, LoopInstant.now() < deadline {}
             return true
         }
-        guard let point = try await run(PageScripts.clickPoint, action) else { return false }
-        try await click(at: point)
+        guard let point = try await world.run(PageScripts.clickPoint, action) else { return false }
+        try await input.click(at: point)
         return true
     }
 
-    private func click(at point: JSONNode) async throws(RenderFailure) {
-        guard let x = point["x"]?.double, let y = point["y"]?.double else { return }
-        for type in ["mousePressed", "mouseReleased"] {
-            try await process.call("Input.dispatchMouseEvent", session: session) { message in
-                message.field("type", type)
-                message.field("x", x)
-                message.field("y", y)
-                message.field("button", "left")
-                message.field("clickCount", 1)
-            }
+    private mutating func fill(_ action: BrowserAction) async throws(RenderFailure) {
+        if try await waitFor(PageScripts.fill, action)["needsKeys"]?.bool == true {
+            try await input.type(action.value ?? "")
         }
-    }
-
-    private func press(_ action: BrowserAction) async throws(RenderFailure) {
-        let key = action.subject
-        guard let code = BrowserAction.keyCodes[key] else { throw Self.failure(action, "no such key") }
-        let text: String? = ["Enter": "\r", "Space": " "][key]
-        for type in ["keyDown", "keyUp"] {
-            try await process.call("Input.dispatchKeyEvent", session: session) { message in
-                message.field("type", type)
-                message.field("key", key == "Space" ? " " : key)
-                message.field("code", key)
-                message.field("windowsVirtualKeyCode", code)
-                if type == "keyDown", let text { message.field("text", text) }
-            }
-        }
+        if action.appends != true { _ = try await world.run(PageScripts.commitField) }
     }
 
     private mutating func evaluate(_ action: BrowserAction) async throws(RenderFailure) {
         let window = try await process.call("Runtime.evaluate", session: session) {
             $0.field("expression", "window")
         }
-        let reply = try await call(PageScripts.evaluate(action.subject), action) {
+        let reply = try await world.call(
+            PageScripts.evaluate(action.subject), ScriptWorld.Arguments(action: action)
+        ) {
             $0.field("objectId", window["result"]?["objectId"]?.text ?? "")
         }
         switch reply {
-        case .rejected(let reason): throw Self.failure(action, reason)
+        case .rejected(let reason): throw ScriptWorld.failure(action, reason)
         case .result(let outcome):
-            let value = try Self.value(of: outcome, action)
+            let value = try ScriptWorld.value(of: outcome, action)
             if let name = action.value { result.values[name] = value }
         }
     }
 
+    // MARK: Reading
+
+    mutating func location() async throws(RenderFailure) -> WebURL? {
+        // A script would wait for the navigation.
+        guard await !network.activity.isNavigating else { return nil }
+        return try await world.run(PageScripts.location).flatMap { try? WebURL($0.text) }
+    }
+
     /// A navigation can take the document away, so this tries again in the next one.
-    mutating func snapshot(length: Int) async throws(RenderFailure) -> JSONNode {
+    mutating func snapshot(of job: RenderJob) async throws(RenderFailure) -> JSONNode {
+        let (length, files) = (job.bodyBytesMax, await network.files.map(\.href))
+        let reader = FrameReader(process: process, session: session, watchdog: watchdog)
+        for (frame, url) in await network.foreignFrames where job.isInScope(url) {
+            try await reader.attach(frame, to: world, length: length)
+        }
         for _ in 0..<10 {
-            if let value = try await run(PageScripts.snapshot, length: length) { return value }
+            if let value = try await world.run(DOMScripts.snapshot, length: length, texts: files) {
+                return value
+            }
             await network.cancelNavigation()
             try await pause(ms: 4 * Self.pollMs)
         }
         throw RenderFailure(.page, "the page keeps navigating")
-    }
-
-    // MARK: Scripts
-
-    /// Runs one of `PageScripts`. Nil if it returns null, or its document is gone.
-    private mutating func run(_ script: String, _ action: BrowserAction? = nil, length: Int = 0)
-        async throws(RenderFailure) -> JSONNode?
-    {
-        // The first attempt may find that the world has ended with its document.
-        for _ in 0..<2 {
-            if world == nil {
-                let reply = try await process.send("Page.createIsolatedWorld", session: session) { [frame] in
-                    $0.field("frameId", frame)
-                    $0.field("worldName", "mocra")
-                }
-                if case .result(let created) = reply { world = created["executionContextId"]?.int }
-            }
-            guard let id = world else { return nil }
-            let reply = try await call(script, action, length: length) { $0.field("executionContextId", id) }
-            if case .result(let outcome) = reply { return try Self.value(of: outcome, action) }
-            world = nil
-        }
-        return nil
-    }
-
-    private func call(
-        _ script: String, _ action: BrowserAction?, length: Int = 0, target: (inout JSONWriter) -> Void
-    ) async throws(RenderFailure) -> BrowserProcess.Reply {
-        let reply = try await process.send("Runtime.callFunctionOn", session: session) { message in
-            target(&message)
-            message.field("functionDeclaration", script)
-            message.field("returnByValue", true)
-            message.field("awaitPromise", true)
-            message.key("arguments")
-            message.beginArray()
-            message.beginObject()
-            message.key("value")
-            Self.writeArguments(action, length: length, to: &message)
-            message.endObject()
-            message.endArray()
-        }
-        await watchdog.noteProgress()
-        return reply
-    }
-
-    private static func writeArguments(_ action: BrowserAction?, length: Int, to message: inout JSONWriter) {
-        message.beginObject()
-        message.field("length", length)
-        if let action {
-            if action.kind != .evaluate { message.field("selector", action.subject) }
-            message.field("value", action.value)
-            if let origins = action.origins {
-                message.field("origins", origins)
-            } else {
-                message.key("origins")
-                message.null()
-            }
-            message.key("args")
-            message.beginObject()
-            for (name, value) in action.arguments { message.field(name, value) }
-            message.endObject()
-        }
-        message.endObject()
-    }
-
-    private static func value(of outcome: JSONNode, _ action: BrowserAction?) throws(RenderFailure)
-        -> JSONNode?
-    {
-        if let details = outcome["exceptionDetails"] {
-            let text = details["exception"]?["description"]?.text ?? details["text"]?.text ?? ""
-            throw failure(action, HumanText.printable(String(text.prefix { $0 != "\n" })))
-        }
-        return outcome["result"]?["value"].flatMap { $0.isNull ? nil : $0 }
-    }
-
-    private static func failure(_ action: BrowserAction?, _ reason: String) -> RenderFailure {
-        guard let action else { return RenderFailure(.page, "the page could not be read: \(reason)") }
-        let subject = HumanText.printable(action.subject, charactersMax: 80)
-        return RenderFailure(.page, "action \(action.kind.rawValue) \"\(subject)\": \(reason)")
     }
 }

@@ -9,7 +9,10 @@ enum PageGap: Equatable {
     /// A repeated action made the page remove content.
     case replaced
     case noButton(selector: String)
-    case hashRoutes
+    case dialog(type: String)
+    case newTab
+    case download
+    case omittedFrame(host: String)
     case blank
 
     func warning(at url: WebURL) -> CrawlWarning {
@@ -43,15 +46,30 @@ enum PageGap: Equatable {
                 "render_no_button", "the action more found no button that matches \(selector)",
                 "check the selector, unless these lists are short"
             )
-        case .hashRoutes:
+        case .dialog(let type):
             (
-                "render_hash_routes", "pages have routes after #, which are not crawled",
-                "open each route with an action, such as evaluate = \"location.hash = args.route\""
+                "render_dialog", "pages opened a dialog (\(type)), which was dismissed",
+                "if content is missing, check the actions, or replace window.\(type) with evaluate"
+            )
+        case .newTab:
+            (
+                "render_new_tab", "actions opened a new tab, which was not read",
+                "request the tab's URL in a step"
+            )
+        case .download:
+            (
+                "render_download", "actions started a download, so the page stayed as it was",
+                "request the file in a step: the page has a hidden link to it, unless a POST returned it"
+            )
+        case .omittedFrame(let host):
+            (
+                "render_frame", "pages have a large frame from \(host), whose content was left out",
+                "if it is needed, add that host to the scope"
             )
         case .blank:
             (
                 "render_blank", "pages have no text or links after rendering",
-                "add a wait action, or crawl the URL of the page's frame"
+                "add a wait action"
             )
         }
     }

@@ -7,16 +7,14 @@ actor PageNetwork {
         var inFlight = 0
         var isNavigating = false
         var lastAt = LoopInstant.now()
+        var hasRedirected = false
     }
 
     private static let requestsMax: Int = 5_000
     /// All of a page's requests and responses together may have this many bytes.
     private static let bytesMax: Int = 256 << 20
     private static let unneededTypes: Set<String> = ["Media", "Ping", "CSPViolationReport", "Prefetch"]
-    /// Stands in for images. A failed one would make some pages replace its URL.
-    private static let blankImage = OwnedAnswer(
-        status: 200, headers: [HeaderField("Content-Type", "image/svg+xml")],
-        body: Array("<svg xmlns='http://www.w3.org/2000/svg' width='1' height='1'/>".utf8))
+    private static let framesMax: Int = 32
 
     private let process: BrowserProcess
     private let job: RenderJob
@@ -33,6 +31,14 @@ actor PageNetwork {
     private var warnings: [CrawlWarning] = []
     private var lacksData: Bool = false
     private var transientFailure: String?
+    private var redirects: ScriptRedirects
+    private var isLoading: Bool = true
+    /// The frames of the main document that have loaded another origin, with their last URL.
+    private(set) var foreignFrames: [String: WebURL] = [:]
+    /// The files to which the page has navigated with GET. The browser does not get them.
+    private(set) var files: [WebURL] = []
+    /// Whether the page has navigated to a file since it loaded.
+    private(set) var hasLateDownload: Bool = false
     /// Whether the run cancelled a request, so that the page is incomplete.
     private(set) var wasInterrupted = false
     /// The main frame's last document, without its body.
@@ -41,6 +47,7 @@ actor PageNetwork {
     init(_ process: BrowserProcess, _ job: RenderJob, mainFrame: String) throws(RenderFailure) {
         (self.process, self.job, self.mainFrame) = (process, job, mainFrame)
         document = (job.request.url, job.document.status, job.document.headers)
+        redirects = ScriptRedirects(job)
         do {
             patterns = try job.options.capture.map { try TextPattern($0) }
         } catch {
@@ -49,7 +56,16 @@ actor PageNetwork {
     }
 
     var activity: Activity {
-        Activity(inFlight: fetches.count, isNavigating: navigation != nil, lastAt: lastAt)
+        Activity(
+            inFlight: fetches.count, isNavigating: navigation != nil, lastAt: lastAt,
+            hasRedirected: redirects.target != nil)
+    }
+
+    /// Returns where the page has redirected. Its later navigations stay in the browser.
+    func finishLoading(at location: WebURL?) -> WebURL? {
+        isLoading = false
+        redirects.finish(at: location)
+        return redirects.target
     }
 
     func serve(_ request: PausedRequest) {
@@ -102,8 +118,11 @@ actor PageNetwork {
             return Self.withCharset(first)
         }
         guard let url = paused.url, hasDocument, !Self.unneededTypes.contains(paused.type) else { return nil }
-        if paused.type == "Image", !job.options.takesScreenshot { return Self.blankImage }
-        if paused.type == "Font", !job.options.takesScreenshot { return nil }
+        if paused.type == "Image", !job.options.takesScreenshot { return StandIns.image }
+        if paused.type == "Font", !job.options.takesScreenshot { return StandIns.font }
+        if paused.isForData { redirects.noteDataRequest() }
+        if isNavigation, redirects.target == nil { redirects.begin(paused, to: url) }
+        guard redirects.target == nil else { return nil }
         if paused.method == "GET", paused.header("accept") == "text/event-stream" {
             noteBlockedStream()
             return nil
@@ -135,14 +154,47 @@ actor PageNetwork {
         guard !answer.isTruncated, byteCount <= Self.bytesMax else {
             return refuse(paused, url, "the response is truncated or too large")
         }
-        review(answer.status, of: paused, at: url)
-        let staysOnPage = answer.status == 204 || answer.status == 205 || (300..<400).contains(answer.status)
-        if isNavigation, !staysOnPage {
-            document = (url, answer.status, answer.headers)
-            if url.origin != job.request.url.origin { hasLeftOrigin = true }
-        }
         capture(answer, of: paused, from: url, number: number)
-        return paused.type == "Document" ? Self.withCharset(answer) : answer
+        guard !isNavigation || navigate(to: answer, of: paused, at: url) else { return nil }
+        review(answer.status, of: paused, at: url)
+        guard paused.type == "Document" else { return answer }
+        if !isNavigation { noteFrame(paused.frame, at: url) }
+        return Self.withCharset(answer)
+    }
+
+    /// Accounts for the response to a navigation. False if the browser must not get it.
+    private func navigate(to answer: OwnedAnswer, of request: PausedRequest, at url: WebURL) -> Bool {
+        if answer.status == 204 || answer.status == 205 || (300..<400).contains(answer.status) { return true }
+        if isFile(answer) {
+            if request.method == "GET", files.count < 32, !files.contains(url) { files.append(url) }
+            if !isLoading || request.method != "GET" { hasLateDownload = true }
+            return false
+        }
+        redirects.arrive(request, at: url, answer)
+        guard redirects.target == nil else { return false }
+        (document, foreignFrames) = ((url, answer.status, answer.headers), [:])
+        if url.origin != job.request.url.origin { hasLeftOrigin = true }
+        return true
+    }
+
+    /// Whether the browser would download the response instead of showing it.
+    private func isFile(_ answer: OwnedAnswer) -> Bool {
+        func header(_ name: String) -> String? {
+            answer.headers.first { $0.name.lowercased() == name }?.value
+        }
+        guard answer.status < 300 else { return false }
+        if header("content-disposition")?.lowercased().hasPrefix("attachment") == true { return true }
+        guard let type = header("content-type").flatMap(ContentType.parse) else { return false }
+        return !type.isHTML && (!type.isText || type.essence == "text/csv")
+    }
+
+    private func noteFrame(_ frame: String, at url: WebURL) {
+        // A frame that returns to the page's origin may not get there.
+        let isKnown = foreignFrames[frame] != nil
+        guard isKnown || url.origin != document.url.origin && foreignFrames.count < Self.framesMax else {
+            return
+        }
+        foreignFrames[frame] = url
     }
 
     private func review(_ status: Int, of request: PausedRequest, at url: WebURL) {

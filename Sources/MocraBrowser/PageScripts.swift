@@ -54,71 +54,72 @@ enum PageScripts {
         return true;
         """)
 
-    /// The origin is checked in the same call that types, so that no navigation can come between.
+    /// Focuses a field. Returns `needsKeys` if the caller is to type the text, and otherwise enters it.
+    ///
+    /// A secret is entered by the call that checks the origin, so that no navigation can come between.
     static let fill: String = function(
-        """
+        #"""
         if (args.origins && !args.origins.includes(location.origin)) {
           throw new Error(`a secret is not sent to ${location.origin}`);
         }
-        const element = usable(args.selector);
-        if (!element) return null;
+        const element = args.appends ? all(':focus').at(-1) : usable(args.selector);
+        if (!element && !args.appends) return null;
         const fire = name => element.dispatchEvent(new Event(name, {bubbles: true, composed: true}));
+        const isField = element?.matches('input:not([type=checkbox], [type=radio], [type=file]), textarea');
+        if (args.appends && !isField && !element?.isContentEditable) {
+          throw new Error('no text field has the focus: click one first');
+        }
+        memory.field = element;
         element.focus();
         if (element.localName === 'select') {
           const option = [...element.options].find(o => o.value === args.value || o.label === args.value);
           if (!option) return null;
           option.selected = true;
           fire('input');
-        } else if (element.isContentEditable) {
-          getSelection().selectAllChildren(element);
-          document.execCommand('insertText', false, args.value);
-        } else if (element.matches('input:not([type=checkbox], [type=radio], [type=file]), textarea')) {
-          element.select();
-          if (element.matches(':focus')) document.execCommand('insertText', false, args.value);
-          if (element.value !== args.value && element.selectionStart === null) {
-            element.value = args.value;
-            fire('input');
-          }
-        } else {
-          throw new Error('the element takes no text: use click');
+          return {};
         }
-        fire('change');
-        return true;
+        if (!isField && !element.isContentEditable) throw new Error('the element takes no text: use click');
+        if (!args.appends) isField ? element.select() : getSelection().selectAllChildren(element);
+        const hasFocus = !isField || element.matches(':focus');
+        const takesKeys = !isField || element.selectionStart !== null || /email|number/.test(element.type);
+        if (hasFocus && takesKeys && !args.origins && /^[^\x00-\x1f\x7f]{1,200}$/.test(args.value)) {
+          return {needsKeys: true};
+        }
+        const key = [...args.value].at(-1) ?? 'Backspace';
+        const strike = name =>
+          element.dispatchEvent(new KeyboardEvent(name, {key, bubbles: true, composed: true}));
+        strike('keydown');
+        if (hasFocus) document.execCommand('insertText', false, args.value);
+        if (isField && !args.appends && element.value !== args.value && element.selectionStart === null) {
+          element.value = args.value;
+          fire('input');
+        }
+        strike('keyup');
+        return {};
+        """#)
+
+    /// Tells the page that the field of the last `fill` has its final value.
+    static let commitField: String = function(
+        "memory.field?.dispatchEvent(new Event('change', {bubbles: true, composed: true}));")
+
+    /// Makes forms submit in this tab, because the URL of a new one lacks their body. A snapshot has the
+    /// original targets.
+    static let keepFormsInTab: String = function(
+        """
+        const frames = new Set(all('iframe[name], frame[name]').map(frame => frame.name));
+        const usual = document.querySelector('base[target]')?.target;
+        for (const element of all('form, [formtarget]')) {
+          const name = element.localName === 'form' ? 'target' : 'formtarget';
+          const own = element.getAttribute(name), target = own || usual;
+          if (!target || /^_(self|top|parent)$/i.test(target) || frames.has(target)) continue;
+          (memory.targets ??= new WeakMap()).set(element, {[name]: own});
+          element.setAttribute(name, '_self');
+        }
         """)
 
-    /// Returns the URL and the HTML. Shadow roots replace their hosts' children, and content its slots.
-    static let snapshot: String = function(
-        """
-        let top = document.documentElement;
-        if (!top) return {url: location.href, html: '', isBlank: true};
-        if (roots().length > 1) {
-          const inert = document.implementation.createHTMLDocument('');
-          const work = [[top, top = inert.importNode(top)]];
-          while (work.length) {
-            const [source, copy] = work.pop();
-            const children = [...(source.shadowRoot ?? source).childNodes].flatMap(child =>
-              child instanceof HTMLSlotElement ? child.assignedNodes({flatten: true}) : [child]);
-            for (const child of children) {
-              const isTemplate = child instanceof HTMLTemplateElement;
-              const next = copy.appendChild(inert.importNode(child, isTemplate));
-              if (child instanceof Element && !isTemplate) work.push([child, next]);
-            }
-          }
-        }
-        top.querySelectorAll('noscript, meta[http-equiv=content-type i]').forEach(node => node.remove());
-        for (const element of top.querySelectorAll('meta[charset]')) element.setAttribute('charset', 'utf-8');
-        const html = (document.doctype ? '<!DOCTYPE html>' : '') + top.outerHTML;
-        const kept = html.slice(0, args.length);
-        const texts = document.createTreeWalker(top, NodeFilter.SHOW_TEXT, node =>
-          node.data.trim() && !node.parentElement.closest('head, script, style')
-            ? NodeFilter.FILTER_ACCEPT : NodeFilter.FILTER_SKIP);
-        const routes = 'a[href*="#/"], a[href*="#!"]', isRoute = url => /^#(!|\\/)./.test(url.hash);
-        return {
-          url: location.href, html: kept.toWellFormed?.() ?? kept, truncated: kept !== html,
-          isBlank: !texts.nextNode() && !top.querySelector('a[href], img'),
-          hasRoutes: isRoute(location) || all(routes).some(a => a.origin === location.origin && isRoute(a)),
-        };
-        """)
+    static let location: String = function("return location.href;")
+
+    static let navigate: String = function("location.assign(args.texts[0]);")
 
     /// Wraps a module's script, which runs in the page's own world. The check of the origin uses only
     /// operators and `location`, which a page cannot redefine.

@@ -22,12 +22,15 @@ struct PausedRequest: Sendable {
     let headers: [HeaderField]
     /// Nil if the browser did not pass all of it, as for a stream.
     let body: [UInt8]?
+    /// With its number sign, or empty.
+    private let fragment: String
 
     init(_ event: JSONNode) {
         let request = event["request"]
         id = event["requestId"]?.text ?? ""
         // Every other scheme, such as file:, is refused.
         url = (try? WebURL(request?["url"]?.text ?? ""))?.withoutCredentials
+        fragment = request?["urlFragment"]?.text ?? ""
         method = request?["method"]?.text ?? "GET"
         type = event["resourceType"]?.text ?? ""
         frame = event["frameId"]?.text ?? ""
@@ -40,6 +43,9 @@ struct PausedRequest: Sendable {
     }
 
     func header(_ name: String) -> String? { headers.first { $0.name.lowercased() == name }?.value }
+
+    /// The page that a navigation to the request's URL shows, with its route.
+    func view(of url: WebURL) -> WebURL { ((try? WebURL(url.href + fragment)) ?? url).canonicalView }
 
     /// Whether a script asked for data.
     var isForData: Bool { (type == "XHR" || type == "Fetch") && method != "OPTIONS" }

@@ -10,6 +10,7 @@ struct Tab: Sendable {
     private let job: RenderJob
     private let settings: BrowserSettings
     private let watchdog: Watchdog
+    private let interruptions: PageInterruptions = PageInterruptions()
 
     init(_ process: BrowserProcess, _ job: RenderJob, _ settings: BrowserSettings) {
         (self.process, self.job, self.settings) = (process, job, settings)
@@ -58,7 +59,8 @@ struct Tab: Sendable {
         await watchdog.follow(network)
         let listener = Task { await listen(to: events, session: session, network) }
         defer { listener.cancel() }
-        var driver = PageDriver(process, session: session, frame: frame, network, watchdog, settings)
+        var driver = PageDriver(
+            process, session: session, frame: frame, network, interruptions, watchdog, settings)
         var page: RenderedPage
         do throws(RenderFailure) {
             page = try await render(with: &driver, session: session, network)
@@ -93,6 +95,14 @@ struct Tab: Sendable {
         try await process.call("Emulation.setUserAgentOverride", session: session) {
             $0.field("userAgent", job.userAgent)
         }
+        if let viewport = job.options.viewport {
+            try await process.call("Emulation.setDeviceMetricsOverride", session: session) { message in
+                message.field("width", viewport.width)
+                message.field("height", viewport.height)
+                message.field("deviceScaleFactor", 1)
+                message.field("mobile", false)
+            }
+        }
         if settings.timerMs > 0 {
             try await process.call("Page.addScriptToEvaluateOnNewDocument", session: session) {
                 $0.field("source", PageScripts.recordTimers(upToMs: settings.timerMs))
@@ -113,10 +123,17 @@ struct Tab: Sendable {
                 else { continue }
                 await network.noteBlockedStream()
             case "Page.javascriptDialogOpening":
+                let accepts = await interruptions.accepts(dialog: event.parameters["type"]?.text ?? "")
                 // The dialog may be gone already.
                 _ = try? await process.send("Page.handleJavaScriptDialog", session: session) {
-                    $0.field("accept", event.parameters["type"]?.text == "beforeunload")
+                    $0.field("accept", accepts)
                 }
+            case "Page.windowOpen":
+                // mocra's clicks and keys activate the page, and none of its frames of another origin.
+                let hasGesture = event.parameters["userGesture"]?.bool == true
+                let isAlone = await network.foreignFrames.isEmpty
+                await interruptions.noteNewTab(
+                    event.parameters["url"]?.text ?? "", isFromPage: hasGesture || isAlone)
             default: continue
             }
         }
@@ -132,11 +149,14 @@ struct Tab: Sendable {
             throw RenderFailure(.page, "the browser did not load the page: \(reason)")
         }
         try await driver.settle()
+        if let target = await network.finishLoading(at: try await driver.location()) {
+            return RenderedPage(job, redirectingTo: target)
+        }
         for action in job.options.actions { try await driver.perform(action) }
         var result = driver.result
         await network.cancelNavigation()
         if job.options.takesScreenshot { result.screenshot = try await screenshot(session) }
-        let snapshot = try await driver.snapshot(length: job.bodyBytesMax)
+        let snapshot = try await driver.snapshot(of: job)
         let document = await network.document
         guard document.status < 400 else {
             throw RenderFailure(
@@ -153,10 +173,13 @@ struct Tab: Sendable {
         answer.isTruncated = job.document.isTruncated || snapshot["truncated"]?.bool == true
         (answer.wireBytes, answer.timing) = (job.document.wireBytes, job.document.timing)
         (answer.remoteAddress, answer.origin) = (job.document.remoteAddress, job.document.origin)
-        var page = RenderedPage(url: url.withoutCredentials.canonicalized(), answer: answer, result: result)
-        var gaps = driver.gaps
+        var page = RenderedPage(url: url.canonicalView, answer: answer, result: result)
+        var gaps = await driver.gaps + interruptions.gaps
         if !job.options.capture.isEmpty { gaps.removeAll { $0 == .replaced } }
-        if job.options.actions.isEmpty, snapshot["hasRoutes"]?.bool == true { gaps.append(.hashRoutes) }
+        if await network.hasLateDownload { gaps.append(.download) }
+        if let frame = try? WebURL(snapshot["omittedFrame"]?.text ?? "") {
+            gaps.append(.omittedFrame(host: String(frame.host)))
+        }
         if !job.options.needsBrowser, snapshot["isBlank"]?.bool == true { gaps.append(.blank) }
         page.warnings = gaps.map { $0.warning(at: job.request.url) }
         return page
@@ -165,6 +188,7 @@ struct Tab: Sendable {
     private func screenshot(_ session: String) async throws(RenderFailure) -> [UInt8]? {
         let size = try await process.call("Page.getLayoutMetrics", session: session)["cssContentSize"]
         let image = try await process.call("Page.captureScreenshot", session: session) { message in
+            guard job.options.viewport?.clipsScreenshot != true else { return }
             message.field("captureBeyondViewport", true)
             message.key("clip")
             message.beginObject()

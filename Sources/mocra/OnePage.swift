@@ -63,9 +63,10 @@ struct PageOptions: ParsableArguments {
         let fields = try fields()
         let home = home ?? first.url.origin
         var request = first
+        var visited: [WebURL] = []
         for _ in 0...Self.redirectsMax {
             let url = request.url
-            let page: FixturePage
+            var page: FixturePage
             var fetch = FetchRequest(
                 url, method: request.method,
                 headers: request.headers + (url.origin == home ? fields : []), body: request.body)
@@ -79,12 +80,15 @@ struct PageOptions: ParsableArguments {
                 let hint = error.kind == .blocked ? "; --allow-private permits it" : ""
                 throw Ending(Ending.failed, "\(url.href): \(error.kind.rawValue): \(error.message)\(hint)")
             }
-            guard let target = Response(page).redirectTarget else {
-                let mode = render.flatMap(RenderMode.init)
-                guard mode != nil || module != nil else { return page }
-                return try await PageRendering.render(
-                    page, of: fetch, mode, step: module?.step, fetcher, settings: module?.file)
+            visited.append(url.canonicalView)
+            let mode = render.flatMap(RenderMode.init)
+            if mode != nil || module != nil, Response(page).redirectTarget == nil {
+                page = try await PageRendering.render(
+                    page, of: fetch, after: visited, mode, step: module?.step, fetcher, settings: module?.file
+                )
             }
+            guard var target = Response(page).redirectTarget else { return page }
+            if mode != nil || module != nil { target = Response(page).routed(target) }
             // What a module sends to one site is not for another.
             if target.origin == url.origin {
                 request.url = target

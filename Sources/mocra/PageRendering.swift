@@ -4,9 +4,12 @@ internal import MocraFastPath
 
 /// Renders the page of `scrape`, `parse` or `shell`. Like the page itself, its requests ignore robots.txt.
 enum PageRendering {
+    /// Returns a redirect if a script leads to a URL that is not in `visited`.
+    ///
     /// - Parameter request: The one that `page` answers.
     static func render(
-        _ page: FixturePage, of request: FetchRequest, _ mode: RenderMode?, step: StepRendering?,
+        _ page: FixturePage, of request: FetchRequest, after visited: [WebURL], _ mode: RenderMode?,
+        step: StepRendering?,
         _ fetcher: Fetcher, settings file: String?
     ) async throws -> FixturePage {
         let layers = try CrawlPlan.checkedLayers(file)
@@ -23,15 +26,21 @@ enum PageRendering {
             throw Ending(Ending.failed, RenderJob.noRenderer)
         }
         let defaults = FetchConfiguration()
-        let job = RenderJob(
+        var job = RenderJob(
             request, document: OwnedAnswer(status: page.status, headers: page.headers, body: page.body),
             options: options, userAgent: defaults.userAgent, bodyBytesMax: defaults.maxResponseSizeBytes
         ) { request, _ throws(FetchError) in Download(try await fetcher.fetch(request)).owned() }
+        job.isStub = Response(page).isStub
+        job.mayRedirect = { !visited.contains($0) }
+        let isOptional = Response(page).isRenderingOptional(options)
         var rendered: RenderedPage
         do throws(RenderFailure) {
             rendered = try await renderer.render(job)
         } catch {
-            throw Ending(Ending.failed, "\(page.url.href): rendering failed: \(error.message)")
+            let message = "\(page.url.href): rendering failed: \(error.message)"
+            guard isOptional, error.cause != .unavailable else { throw Ending(Ending.failed, message) }
+            Terminal.printError("warning: \(message); the page was read without its scripts")
+            return page
         }
         do throws(SinkError) {
             try await step?.saveScreenshot(of: &rendered, url: page.url, variant: nil)
@@ -44,6 +53,13 @@ enum PageRendering {
         var result = FixturePage(
             rendered.url, status: answer.status, headers: answer.headers, body: answer.body)
         result.rendering = rendered.result
-        return result
+        guard isOptional, rendered.redirect == nil, rendered.url.canonicalized() == page.url.canonicalized()
+        else { return result }
+        let (before, after) = (PageInventory(Response(page)), PageInventory(Response(result)))
+        guard after.isLess(than: before) else { return result }
+        if after.adds(to: before) {
+            Terminal.printError("warning: \(CrawlWarning.renderDiscarded(page.url))")
+        }
+        return page
     }
 }

@@ -41,6 +41,12 @@ package struct RenderJob: Sendable {
     package var cookies: [Cookie]?
     /// Asked when a browser is free. False cancels the job.
     package var isWanted: @Sendable () async -> Bool = { true }
+    /// Whether the content of a frame with this URL belongs to the page.
+    package var isInScope: @Sendable (WebURL) -> Bool = { _ in true }
+    /// Whether the caller would follow a redirect to this URL. Otherwise the browser goes there itself.
+    package var mayRedirect: @Sendable (WebURL) -> Bool = { _ in false }
+    /// Whether the document has next to no text.
+    package var isStub: Bool = false
 
     package init(
         _ request: FetchRequest, document: OwnedAnswer, options: RenderOptions, userAgent: String,
@@ -64,9 +70,19 @@ package struct RenderedPage: Sendable {
     package var transientFailure: String?
     /// Whether a failed request may have had some of the page's content.
     package var lacksData: Bool = false
+    /// Where a script sent the browser while the page loaded. `answer` is then a redirect to this URL.
+    package private(set) var redirect: WebURL?
 
     package init(url: WebURL, answer: OwnedAnswer, result: RenderResult) {
         (self.url, self.answer, self.result) = (url, answer, result)
+    }
+
+    package init(_ job: RenderJob, redirectingTo target: WebURL) {
+        self.init(url: job.request.url, answer: job.document, result: RenderResult())
+        answer.status = 302
+        answer.headers.removeAll { ["location", "refresh"].contains($0.name.lowercased()) }
+        answer.headers.append(HeaderField("Location", target.href))
+        redirect = target
     }
 }
 

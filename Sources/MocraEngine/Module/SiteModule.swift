@@ -208,7 +208,8 @@ struct SitePage: Node {
         try await features?.links?.recordResult(of: response, context)
         if let target = response.redirectTarget {
             // A redirect's own page is a line of courtesy that nobody sees.
-            return .items([SiteItem(response, title: nil, location: target.href)])
+            let location = response.rendering == nil ? target : response.routed(target)
+            return .items([SiteItem(response, title: nil, location: location.href)])
         }
         if (300..<400).contains(response.status), let location = response.header("location") {
             // It leads nowhere that can be fetched; what it said is worth knowing.

@@ -25,7 +25,7 @@ extension CrawlWarning {
     private static let missedPageCodes: Set<String> = [
         "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json", "login_rejected",
         "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
-        "render_replaced", "render_skipped",
+        "render_failed", "render_replaced", "render_skipped",
         "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
         "sitemap_unreadable", trapCode,
     ]

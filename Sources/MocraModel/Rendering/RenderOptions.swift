@@ -18,6 +18,7 @@ public struct RenderOptions: Sendable, Equatable, Codable {
     public var capture: [String]
     /// Whether to load images and fonts, and put a PNG in `RenderResult.screenshot`.
     public var takesScreenshot: Bool
+    package var viewport: Viewport?
 
     public init(
         _ mode: RenderMode = .always, actions: [BrowserAction] = [], capture: [String] = [],
@@ -32,6 +33,16 @@ public struct RenderOptions: Sendable, Equatable, Codable {
 }
 
 extension RenderOptions {
+    /// The browser's window, in CSS pixels.
+    package struct Viewport: Sendable, Equatable, Codable {
+        package var width: Int = 1_280
+        package var height: Int = 800
+        /// Whether a screenshot has only the window, and not the whole page.
+        package var clipsScreenshot: Bool = false
+
+        package init() {}
+    }
+
     /// The key in stored `meta`. Versions without rendering pass it along unread.
     static let metaKey: String = "mocra_render"
 
@@ -83,6 +94,8 @@ public struct BrowserAction: Sendable, Equatable, Codable {
     package var origins: [String]?
     /// How long a `wait` goes on once its element exists. Unlike a script's timer, it survives a navigation.
     package var pauseMs: Int?
+    /// If true, a `fill` types into the focused field, and keeps its text.
+    package var appends: Bool?
 
     package init(_ kind: Kind, _ subject: String, value: String? = nil, roundsMax: Int = 0) {
         (self.kind, self.subject, self.value, self.roundsMax) = (kind, subject, value, roundsMax)
@@ -107,7 +120,7 @@ public struct BrowserAction: Sendable, Equatable, Codable {
         Self(.scroll, selector, roundsMax: max)
     }
 
-    /// Clicks a "more" button until it is gone or nothing is added.
+    /// Clicks a "more" or "next" button until it is gone or nothing is added. Replaced rows are kept.
     public static func more(_ selector: String, max: Int = 100) -> BrowserAction {
         Self(.more, selector, roundsMax: max)
     }

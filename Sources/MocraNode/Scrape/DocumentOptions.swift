@@ -40,6 +40,10 @@ struct DocumentOptions: Sendable {
         if !named.isEmpty { formats = named }
         isMainContentOnly = try fields.flag("onlyMainContent") ?? true
         actions = try PageActions(fields)
+        for format in try fields.elements("formats", max: Self.listMax)
+        where format["type"]?.text == "screenshot" {
+            try actions.readScreenshot(try RequestFields(format, named: fields.name("formats")))
+        }
         headers = try Self.headers(fields)
         tags = TagFilter(
             included: try Self.selector("includeTags", fields),
@@ -47,6 +51,7 @@ struct DocumentOptions: Sendable {
         let takesScreenshot = formats.contains(.screenshot) || actions.takesScreenshot
         if takesScreenshot || !actions.steps.isEmpty {
             render = RenderOptions(actions: actions.steps, takesScreenshot: takesScreenshot)
+            render?.viewport = actions.viewport
         }
     }
 
@@ -58,7 +63,6 @@ struct DocumentOptions: Sendable {
             if element.kind != .string {
                 let object = try RequestFields(element, named: fields.name("formats[\(index)]"))
                 name = try object.requiredText("type")
-                try object.refuse(["viewport", "quality"])
             }
             guard let format = Format(rawValue: name) else {
                 let known = Format.allCases.map(\.rawValue).joined(separator: ", ")

@@ -13,12 +13,8 @@ struct PageActions: Sendable {
     static let countMax = 50
     /// Also the limit for the sum of a page's waits.
     static let waitsMs = 0...60_000
+    private static let viewportPixels: ClosedRange<Int> = 1...4_096
 
-    private static let write = """
-        if (!document.execCommand('insertText', false, args.text)) {
-          throw new Error('no text field has the focus: click one first');
-        }
-        """
     private static let scroll = """
         const element = args.selector ? document.querySelector(args.selector) : window;
         if (!element) throw new Error('no element matches ' + args.selector);
@@ -28,6 +24,7 @@ struct PageActions: Sendable {
 
     private(set) var steps: [BrowserAction] = []
     private(set) var takesScreenshot = false
+    private(set) var viewport: RenderOptions.Viewport?
     /// The names under which steps return values, by the member of a document's `actions` that lists them.
     private var results: [String: [String]] = [:]
 
@@ -61,7 +58,10 @@ struct PageActions: Sendable {
         case .click:
             try action.refuse(["all"])
             steps.append(.click(try action.requiredText("selector")))
-        case .write: steps.append(.evaluate(Self.write, arguments: ["text": try action.requiredText("text")]))
+        case .write:
+            var step = BrowserAction.fill(":focus", with: try action.requiredText("text"))
+            step.appends = true
+            steps.append(step)
         case .press:
             let key = try action.requiredText("key").lowercased()
             guard let known = BrowserAction.keyCodes.keys.first(where: { $0.lowercased() == key }) else {
@@ -78,9 +78,20 @@ struct PageActions: Sendable {
             evaluate(Self.run(script), arguments: ["script": script], into: "javascriptReturns")
         case .scrape: evaluate(Self.scrape, into: "scrapes")
         case .screenshot:
-            try action.refuse(["viewport", "quality"])
+            try readScreenshot(action)
             takesScreenshot = true
         }
+    }
+
+    /// Reads the options of a screenshot format or action. A PNG is lossless, so it satisfies any `quality`.
+    mutating func readScreenshot(_ fields: RequestFields) throws(APIFault) {
+        _ = try fields.integer("quality", 0...100)
+        let size = try RequestFields(fields["viewport"], named: fields.name("viewport"))
+        var window = viewport ?? RenderOptions.Viewport()
+        window.width = try size.integer("width", Self.viewportPixels) ?? window.width
+        window.height = try size.integer("height", Self.viewportPixels) ?? window.height
+        if let isFullPage = try fields.flag("fullPage") { window.clipsScreenshot = !isFullPage }
+        viewport = window == RenderOptions.Viewport() ? nil : window
     }
 
     private mutating func evaluate(_ script: String, arguments: [String: String] = [:], into list: String) {

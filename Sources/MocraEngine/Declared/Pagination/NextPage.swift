@@ -54,12 +54,16 @@ struct NextPage {
             }
             return Found(request: try link(to: url, on: page.url), isMatched: true)
         }
-        let pageURL = page.url.canonicalized()
+        let isRendered = page.rendering != nil
+        func canonical(_ url: WebURL) -> WebURL { isRendered ? url.canonicalView : url.canonicalized() }
+        let (pageURL, pageRoute) = (page.url.canonicalized(), page.url.route)
         // A link to "#" is a placeholder for a script.
-        let urls = selection.urls.filter { $0.canonicalized() != pageURL }
+        let urls = selection.urls.filter {
+            $0.canonicalized() != pageURL || isRendered && $0.route != nil && $0.route != pageRoute
+        }
         // The selector may match the link to the previous page as well.
         let previous = number > 1 ? page.parent : nil
-        if let url = urls.first(where: { $0.canonicalized() != previous }) ?? urls.first {
+        if let url = urls.first(where: { canonical($0) != previous }) ?? urls.first {
             return Found(request: try link(to: url, on: page.url), isMatched: true)
         }
         guard let control = Self.enabled(in: selection).first else {

@@ -74,7 +74,9 @@ extension PageTrail {
         self.items = items.map { ($0.key, $0.digest) }
         var listed: Set<URLFingerprint> = []
         for request in output.listedRequests {
-            if request.isPlain, request.isStep, !request.dontFilter, request.priority == 0 {
+            if request.isPlain, request.isStep, !request.dontFilter, request.priority == 0,
+                request.url.route == nil
+            {
                 add(request.url, &listed)
             } else {
                 requests.append((request.node?.name ?? "", request.isStep, RepeatedRequest.row(request)))

@@ -140,8 +140,12 @@ final class CandidateBuilder: Sendable {
 
     private func pending(_ request: Request, node: Int, from source: RequestSource) -> PendingRequest {
         var request = request
+        let route = request.url.route
         // Credentials in a URL are not sent, and would make two URLs of one.
         request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
+        if route != nil, rules.renders(request, in: modules[source.module].nodes[node]) {
+            request.url = request.url.withRoute(route)
+        }
         var pending = PendingRequest(
             request: request, moduleIndex: source.module, nodeIndex: node, parent: source.parent)
         pending.laps = source.laps

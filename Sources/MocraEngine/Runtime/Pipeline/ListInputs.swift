@@ -21,7 +21,8 @@ enum ListInputs {
         input.attempt += 1
         // The step took this URL before, so only a changed module can refuse it. The input then gets a row.
         guard var request = (try? module.requests(for: [input]))?.first else { return nil }
-        (request.url, request.node) = (request.url.canonicalized(), nil)
+        let first = page.redirectChain.first ?? page.request.url
+        (request.url, request.node) = (request.url.canonicalized().withRoute(first.route), nil)
         return PendingRequest(request: request, moduleIndex: page.moduleIndex, nodeIndex: page.nodeIndex)
     }
 

@@ -43,7 +43,11 @@ struct PageProcessor: Sendable {
         if let verdict = await stages.run(stages.decision, &response, attempt) { return verdict }
         if let verdict = policy.apply(to: &response, attempt, on: lane) { return verdict }
         switch attempt.decision {
-        case .parse: if let verdict = await stages.run(stages.document, &response, attempt) { return verdict }
+        case .parse:
+            if let verdict = await stages.run(stages.document, &response, attempt) { return verdict }
+            // A stage may find that the document itself redirects.
+            guard case .redirect = attempt.decision else { break }
+            if let verdict = await stages.run(stages.redirect, &response, attempt) { return verdict }
         case .redirect:
             if let verdict = await stages.run(stages.redirect, &response, attempt) { return verdict }
             lane.countResponse(attempt.record)

@@ -198,6 +198,8 @@ final class RunContext: Sendable {
 final class URLRules: Sendable {
     /// What makes two links one URL. It does not apply to redirects: `/a` may really redirect to `/a/`.
     let canonicalization: URLCanonicalization
+    /// For the steps and requests that have none of their own.
+    let renderMode: RenderMode
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     let review: PageReview
@@ -206,6 +208,7 @@ final class URLRules: Sendable {
     /// A resumed run keeps the rules that it began with.
     fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?) {
         canonicalization = plan.configuration.frontier.canonicalization
+        renderMode = plan.configuration.download.render
         seedScope = state == nil ? SeedScope(plan.modules) : state?.seedScope
         review = PageReview(plan.configuration, hasLegacyDefaults: state?.opening.hasLegacyDefaults ?? false)
         ownership = RequestOwnership(

@@ -43,19 +43,3 @@ struct RenderAdvisor: Sendable {
             + folders.map { $0.contains(where: \.isNumber) ? "*" : $0 }.joined(separator: "/")
     }
 }
-
-/// The words and links of a page, to compare it before and after rendering.
-struct PageInventory: Sendable {
-    private var entries: Set<Int> = []
-
-    init(_ page: borrowing Response) {
-        for text in page.css("body").texts {
-            for word in text.utf8.split(whereSeparator: ASCII.isWhitespace) {
-                entries.insert(Substring(word).hashValue)
-            }
-        }
-        for link in page.links() { entries.insert(link.url.hashValue) }
-    }
-
-    func adds(to earlier: PageInventory) -> Bool { !entries.isSubset(of: earlier.entries) }
-}

@@ -23,42 +23,75 @@ final class RenderStage: ResponseStage, VerdictStage {
 
     /// Replaces the response with the rendered page, if it is to be rendered.
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-        var pending = attempt.page
-        let (url, step) = (attempt.url, context.modules[attempt.module].nodes[pending.nodeIndex].rendering)
+        let (url, step) = (
+            attempt.url, context.modules[attempt.module].nodes[attempt.page.nodeIndex].rendering
+        )
+        // Set if the step can do without the browser.
+        var plain: PageInventory?
         do throws(RenderFailure) {
-            let options = try options(of: pending.request, step)
+            let options = try options(of: attempt.page.request, step)
             guard attempt.rules?.reach != .itemFile, attempt.isInScope, response.needsRendering(options)
             else { return nil }
-            let isOptional = options.mode == .auto && !options.needsBrowser && response.scriptSigns == .likely
-            if isOptional, !rendering.advisor.withLock({ $0.shouldRender(url) }) {
-                attempt.gaps.add(.renderSkipped(url))
-                return nil
+            if response.isRenderingOptional(options) {
+                guard rendering.advisor.withLock({ $0.shouldRender(url) }) else {
+                    attempt.gaps.add(.renderSkipped(url))
+                    return nil
+                }
+                plain = PageInventory(response)
             }
-            let before = isOptional ? PageInventory(response) : nil
             // The receive buffers are too few to hold while a browser works.
             let document = response.download.owned()
-            response = Response(document, pending: pending, replacing: response)
-            var page = try await run(job(attempt, document, options), attempt.services)
+            response = Response(document, pending: attempt.page, replacing: response)
+            var job = job(attempt, document, options)
+            job.isStub = response.isStub
+            var page = try await run(job, attempt.services)
             attempt.record.cookies = context.sessions.store(
-                page.cookies, of: pending, after: attempt.record.cookies)
+                page.cookies, of: attempt.page, after: attempt.record.cookies)
             if let verdict = await accept(&page, attempt, step) { return verdict }
-            if page.url != url {
-                (pending.request.url, pending.redirectChain) = (page.url, pending.redirectChain + [url])
-            }
             (page.answer.rendering, page.answer.savedFile) = (page.result, document.savedFile)
-            response = Response(page.answer, pending: pending, replacing: response)
-            if let before {
-                let adds = PageInventory(response).adds(to: before)
-                rendering.advisor.withLock { $0.rendered(url, addedContent: adds) }
-            }
+            replace(&response, with: page, unlessLessThan: plain, attempt)
             return nil
         } catch {
-            return verdict(after: error, attempt)
+            let verdict = verdict(after: error, attempt)
+            guard plain != nil, case .deadLetter = verdict else { return verdict }
+            attempt.gaps.add(.renderFailed(url, reason: error.message), mayLackContent: true)
+            // A recrawl must try the browser again, even if the HTML is unchanged.
+            attempt.isBodyReplaced = true
+            return nil
         }
     }
 
+    private func replace(
+        _ response: inout Response, with page: RenderedPage, unlessLessThan plain: PageInventory?,
+        _ attempt: Attempt
+    ) {
+        var pending = attempt.page
+        let url = attempt.url
+        if page.redirect == nil, page.url != url {
+            (pending.request.url, pending.redirectChain) = (page.url, pending.redirectChain + [url])
+        }
+        let rendered = Response(page.answer, pending: pending, replacing: response)
+        var addsContent = true
+        if let target = page.redirect {
+            attempt.decision = .redirect(target)
+            attempt.next = RedirectRules(context: context).follow(
+                attempt.page, status: page.answer.status, to: target, &attempt.gaps)
+        } else if let plain {
+            let inventory = PageInventory(rendered)
+            addsContent = inventory.adds(to: plain)
+            if page.url.canonicalized() == url, inventory.isLess(than: plain) {
+                if addsContent { attempt.gaps.add(.renderDiscarded(url)) }
+                return rendering.advisor.withLock { $0.rendered(url, addedContent: false) }
+            }
+        }
+        if plain != nil { rendering.advisor.withLock { $0.rendered(url, addedContent: addsContent) } }
+        response = rendered
+    }
+
     func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
-        if attempt.isBodyReplaced, case .commit = verdict {
+        if attempt.isBodyReplaced, case .commit = verdict,
+            !attempt.gaps.warnings.contains(where: { $0.code == "render_failed" })
+        {
             attempt.services.count { $0.counters.rendered += 1 }
         }
         return verdict
@@ -88,6 +121,11 @@ final class RenderStage: ResponseStage, VerdictStage {
         job.cookies = context.sessions.browserCookies(
             of: page, sites: rendering.sites(usedBy: page.request.url))
         job.isWanted = { await !services.dismissesWaitingPages() }
+        // URL patterns choose pages, and not their parts.
+        job.isInScope = { rendering.context.isInScope($0, module: page.moduleIndex, isSeed: true) }
+        // A page that sends the browser back may be setting something up, which a new context would lack.
+        let visited = page.redirectChain + [page.request.url]
+        if visited.count <= context.classifier.maxRedirects { job.mayRedirect = { !visited.contains($0) } }
         return job
     }
 
@@ -167,6 +205,13 @@ final class RenderStage: ResponseStage, VerdictStage {
 }
 
 extension CrawlWarning {
+    fileprivate static func renderFailed(_ url: WebURL, reason: String) -> CrawlWarning {
+        CrawlWarning(
+            code: "render_failed", subject: String(url.host), example: url.href,
+            cause: "pages were read without their scripts, because rendering failed: \(reason)",
+            remedy: "use --render always to make these pages dead letters")
+    }
+
     fileprivate static func renderSkipped(_ url: WebURL) -> CrawlWarning {
         CrawlWarning(
             code: "render_skipped", subject: String(url.host), example: url.href,

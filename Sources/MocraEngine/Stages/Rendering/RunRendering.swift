@@ -53,6 +53,9 @@ final class RunRendering: Feature {
         let stage = RenderStage(self)
         pipeline.document.append(stage)
         pipeline.verdict.append(stage)
+        let routes = RouteStage(context)
+        pipeline.redirect.append(routes)
+        if isExpected { pipeline.output.append(routes) }
     }
 
     /// Sends a request of a page's browser.
@@ -63,7 +66,7 @@ final class RunRendering: Feature {
         async throws(FetchError) -> OwnedAnswer
     {
         let module = page.moduleIndex
-        if kind == .navigation, request.url.canonicalized() != page.request.url,
+        if kind == .navigation, request.url.canonicalized() != page.request.url.canonicalized(),
             !context.isInScope(request.url, module: module, isSeed: false)
         {
             throw Subrequest.refusal("the page tried to navigate out of the crawl's scope")

@@ -8,6 +8,24 @@ enum ScriptSigns: Sendable, Equatable {
     /// It has a script and next to no text.
     case blank
 
+    /// Follows the innermost `div` with an id, for as long as it has only elements without text.
+    private struct EmptyContainer {
+        private var depth: Int = 0
+
+        mutating func ends(at tag: Span<UInt8>) -> Bool {
+            if tag.hasPrefix(ignoringCase: "div") {
+                depth = tag.contains(ignoringCase: " id=") ? 1 : depth > 0 ? depth + 1 : 0
+            } else if tag.hasPrefix(ignoringCase: "/div"), depth > 0 {
+                depth -= 1
+                return depth == 0
+            } else if tag.hasPrefix(ignoringCase: "a ") || tag.hasPrefix(ignoringCase: "input") {
+                // A logo or a search box.
+                depth = 0
+            }
+            return false
+        }
+    }
+
     // Bytes of visible text, without white space.
     private static let blankBytesMax: Int = 16
     private static let stubBytesMax: Int = 200
@@ -18,9 +36,14 @@ enum ScriptSigns: Sendable, Equatable {
     init(_ body: Span<UInt8>) {
         var (index, textBytes) = (0, 0)
         var (hasScript, hasHint) = (false, false)
+        var container = EmptyContainer()
         while index < body.count, textBytes <= Self.frameBytesMax {
             guard body[index] == UInt8(ascii: "<") else {
-                if !ASCII.isWhitespace(body[index]) { textBytes += 1 }
+                if !ASCII.isWhitespace(body[index]) {
+                    textBytes += 1
+                    container = EmptyContainer()
+                    hasHint = hasHint || body.hasPrefix(ignoringCase: "{{", at: index)
+                }
                 index += 1
                 continue
             }
@@ -41,11 +64,15 @@ enum ScriptSigns: Sendable, Equatable {
                 } else if tag.hasPrefix(ignoringCase: "noscript") {
                     hasHint = hasHint || content.contains(ignoringCase: "javascript")
                 }
+            } else if tag.hasPrefix(ignoringCase: "iframe") || tag.hasPrefix(ignoringCase: "frame ") {
+                // Only a browser puts a frame's content into its page.
+                hasScript = true
             } else if !hasHint {
                 let next = body.skippingWhitespace(from: index)
                 hasHint =
-                    body.hasPrefix(ignoringCase: "</", at: next)
-                    ? Self.isContainer(tag) : Self.isPlaceholder(body, at: next)
+                    container.ends(at: tag) || Self.awaitsScript(tag)
+                    || (body.hasPrefix(ignoringCase: "</", at: next)
+                        ? Self.isContainer(tag) : Self.isPlaceholder(body, at: next))
             }
         }
         self =
@@ -81,9 +108,27 @@ enum ScriptSigns: Sendable, Equatable {
         return isBlock && tag.contains(ignoringCase: " id=")
     }
 
+    /// Whether the tag is a loading indicator, or has a directive of a template that runs in the browser.
+    private static func awaitsScript(_ tag: Span<UInt8>) -> Bool {
+        func has(_ text: StaticString) -> Bool { tag.contains(ignoringCase: text) }
+        guard has(" ") else { return false }
+        if has("ng-view") || has("ui-view") || has("ng-repeat") || has("ng-bind") || has("ng-include") {
+            return true
+        }
+        if has(" v-for") || has(" v-cloak") || has(" x-for") || has(" x-text") || has(" data-bind=") {
+            return true
+        }
+        guard !has("href="), !has("loading=") else { return false }
+        return has("spinner") || has("skeleton") || has("loader") || has("loading") || has("progressbar")
+            || has("aria-busy=\"true")
+    }
+
     /// Whether a short text such as "Loading products…" starts here.
     private static func isPlaceholder(_ body: Span<UInt8>, at start: Int) -> Bool {
-        body.hasPrefix(ignoringCase: "loading", at: start) && find("<", in: body, from: start) - start <= 60
+        let isMessage =
+            body.hasPrefix(ignoringCase: "loading", at: start)
+            || body.hasPrefix(ignoringCase: "please wait", at: start)
+        return isMessage && find("<", in: body, from: start) - start <= 60
     }
 
     private static func tagEnd(_ body: Span<UInt8>, from start: Int) -> Int {
@@ -111,7 +156,18 @@ extension Response {
     package func needsRendering(_ options: RenderOptions) -> Bool {
         guard options.mode != .never, isSuccess, status != 204, status != 205, bodyBytes > 0, isHTML
         else { return false }
-        return options.mode == .always || options.needsBrowser || scriptSigns != .none && !isEmptySearch
+        return options.mode == .always || options.needsBrowser || url.route != nil
+            || scriptSigns != .none && !isEmptySearch
+    }
+
+    /// For a page that needs rendering: whether its HTML has content that can be used instead.
+    package func isRenderingOptional(_ options: RenderOptions) -> Bool {
+        options.mode == .auto && !options.needsBrowser && url.route == nil && scriptSigns == .likely
+    }
+
+    /// Whether the page has no more text than a notice that it has moved.
+    package var isStub: Bool {
+        bodyBytes <= 16 << 10 && document.css("body").texts.reduce(0) { $0 + $1.utf8.count } <= 200
     }
 
     /// Whether this is a search page that submits to itself, and has no query to show results for.

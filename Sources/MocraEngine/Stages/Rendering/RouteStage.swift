@@ -1,0 +1,61 @@
+package import MocraFastPath
+
+/// Keeps the routes after `#` in the links and redirects of pages that are rendered.
+final class RouteStage: OutputStage, ResponseStage {
+    private let context: RunContext
+
+    init(_ context: RunContext) { self.context = context }
+
+    func review(_ output: inout NodeOutput, of response: borrowing Response, _ call: StepCall) {
+        let step = context.modules[call.module].nodes[call.node]
+        guard output.hasRequests, context.urlRules.renders(nil, in: step), response.mayHaveRoutes else {
+            return
+        }
+        // Requests keep their fragments, unlike a page's plain links.
+        var requests = output.requests
+        guard requests.contains(where: { $0.url.route != nil }) else { return }
+        // docsify names a heading as `#/page?id=heading`.
+        if response.rendering != nil, !response.document.css(".markdown-section a.anchor[data-id]").isEmpty {
+            for index in requests.indices {
+                let url = requests[index].url
+                guard let route = url.route, let query = route.firstRange(of: "?id=") else { continue }
+                requests[index].url = url.withRoute(route[..<query.lowerBound])
+            }
+        }
+        output = output.replacing(requests: requests, items: output.items)
+    }
+
+    /// A redirect leads to the route that it names. One that only corrects the address keeps the page's.
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        let step = context.modules[attempt.module].nodes[attempt.page.nodeIndex]
+        guard let next = attempt.next?.request, context.urlRules.renders(next, in: step) else { return .next }
+        attempt.next?.request.url = response.routed(next.url)
+        return .next
+    }
+}
+
+extension URLRules {
+    /// Whether a step may render a request, whose route is then part of its URL.
+    func renders(_ request: Request?, in step: ErasedNode) -> Bool {
+        (request?.render?.mode ?? step.rendering?.mode ?? renderMode) != .never
+    }
+}
+
+extension Response {
+    fileprivate var mayHaveRoutes: Bool {
+        guard isHTML else { return false }
+        func hasMarks(_ text: Span<UInt8>) -> Bool {
+            text.contains(ignoringCase: "#/") || text.contains(ignoringCase: "#!")
+        }
+        return withBody { body in
+            unsafe body.withUnsafeBytes { bytes in unsafe hasMarks(bytes.bindMemory(to: UInt8.self).span) }
+        }
+    }
+
+    /// The target of this redirect with the route that a browser would show.
+    package func routed(_ target: WebURL) -> WebURL {
+        guard let named = try? WebURL(header("location") ?? "", base: url) else { return target }
+        let inherits = named.fragment == nil && rendering == nil && target.path.hasPrefix(url.path)
+        return target.withRoute(inherits ? url.route : named.route)
+    }
+}
