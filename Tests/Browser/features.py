@@ -209,9 +209,8 @@ def test_late_content_and_encodings(lab: Lab) -> None:
 def test_signs_of_missing_content(lab: Lab) -> None:
     site = Site(lab, {"/api": Reply("Forbidden", status=403)})
     site.routes["/refused"] = page("app.innerHTML = (await (await fetch('/api')).json()).title")
-    site.routes["/routes"] = page("app.innerHTML = '<a href=#/other>Other</a>'")
-    _, summary = crawl(lab, site.url + "/refused", site.url + "/routes", "--render=always")
-    assert warnings(summary) == {"render_request_failed", "render_blank", "render_hash_routes"}, summary
+    _, summary = crawl(lab, site.url + "/refused", "--render=always")
+    assert warnings(summary) == {"render_request_failed", "render_blank"}, summary
 
 
 def test_lists(lab: Lab) -> None:
@@ -231,17 +230,15 @@ def test_lists(lab: Lab) -> None:
           setTimeout(() => { append(); more.hidden = next === 4; }, 1200);
         }"""
     replacing = "more.onclick = () => { app.innerHTML = batch(next++); more.disabled = next === 4; }"
+    recycling = """app.onscroll = () => {
+          if (next < 4 && app.scrollTop + 410 > app.scrollHeight) app.innerHTML = batch(next++);
+        }"""
     cases = [
         ("footer", page(script + observed, footer), {"scroll": "html"}, range(20), set()),
         ("pane", page(script + scrolled, pane), {"scroll": "html"}, range(20), set()),
         ("delayed", page(script + delayed, button), {"more": "#more"}, range(20), set()),
-        (
-            "replacing",
-            page(script + replacing, button),
-            {"more": "#more"},
-            range(15, 20),
-            {"render_replaced"},
-        ),
+        ("replacing", page(script + replacing, button), {"more": "#more"}, range(20), set()),
+        ("recycling", page(script + recycling, pane), {"scroll": "#app"}, range(15, 20), {"render_replaced"}),
         ("typo", page(script + delayed, button), {"more": "#mroe"}, range(5), {"render_no_button"}),
     ]
     site = Site(lab, {f"/{name}": reply for name, reply, *_ in cases})

@@ -13,7 +13,22 @@ import subprocess
 import sys
 from urllib.parse import unquote
 
-from scripted import FULL, SHELL, Lab, Reply, Site, Skip, browser, main, module, page, read_items, run
+from scripted import (
+    FULL,
+    SHELL,
+    Lab,
+    Reply,
+    Route,
+    Site,
+    Skip,
+    browser,
+    main,
+    module,
+    page,
+    read_items,
+    run,
+    warnings,
+)
 
 PUBLIC, FORBIDDEN = "11.0.0.1", "127.0.0.2"
 
@@ -118,6 +133,37 @@ def contacts(lab: Lab, **keys: object) -> set[str]:
     codes = {warning["code"] for warning in summary["warnings"]}
     assert ("browser_protection" in codes) == ("network_namespace" in keys), summary
     return forbidden.contacts()
+
+
+def test_new_tabs_and_frames(lab: Lab) -> None:
+    """mocra follows an action's new tab and reads frames, within the address policy."""
+    if "MOCRA_TEST_NAMESPACE" not in os.environ:
+        raise Skip("cannot create a network namespace")
+    forbidden, secret = Forbidden(lab), lab.directory / "local.html"
+    secret.write_text("<p>Read the file")
+    http, file = f"http://{forbidden.address}", f"file://{secret}"
+    body = f"""<h1>Tried</h1><a id=link target=_blank href={http}/link>Link</a>
+        <form method=post target=_blank action={http}/form><button id=form>Form</button></form>
+        <button id=socket onclick="window.open('{http}/open')">Open</button>
+        <button id=file onclick="window.open('{file}')">File</button>
+        <a id=hop target=_blank href=/redirect>Hop</a><iframe src=/outer></iframe>"""
+    frames = "".join(f"<iframe src={url}></iframe>" for url in (http + "/frame", file, "/redirect"))
+    routes: dict[str, Route] = {"/": Reply(body), "/outer": Reply("<p>Framed</p>" + frames)}
+    routes["/redirect"] = Reply(status=302, headers={"Location": http + "/redirect"})
+    routes["/stub"] = Reply(f"<script>location = '{http}/script'</script>")
+    site = Site(lab, routes, PUBLIC)
+    actions = [{"click": "#" + name} for name in ("link", "form", "socket", "file", "hop")]
+    step = {"key": "page", "render": {"actions": actions}, "fields": {"all": "css:body"}}
+    flag = module(lab, site.url, step, options={"hosts": [FORBIDDEN]})
+    flags = ["--no-state", "--delay=0", "--robots=ignore", "-o", "items.jsonl", "--json"]
+    flags += browser(network_namespace=False, wait_ms=90_000)
+    environment = {name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")}
+    summary = json.loads(run(lab, "crawl", flag, *flags, env=environment).stdout)
+    [item] = read_items(lab)
+    assert "Tried" in item["all"] and "Framed" in item["all"] and "Read the file" not in item["all"], item
+    assert "render_request_failed" in warnings(summary) and len(site.seen("/redirect")) == 2, summary
+    done = run(lab, "scrape", site.url + "/stub", "--render=always", code=1, env=environment)
+    assert "--allow-private" in done.stderr and not forbidden.contacts(), done.stderr
 
 
 def without_flags(lab: Lab) -> str:

@@ -45,9 +45,11 @@ def test_client_side_routing(lab: Lab) -> None:
     site = Site(lab, {"/app.js": code, "/api": api, "/robots.txt": Reply(status=404)})
     site.fallback = Reply("<meta charset=utf-8><div id=app></div><script src=/app.js></script>")
     items, summary = crawl(lab, site.url, "--render=always", HEADING, "-o", "pages.warc.gz")
-    found = sorted((item["url"].removeprefix(site.url), item["h"]) for item in items)
+    [moved] = [item for item in items if item["status"] == 302]
+    assert (moved["url"], moved["location"]) == (site.url + "/moved", site.url + "/target"), moved
+    found = sorted((item["url"].removeprefix(site.url), item["h"]) for item in items if item is not moved)
     assert found == [("/", "é /"), ("/a", "é /a"), ("/new", "é /old"), ("/target", "é /target")], found
-    assert summary["rendered"] == 4 and not warnings(summary), summary
+    assert summary["rendered"] == 5 and not warnings(summary), summary
     assert len(site.seen("/app.js")) == len(site.seen("/a")) == 1 and not site.seen("/picture.png")
     assert all(seen.headers["User-Agent"].startswith("mocra") for seen in site.requests)
     assert f"{site.url}/api?/a".encode() in gzip.decompress((lab.directory / "pages.warc.gz").read_bytes())

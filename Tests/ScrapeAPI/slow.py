@@ -29,7 +29,8 @@ from sharding import NATS, sharded, wait_balanced
 
 CLONE_NEWNET = 0x40000000
 FORM = """<title>Form</title><input id=q><p id=out>Empty</p><div style="height: 5000px"></div><script>
-q.onkeydown = event => { if (event.key === 'Enter') out.textContent = 'Found ' + q.value };
+let keys = '';
+q.onkeydown = event => event.key === 'Enter' ? out.textContent = 'Found ' + keys : keys += event.key;
 </script>"""
 
 
@@ -61,6 +62,18 @@ def test_waits_actions_and_screenshots(lab: Lab) -> None:
     ]
     assert results["screenshots"] == [document["screenshot"]]
     assert base64.b64decode(document["screenshot"].removeprefix("data:image/png;base64,"))[1:4] == b"PNG"
+
+    window = {"width": 640, "height": 480}
+    shot = {"type": "screenshot", "fullPage": False, "quality": 100, "viewport": window}
+    for keys, is_whole in [({}, False), ({"fullPage": True}, True)]:
+        image = base64.b64decode(scrape(node, site.url, formats=[shot | keys])["screenshot"].split(",")[1])
+        width, height = int.from_bytes(image[16:20]), int.from_bytes(image[20:24])
+        assert width == 640 and (height > 5000 if is_whole else height == 480), (width, height)
+    site.pages["/framed"] = Reply("<p>Outside</p><iframe src=/later></iframe>")
+    assert scrape(node, site.url + "/framed", waitFor=1)["markdown"] == "Outside\n\nLater"
+    site.pages["/views"] = Reply("<p id=view></p><script>view.textContent = 'View ' + location.hash</script>")
+    view = scrape(node, site.url + "/views#/two", waitFor=1)
+    assert view["markdown"] == "View #/two" and view["metadata"]["url"].endswith("#/two"), view
 
     returns = scrape(node, site.url + "/strict", actions=[actions[7]])["actions"]["javascriptReturns"]
     assert returns[0]["value"] == "Strict"
