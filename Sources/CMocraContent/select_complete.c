@@ -47,6 +47,34 @@ static void complete_structures(select_choice *choice) {
     }
 }
 
+// The largest box around a headline that ends before the main landmark begins, or 0.
+static uint32_t find_introduction(const select_choice *choice, uint32_t headline) {
+    const select_box *boxes = choice->outline->boxes;
+    uint32_t count = choice->outline->block_count, landmark = boxes[headline].first_block;
+    while (landmark < count && !choice->states[choice->outline->blocks[landmark].box].is_in_main) landmark++;
+    if (landmark == count || select_box_has(&boxes[headline], landmark)) return 0;
+    uint32_t index = headline;
+    while (!select_box_has(&boxes[boxes[index].parent], landmark)) index = boxes[index].parent;
+    return index;
+}
+
+// Some pages begin their main landmark after the headline and its description, as Swagger UI does.
+static void add_introduction(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    if (choice->layout->headline == MOCRA_SELECT_NONE) return;
+    uint32_t headline = outline->blocks[choice->layout->headline].container;
+    const select_box *heading = &outline->boxes[headline];
+    // A headline that is a link names the site.
+    if (heading->element != MOCRA_HTML_H1 || heading->totals.link_size > 0) return;
+    uint32_t index = choice->states[headline].is_frame ? 0 : find_introduction(choice, headline);
+    if (index == 0) return;
+    uint32_t block = heading->first_block + heading->totals.blocks;
+    for (; select_box_has(&outline->boxes[index], block); block++) {
+        const select_box_state *state = &choice->states[outline->blocks[block].box];
+        choice->chosen[block] |= state->text_size > 0 && !state->is_frame && !state->is_concealed;
+    }
+}
+
 // A heading belongs to the text that follows it, and the headline to the page.
 static void add_headings(select_choice *choice) {
     const select_outline *outline = choice->outline;
@@ -66,6 +94,7 @@ static void add_headings(select_choice *choice) {
 }
 
 void mocra_select_complete(select_choice *choice) {
+    add_introduction(choice);
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
         choice->chosen[index] &= !is_variant(choice, index);
     complete_structures(choice);

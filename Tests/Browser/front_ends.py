@@ -55,6 +55,7 @@ def check_operations(lab: Lab, site: Site) -> None:
     site.routes["/api.json"] = specification()
     items, _ = crawl(lab, site.url, "--render=auto", MARKDOWN, "--depth=0")
     text = items[0]["markdown"].replace("\\", "").replace("\u200b", "")
+    assert "Marina API" in text and "boats of a small harbour" in text, text
     for method, path, summary, _ in OPERATIONS:
         assert summary in text and path in text and method in text.lower(), (summary, text)
 

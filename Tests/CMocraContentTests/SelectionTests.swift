@@ -54,6 +54,31 @@ private func expect(
             drops: ["Facebook", "Teaser", "Related", "Your email"])
     }
 
+    @Test func aHeadlineBeforeTheMainLandmarkKeepsItsDescription() {
+        let html = """
+            <header><p>Frame motto of the site, in a sentence.</p></header>
+            <div><h1>Tides</h1><a href=/t.json>Frame source</a><div><p>Predicts the water.</p></div></div>
+            <main><h2>Harbour</h2>\(paragraphs(0..<2))</main>
+            """
+        expect(html, keeps: ["# Tides", "Predicts the water.", tides[0]])
+    }
+
+    @Test func textThatABrowserFoundHiddenStaysHidden() {
+        func page(_ value: String) -> SelectedPage {
+            let hidden = "<div role=region hidden='\(value)'>\(paragraphs(2..<4))</div>"
+            return SelectedPage(
+                "<main><h1>Tides</h1>\(paragraphs(0..<2))\(hidden)\(paragraphs(4..<5))</main>")
+        }
+        #expect(page("").has(tides[2]))
+        #expect(page("css").has(tides[4]) && !page("css").has(tides[2]))
+    }
+
+    @Test func aClassThatDeniesAFooterMarksNone() {
+        let table = "<table><tr><th>Day<th>High<tr><td>Monday<td>4.1</table>"
+        let html = "<h1>Tides</h1><div class='list no-footer'>\(table)</div><div class=footer>Frame</div>"
+        expect(html, keeps: ["Monday"])
+    }
+
     @Test func structuresInTheContentStayWhole() {
         let content = """
             <article><h1>Tides</h1>\(paragraphs(0..<2))
