@@ -116,6 +116,16 @@ import Testing
         #expect(TestTree.with(html.utf8) { $0.outline() } == expected)
     }
 
+    @Test(arguments: [
+        ("<a>a<a>b</a>c</a>", "a('a' a('b') 'c')"), ("<p><div>a</div></p>", "p(div('a'))"),
+        ("<table><div>a</div><tr><td>b</td></tr></table>", "table(div('a') tr(td('b')))"),
+        ("<br>a<script><b></script>", "br 'a' script('<b>')"),
+    ])
+    func aSnapshotKeepsItsNesting(_ html: String, _ expected: String) {
+        let page = "<html data-mocra-dom><body>\(html)</body></html>"
+        #expect(TestTree.with(page.utf8) { $0.outline() } == "html(body(\(expected)))")
+    }
+
     /// To HTML the script would go on to the end.
     @Test func inXHTMLAnyTagMayCloseItself() {
         let page = "<html><head><script src='a'/></head><body><p/>a<br/><a/>b<![CDATA[<c>]]></body></html>"
