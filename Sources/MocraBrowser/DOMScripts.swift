@@ -1,5 +1,16 @@
 /// The scripts that serialize a page. Like `PageScripts`, they run in an isolated world.
 enum DOMScripts {
+    /// Defines `builtIn`, which gives a node's own properties. A form's fields override those of their name.
+    private static let properties: String = """
+        const builtIn = node => !(node instanceof HTMLFormElement) ? node : new Proxy(node, {
+          get(form, name) {
+            const value = Reflect.get(HTMLFormElement.prototype, name, form);
+            return typeof value === 'function' ? value.bind(form) : value;
+          },
+        });
+
+        """
+
     /// Defines `isHidden`: whether a style sheet hides an element that is no tab or collapsed section.
     private static let visibility: String = #"""
         const neverShown = /^(head|script|style|datalist|option|optgroup|source|track|area|input|rp)$/;
@@ -22,25 +33,27 @@ enum DOMScripts {
           return opened.get(root).has(id);
         };
         const isDisclosure = element => {
-          const own = words(element), around = own + ' ' + words(element.parentElement);
+          const own = words(element), around = own + ' ' + words(builtIn(element.parentElement));
           if (element.matches('dialog, [role$=dialog], [role=alert], [role=menu], [role=tooltip]')
             || /modal|popup|toast|tooltip|dropdown|error/.test(own)) return false;
           if (element.matches('[role=tabpanel], [role=region], dd') || panelWords.test(around)
             || foldWords.test(around) || isOpenedByControl(element)) return true;
           // Formulas are hidden next to their pictures.
           if (element.querySelector('math')) return true;
-          const before = element.previousElementSibling, after = element.nextElementSibling;
+          const previous = element.previousElementSibling;
+          const before = builtIn(previous), after = builtIn(element.nextElementSibling);
           const isControl = other => other?.matches('[aria-expanded], button, [onclick], [role=button], a');
           const offersMore = other => isControl(other) && /more|show|expand/i.test(other.textContent);
           if (offersMore(before) || offersMore(after)) return true;
           if (!before?.checkVisibility()) return false;
           return before.matches('[aria-expanded], :has(> [aria-expanded])')
             || before.textContent.trim().endsWith('?')
-            || !element.matches('a, span, button, li, tr') && getComputedStyle(before).cursor === 'pointer';
+            || !element.matches('a, span, button, li, tr') && getComputedStyle(previous).cursor === 'pointer';
         };
-        const isHidden = element => {
+        const isHidden = node => {
+          const element = builtIn(node);
           if (neverShown.test(element.localName) || element.matches('html, body, [hidden]')) return false;
-          const style = getComputedStyle(element);
+          const style = getComputedStyle(node);
           if (style.display !== 'none') {
             if (style.visibility === 'visible') return false;
             // Such elements appear when they are scrolled into view.
@@ -61,7 +74,7 @@ enum DOMScripts {
     /// Shadow roots replace their hosts' children, and assigned nodes their slots. A frame's content follows
     /// its element. An item is `{html, text}`, or `{node, tag, open, close, children, link, isHidden}`.
     static let tree: String =
-        visibility + #"""
+        properties + visibility + #"""
             const voids = new Set(('area base basefont bgsound br col embed frame hr img input '
               + 'keygen link meta param source track wbr').split(' '));
             const raw = new Set(['script', 'style', 'xmp', 'iframe', 'noembed', 'noframes']);
@@ -70,8 +83,9 @@ enum DOMScripts {
             const quoted = text => '"' + text.replace(/[&<>"\u00a0]/g, found => entities[found]) + '"';
             const comment = text => `<!--${text.replace(/(^-?|--!?)>/g, '$1 >')}-->`;
             const seen = {hasContent: false, hasVisibleText: false, omittedFrame: null};
-            const attributes = (element, place) => element.getAttributeNames().map(name => {
-              let value = memory.targets?.get(element)?.[name] ?? element.getAttribute(name);
+            const attributes = (node, place) => builtIn(node).getAttributeNames().map(name => {
+              const element = builtIn(node);
+              let value = memory.targets?.get(node)?.[name] ?? element.getAttribute(name);
               if (name === 'charset' && element.localName === 'meta') value = 'utf-8';
               if (place.isFramed && /^(href|src|action|poster|data-src)$/.test(name)) {
                 try { value = new URL(value, element.baseURI).href; } catch {}
@@ -80,12 +94,15 @@ enum DOMScripts {
             }).join('');
             const captureChildren = (parent, place) => {
               const items = [];
-              for (let child = parent.firstChild; child; child = child.nextSibling) add(child, place, items);
+              for (let child = parent.firstChild; child; child = builtIn(child).nextSibling) {
+                add(child, place, items);
+              }
               return items;
             };
             const captureFrame = (page, place) => {
               const [load] = page.defaultView.performance.getEntriesByType('navigation');
-              if (!page.body || load?.responseStatus >= 400) return [];
+              const hasFailed = load?.responseStatus >= 400 || page.URL.startsWith('chrome-error:');
+              if (!page.body || hasFailed) return [];
               const children = captureChildren(page.body, {...place, isFramed: true, depth: place.depth + 1});
               const open = `<div data-frame=${quoted(page.URL)}`;
               return [{node: page.body, tag: 'div', open, close: '</div>', children}];
@@ -98,10 +115,13 @@ enum DOMScripts {
               if (element.contentDocument) return captureFrame(element.contentDocument, place);
               const isLarge = 4 * box.width * box.height >= innerWidth * innerHeight;
               if (html) seen.hasContent = true;
-              else if (isLarge) seen.omittedFrame = element.src;
+              if (memory.frames?.has(element) ? html === undefined : isLarge) {
+                seen.omittedFrame = element.src;
+              }
               return html ? [{html}] : [];
             };
-            const add = (node, place, items) => {
+            const add = (original, place, items) => {
+              const node = builtIn(original);
               if (node.nodeType === 3 || node.nodeType === 4) {
                 const text = place.isText ? node.data.trim() : '';
                 if (text) seen.hasContent = true;
@@ -119,9 +139,9 @@ enum DOMScripts {
               }
               if (tag === 'template' || place.depth > 480) return items.push({html: node.outerHTML});
               if (tag === 'frameset') tag = place.depth === 1 ? 'body' : 'div';
-              const open = `<${tag}${attributes(node, place)}`;
-              const item = {node, tag, open, close: `</${tag}>`, children: []};
-              item.isHidden = isHTML && place.isShown && place.isText && isHidden(node);
+              const open = `<${tag}${attributes(original, place)}`;
+              const item = {node: original, tag, open, close: `</${tag}>`, children: []};
+              item.isHidden = isHTML && place.isShown && place.isText && isHidden(original);
               if (tag === 'a' || tag === 'img') item.link = node.getAttribute(tag === 'a' ? 'href' : 'src');
               if (tag === 'img' || item.link != null) seen.hasContent = true;
               const inner = {
@@ -175,7 +195,7 @@ enum DOMScripts {
     static let frame: String = PageScripts.function(
         tree + "return wellFormed(captureFrame(document, start).map(print).join('').slice(0, args.length));")
 
-    /// Called on a frame's element, with the result of `frame` in `args.texts`.
+    /// Called on a frame's element, with the result of `frame` in `args.texts` if there is one.
     static let attachFrame: String = PageScripts.function(
         "(memory.frames ??= new Map()).set(this, args.texts[0]);")
 }

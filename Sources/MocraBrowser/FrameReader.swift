@@ -7,7 +7,7 @@ struct FrameReader {
     let session: String
     let watchdog: Watchdog
 
-    /// Gives a frame's content to the page's next snapshot. A frame that is gone is left out.
+    /// Gives a frame's content to the page's next snapshot. That reports a frame that could not be read.
     func attach(_ frame: String, to page: ScriptWorld, length: Int) async throws(RenderFailure) {
         guard let context = page.context else { return }
         let owner = try await process.send("DOM.getFrameOwner", session: session) {
@@ -18,16 +18,17 @@ struct FrameReader {
             message.field("backendNodeId", node)
             message.field("executionContextId", context)
         }
-        guard case .result(let resolved) = element, let object = resolved["object"]?["objectId"]?.text,
-            let html = try await content(of: frame, length: length)
+        guard case .result(let resolved) = element, let object = resolved["object"]?["objectId"]?.text
         else { return }
-        try await page.call(DOMScripts.attachFrame, ScriptWorld.Arguments(texts: [html])) {
+        let texts = try await content(of: frame, length: length).map { [$0] } ?? []
+        try await page.call(DOMScripts.attachFrame, ScriptWorld.Arguments(texts: texts)) {
             $0.field("objectId", object)
         }
     }
 
     private func content(of frame: String, length: Int) async throws(RenderFailure) -> String? {
-        // A frame that has a process of its own is a target, with the frame's id.
+        // A frame that has a process of its own is a target, with the frame's id, once it has been listed.
+        try await process.call("Target.getTargets")
         let reply = try await process.send("Target.attachToTarget") { message in
             message.field("targetId", frame)
             message.field("flatten", true)

@@ -63,8 +63,8 @@ enum PageGap: Equatable {
             )
         case .omittedFrame(let host):
             (
-                "render_frame", "pages have a large frame from \(host), whose content was left out",
-                "if it is needed, add that host to the scope"
+                "render_frame", "pages have a frame from \(host), whose content was left out",
+                "if it is needed, add that host to the scope, or crawl the frame's URL"
             )
         case .blank:
             (

@@ -58,6 +58,13 @@ def test_nesting(lab: Lab) -> None:
     assert list(item.values()) == [path + " <&>" for path in paths] + ["drawn"], item
 
 
+def test_fields_named_like_properties(lab: Lab) -> None:
+    names = ["matches", "localName", "nodeType", "firstChild", "nextSibling", "style", "getAttribute"]
+    form = "<form id=f>" + "".join(f"<input name={name}>" for name in names) + "<p>Inside</p></form>"
+    body = f"<style>.off {{ display: none }}</style><div id=app>{form}<p class=off>After</p></div>"
+    assert shown(lab, Site(lab, {"/": Reply(body)}).url, {"wait": "#app"}) == ("Inside After", set())
+
+
 def test_hidden_text(lab: Lab) -> None:
     text = "The lamp has a brass foot and a linen shade, and comes with three metres of cable."
     body = f"""<style>.off {{ display: none }} .ghost {{ visibility: hidden }}</style><main><h1>Lamp</h1>
@@ -78,9 +85,11 @@ def test_hidden_text(lab: Lab) -> None:
 
 def check_frames(lab: Lab, *flags: str) -> None:
     partner = Site(lab, {"/": page("app.textContent = 'Partner rooms'")}, "127.0.0.2")
+    partner.routes["/denied"] = Reply("<p>Denied", headers={"X-Frame-Options": "DENY"})
     stranger = Site(lab, {"/": Reply("<p>Advertisement")}, "127.0.0.3")
     frames = f"""<p>Our rooms</p><iframe src=/rooms/list></iframe><iframe src={partner.url}/></iframe>
         <iframe src=/missing></iframe><iframe src=/tracker width=1 height=1></iframe>
+        <iframe src={partner.url}/denied></iframe>
         <iframe src={stranger.url}/ width=900 height=600></iframe>"""
     rooms = Reply("<a href=attic>Attic</a><iframe srcdoc='<p>Cellar'></iframe>")
     site = Site(lab, {"/": Reply(frames), "/rooms/list": rooms, "/tracker": Reply("Tracked")})
@@ -153,12 +162,12 @@ def test_hash_routes(lab: Lab) -> None:
 
 
 def test_routes_survive_a_resume(lab: Lab) -> None:
-    script = "app.innerHTML = `<h1>View ${location.hash}</h1><a href=#/next>Next</a>`"
+    script = "app.innerHTML = `<h1>View${location.hash}</h1><a href=#/next>Next</a>`"
     site = Site(lab, {"/": page(script)})
     flags = ["--render=always", HEADING, "--state=state", "-o", "items.jsonl"]
     run(lab, "crawl", site.url, *FAST, *flags, "--max-pages=1", code=4)
     run(lab, "crawl", "--resume=state", "--max-pages=10")
-    assert by_path(site, read_items(lab), "h") == {"/": "View", "/#/next": "View #/next"}, read_items(lab)
+    assert by_path(site, read_items(lab), "h") == {"/": "View", "/#/next": "View#/next"}, read_items(lab)
 
 
 def test_script_redirects(lab: Lab) -> None:
@@ -169,7 +178,7 @@ def test_script_redirects(lab: Lab) -> None:
         "/checked": page("await fetch('/api'); location = '/new'", NOTICE),
         "/lost": page("location = '/missing'"),
         "/to-file": page("location = '/a.txt'"),
-        "/thanks": page("location = '/b.txt'", "<h1>Thanks</h1>" + NOTICE),
+        "/thanks": page("location = '/b.txt'", "<h1>Thanks</h1>" + NOTICE * 2),
         "/gate": page("document.cookie = 'pass=1'; location = '/inside'"),
     }
     site = Site(lab, routes | {"/api": data({}), "/a.txt": file, "/b.txt": file})
