@@ -58,10 +58,19 @@ static uint32_t find_introduction(const select_choice *choice, uint32_t headline
     return index;
 }
 
-// Some pages begin their main landmark after the headline and its description, as Swagger UI does.
+static bool is_rendered(const mocra_html_tree *tree) {
+    static const char name[] = "data-mocra-dom";
+    mocra_html_range value;
+    uint32_t root = tree->nodes[0].last_child;
+    return root != 0 && !tree->nodes[root].is_text &&
+           mocra_html_tree_attribute(tree, root, name, sizeof name - 1, &value);
+}
+
+// Some applications begin their main landmark after the headline and its description, as Swagger UI does. In
+// other pages, that place more often has the site's own header.
 static void add_introduction(select_choice *choice) {
     const select_outline *outline = choice->outline;
-    if (choice->layout->headline == MOCRA_SELECT_NONE) return;
+    if (choice->layout->headline == MOCRA_SELECT_NONE || !is_rendered(outline->tree)) return;
     uint32_t headline = outline->blocks[choice->layout->headline].container;
     const select_box *heading = &outline->boxes[headline];
     // A headline that is a link names the site.

@@ -36,7 +36,13 @@ final class Browser: PageRenderer {
     func render(_ job: RenderJob) async throws(RenderFailure) -> RenderedPage {
         let process = try await pool.take(if: job.isWanted)
         do throws(RenderFailure) {
-            var page = try await Tab(process, job, settings).render()
+            let tab = Tab(process, job, settings)
+            var page = try await tab.render()
+            if await tab.hasLostStorage {
+                var staying = job
+                staying.mayRedirect = { _ in false }
+                page = try await Tab(process, staying, settings).render()
+            }
             await pool.giveBack(process)
             page.warnings += process.command.warnings
             return page

@@ -63,6 +63,10 @@ enum DOMScripts {
           }
           // The content extractor has its own rules for inline styles.
           if (element.style.display === 'none') return false;
+          // A page that hides its only headline is waiting for something, such as consent.
+          const heads = 'main, h1', isSeen = other => other.checkVisibility({visibilityProperty: true});
+          if ((element.matches(heads) || element.querySelector(heads))
+            && ![...element.ownerDocument.querySelectorAll(heads)].some(isSeen)) return false;
           const hasContent = element.textContent.trim() || element.matches('img, :has(img)');
           return Boolean(hasContent) && !isDisclosure(element);
         };

@@ -95,7 +95,8 @@ enum ListScripts {
             entry.rows.push(row);
             entry.known.add(signature(row));
           }
-          return {isComplete: found.total - found.weight <= 100 + found.weight / 2};
+          // A pager's counter may change too.
+          return {isComplete: found.total - found.weight <= 40};
         };
 
         """

@@ -202,6 +202,12 @@ struct PageDriver {
         return try await world.run(PageScripts.location).flatMap { try? WebURL($0.text) }
     }
 
+    mutating func hasStorage() async throws(RenderFailure) -> Bool {
+        // A script would wait for the navigation.
+        await network.cancelNavigation()
+        return try await world.run(PageScripts.hasStorage)?.bool == true
+    }
+
     /// A navigation can take the document away, so this tries again in the next one.
     mutating func snapshot(of job: RenderJob) async throws(RenderFailure) -> JSONNode {
         let (length, files) = (job.bodyBytesMax, await network.files.map(\.href))

@@ -28,6 +28,10 @@ actor PageInterruptions {
         newTab = url
     }
 
+    private(set) var hasLostStorage: Bool = false
+
+    func noteStorageBeforeRedirect() { hasLostStorage = true }
+
     /// The first tab that was asked for since the last call.
     func takeNewTab() -> WebURL? { newTab.take() }
 

@@ -119,6 +119,9 @@ enum PageScripts {
 
     static let location: String = function("return location.href;")
 
+    static let hasStorage: String = function(
+        "try { return localStorage.length + sessionStorage.length > 0; } catch { return false; }")
+
     static let navigate: String = function("location.assign(args.texts[0]);")
 
     /// Wraps a module's script, which runs in the page's own world. The check of the origin uses only

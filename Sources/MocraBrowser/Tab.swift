@@ -17,6 +17,9 @@ struct Tab: Sendable {
         watchdog = Watchdog(process, settings)
     }
 
+    /// Whether the page has redirected to one that may need its web storage, which ended with the context.
+    var hasLostStorage: Bool { get async { await interruptions.hasLostStorage } }
+
     /// Leaves the browser without the page's context, or ended.
     func render() async throws(RenderFailure) -> RenderedPage {
         let watch = Task { await watchdog.run() }
@@ -131,9 +134,8 @@ struct Tab: Sendable {
             case "Page.windowOpen":
                 // mocra's clicks and keys activate the page, and none of its frames of another origin.
                 let hasGesture = event.parameters["userGesture"]?.bool == true
-                let isAlone = await network.foreignFrames.isEmpty
                 await interruptions.noteNewTab(
-                    event.parameters["url"]?.text ?? "", isFromPage: hasGesture || isAlone)
+                    event.parameters["url"]?.text ?? "", isFromPage: hasGesture)
             default: continue
             }
         }
@@ -150,6 +152,12 @@ struct Tab: Sendable {
         }
         try await driver.settle()
         if let target = await network.finishLoading(at: try await driver.location()) {
+            if target.origin == job.request.url.origin,
+                target.canonicalized() != job.request.url.canonicalized(),
+                try await driver.hasStorage()
+            {
+                await interruptions.noteStorageBeforeRedirect()
+            }
             return RenderedPage(job, redirectingTo: target)
         }
         for action in job.options.actions { try await driver.perform(action) }

@@ -191,6 +191,25 @@ def test_script_redirects(lab: Lab) -> None:
     assert "Timetable" in run(lab, "scrape", site.url + "/to-file", "--allow-private", "--render=auto").stdout
 
 
+def test_a_redirect_keeps_web_storage_and_the_route(lab: Lab) -> None:
+    routes: dict[str, Route] = {
+        "/choose": page("sessionStorage.shop = 'Berlin'; location.replace('/stock')"),
+        "/stock": page("app.innerHTML = `<h1>${sessionStorage.shop}</h1>`"),
+        "/old/": Reply(status=301, headers={"Location": "/app/"}),
+        "/app/": page("app.innerHTML = `<h1>${location.hash}</h1>`"),
+    }
+    site = Site(lab, routes)
+    items, _ = crawl(lab, site.url + "/choose", site.url + "/old/#/guide", "--render=always", HEADING)
+    assert {item.get("h") for item in items} == {"Berlin", "#/guide", None}, items
+
+
+def test_a_consent_screen_hides_no_article(lab: Lab) -> None:
+    article = f"<style>div {{ display: none }}</style><div><main><h1>Orders</h1><p>{NOTICE}</main></div>"
+    site = Site(lab, {"/": Reply(article + "<p>We use cookies. <button>Accept</button>")})
+    [item], _ = crawl(lab, site.url, "--render=always", MARKDOWN)
+    assert "warehouse" in item["markdown"], item
+
+
 def test_next_button(lab: Lab) -> None:
     """Each list has seven rows, three to a page."""
     script = """

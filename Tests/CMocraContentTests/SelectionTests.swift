@@ -60,7 +60,9 @@ private func expect(
             <div><h1>Tides</h1><a href=/t.json>Frame source</a><div><p>Predicts the water.</p></div></div>
             <main><h2>Harbour</h2>\(paragraphs(0..<2))</main>
             """
-        expect(html, keeps: ["# Tides", "Predicts the water.", tides[0]])
+        let rendered = SelectedPage("<html data-mocra-dom><head></head><body>\(html)</body></html>")
+        #expect(rendered.has("Predicts the water.") && rendered.has(tides[0]))
+        #expect(!SelectedPage(html).has("Predicts the water."))
     }
 
     @Test func textThatABrowserFoundHiddenStaysHidden() {

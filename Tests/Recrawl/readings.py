@@ -69,6 +69,13 @@ def edited(run: int) -> dict[str, Reply]:
         "/button": page(product("pan") + f"<button>{['Buy', 'Sold out'][run - 1]}</button>"),
         "/target": page(product("pot", more=f'<a href="mailto:sales{run}@example.org">Write</a>')),
         "/year": page(product("mill", more=f"<p>Built in 192{run}. It generated {run}00 kWh.")),
+        "/feed": Reply(f"1,https://shop.test/1?utm_source=feed,{run}9.99", "text/csv"),
+        "/file": page(product("jar", more=f'<p><a href="mailto:a?file=installer-{run}.0-linux.tar.gz">Get')),
+        "/photo": page(product("cup", more=f'<img src="/image?url=%2Fcup{run}.png&w=64">')),
+        "/struck": page(product("tin", more=["<p>19.99", "<p><del>19.99</del>"][run - 1])),
+        "/submit": page(product("box", more=f"<input type=submit value={['Buy', 'Sold'][run - 1]}>")),
+        "/heading": Reply(f"<div><header><h1>Bowl</h1><b>{run}9.99</b></header><p>{words('bowl')}</div>"),
+        "/help": page(f"<h1>Paying by card</h1>The fee is {run} EUR. If the payment fails, try again later."),
         "/order": Reply(json.dumps([run, 3 - run]), JSON),
         "/entry": Reply(f'<feed><entry><link rel="{run}"/></entry></feed>', XML),
     }
@@ -164,7 +171,8 @@ def test_many_pages_with_one_text_are_withheld(lab: Lab) -> None:
     site = serve(lab, healthy)
     crawls = shop_crawls(lab, site)
     assert all([crawl.run() for crawl in crawls])
-    site.pages |= dict.fromkeys(healthy, page(NOTICE)) | {"/0": page("<h1>Moved</h1>" + words("new"))}
+    site.pages |= {path: page(f"{NOTICE} Reference 8812{path[1]}") for path in healthy}
+    site.pages["/0"] = page("<h1>Moved</h1>" + words("new"))
     for crawl in crawls:
         assert changes(crawl.run()) == changed("/0") and "changes_withheld" in crawl.warnings
     # The last pages to recover are too few for the rule, and are still withheld.

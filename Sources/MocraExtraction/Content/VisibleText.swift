@@ -16,7 +16,7 @@ package struct VisibleText: Sendable {
 
     /// With white space collapsed.
     package let text: String
-    /// The targets of links and the sources of images as they are written, one on each line.
+    /// The targets of links, the sources and labels of images, and other marks beside the text, one a line.
     package let references: String
     package let hasPasswordField: Bool
 
@@ -44,7 +44,10 @@ private struct RegionReader {
             + ["header", "site-header", "footer", "site-footer", "sidebar", "navbar", "ad", "ads"].map {
                 ".\($0), #\($0)"
             }).joined(separator: ", "))
-    private static let ownParts = HTMLSelector(literal: ":is(article, section) :is(header, footer, .header)")
+    private static let ownParts = HTMLSelector(
+        literal: ":is(article, section) :is(header, footer, .header), div header:has(h1):not(:has(nav))")
+    /// The rest of an image's query is a version, a size or a signature.
+    private static let imageParameters: Set<Substring> = ["url", "src", "id", "file", "path", "image", "img"]
     private static let unread: [mocra_html_element] = [
         MOCRA_HTML_HEAD, MOCRA_HTML_SCRIPT, MOCRA_HTML_STYLE, MOCRA_HTML_TEMPLATE, MOCRA_HTML_NOSCRIPT,
     ]
@@ -139,10 +142,19 @@ private struct RegionReader {
         if element == MOCRA_HTML_A, let target = document.attribute("href", of: number) {
             references.append(target)
         } else if element == MOCRA_HTML_IMG, let source = document.attribute("src", of: number) {
-            // The query of an image is a version, a size or a signature.
-            references.append(String(decoding: source.utf8.prefix { $0 != UInt8(ascii: "?") }, as: UTF8.self))
-        } else if element == MOCRA_HTML_INPUT, document.attribute("type", of: number) == "password" {
-            hasPasswordField = true
+            let parts = source.split { $0 == "?" || $0 == "&" }
+            let names = parts.dropFirst().filter { Self.imageParameters.contains($0.prefix { $0 != "=" }) }
+            references.append((parts.prefix(1) + names).joined(separator: "&"))
+            if let label = document.attribute("alt", of: number) { references.append(label) }
+        } else if element == MOCRA_HTML_S
+            || element == MOCRA_HTML_OTHER && HTMLNode(document: document, number: number).name == "del"
+        {
+            references.append("<del>")
+        } else if element == MOCRA_HTML_INPUT, let type = document.attribute("type", of: number) {
+            if type == "password" { hasPasswordField = true }
+            if type == "submit" || type == "button", let label = document.attribute("value", of: number) {
+                references.append(label)
+            }
         }
     }
 

@@ -122,9 +122,9 @@ struct LinkRules: Sendable {
     /// The path below which a crawl stays, with its final slash. `a.html` is a file; `3.11` is not.
     private func directory(of root: WebURL) -> String {
         // A sitemap's own path says nothing about that of its pages.
-        guard staysBelowRoot, let slash = root.path.lastIndex(of: "/"),
-            !root.path.hasPrefix("/sitemap")
-        else { return "/" }
+        let isSitemap =
+            root.path.hasPrefix("/sitemap") && [".xml", ".gz", ".txt"].contains(where: root.path.hasSuffix)
+        guard staysBelowRoot, !isSitemap, let slash = root.path.lastIndex(of: "/") else { return "/" }
         let name = root.path[slash...].dropFirst()
         let isFile = name.contains(".") && name.split(separator: ".").last?.first?.isLetter == true
         return name.isEmpty || isFile ? String(root.path[...slash]) : root.path + "/"

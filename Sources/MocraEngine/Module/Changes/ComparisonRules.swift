@@ -17,14 +17,15 @@ package struct ComparisonRules: Sendable, Equatable {
     /// URL parameters whose names say that they authorize or track a request, and Cloudflare's encrypted
     /// mail addresses.
     private static let namedTokens = TextPattern(
-        literal: #"(?i)[?&;](?:amp;)?(?:[\w-]*(?:token|nonce|signature)|_?csrf|sig|hmac|exp|expires|policy"#
+        literal: #"(?i)(?:[?&](?:amp;)?|;(?=jsessionid))"#
+            + #"(?:[\w-]*(?:token|nonce|signature)|_?csrf|sig|hmac|exp|expires|policy"#
             + #"|key-pair-id|(?:php|j)?sess(?:ion)?_?id|x-(?:amz|goog)-[\w-]+|utm_\w+|fbclid|gclid|_|cb"#
-            + #"|cache_?bust\w*)=[^&#\s"'<>)]*|/cdn-cgi/l/email-protection\K#\w+"#)
+            + #"|cache_?bust\w*)=[^&#\s"'<>),;|]*|/cdn-cgi/l/email-protection\K#\w+"#)
     /// In a link: a fragment that is no route, a parameter with a long random value, a hash and a timestamp.
     private static let randomParts = TextPattern(
-        literal: #"#(?![/!]).*|[?&][\w-]+=(?=[^&\n]*\d)[\w%+/=.-]{20,}"#
+        literal: #"#(?![/!]).*|[?&][\w-]+=(?=(?:[A-Za-z_-]*\d+[A-Za-z]){3})[\w%+/=-]{20,}"#
             + #"|(?<![A-Za-z0-9])(?:(?=[a-f]*\d)(?=\d*[a-f])[0-9a-f]{8,}|1\d{9}(?:\d{3})?"#
-            + #"|(?=[A-Za-z]*\d)[A-Za-z0-9]{16,})(?![A-Za-z0-9])"#)
+            + #"|(?=(?:[A-Za-z]*\d+[A-Za-z]){2})[A-Za-z0-9]{16,})(?![A-Za-z0-9])"#)
 
     /// The elements of a page that do not count.
     package var selectors: [HTMLSelector] = []

@@ -29,6 +29,8 @@ struct PageReading: Sendable {
             + "|error (?:has )?occurred|service (?:temporarily )?unavailable|bad gateway|gateway time-?out"
             + "|(?:failed|unable) to (?:load|fetch)|could(?: not|n.t) (?:be )?load|try again later"
             + "|error (?:loading|establishing)|down for maintenance")
+    /// What makes each copy of a notice different.
+    private static let requestIDs = TextPattern(literal: #"\b(?:\d{5,}|(?=[\w-]{16})[a-z-]*\d[\w-]*)\b"#)
 
     /// A hash of everything in the page that counts. It is 0 where only the items are compared.
     private(set) var digest: UInt64 = 0
@@ -111,7 +113,10 @@ struct PageReading: Sendable {
     private mutating func note(_ text: [UInt8]) -> UInt64 {
         let hash = URLFingerprint(text.span).low
         sketch = TextSketch(Array(text.prefix(Self.noticeBytesMax)))
-        if (1...Self.noticeBytesMax).contains(text.count) { noticeDigest = hash }
+        if (1...Self.noticeBytesMax).contains(text.count) {
+            let notice = Self.requestIDs.removingMatches(from: text)
+            noticeDigest = URLFingerprint(notice.span).low
+        }
         return hash
     }
 

@@ -150,6 +150,13 @@ struct ChangeRecorder {
             cause = problem.description
         }
         guard cause != nil, try altersPage() else { return nil }
+        // Such as a help page about an error message.
+        if let reading = visit.reading, reading.problem == .errorMessage, !page.wasHealthy, visit.doubts == 0,
+            let old: SketchRow = try rows.row(pass.keys.row(.sketch, visit.id)),
+            old.sketch.resembles(reading.sketch)
+        {
+            return nil
+        }
         return cause
     }
 

@@ -25,7 +25,7 @@ final class RouteStage: OutputStage, ResponseStage {
         output = output.replacing(requests: requests, items: output.items)
     }
 
-    /// A redirect leads to the route that it names. One that only corrects the address keeps the page's.
+    /// A redirect leads to the route that it names. One that moves the application keeps the page's.
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         let step = context.modules[attempt.module].nodes[attempt.page.nodeIndex]
         guard let next = attempt.next?.request, context.urlRules.renders(next, in: step) else { return .next }
@@ -55,7 +55,11 @@ extension Response {
     /// The target of this redirect with the route that a browser would show.
     package func routed(_ target: WebURL) -> WebURL {
         guard let named = try? WebURL(header("location") ?? "", base: url) else { return target }
-        let inherits = named.fragment == nil && rendering == nil && target.path.hasPrefix(url.path)
+        // Every route of an application may be sent to one login page.
+        let isApplication =
+            target.path.hasPrefix(url.path)
+            || target.query == nil && (target.path.hasSuffix("/") || target.path.hasSuffix("/index.html"))
+        let inherits = named.fragment == nil && rendering == nil && isApplication
         return target.withRoute(inherits ? url.route : named.route)
     }
 }
