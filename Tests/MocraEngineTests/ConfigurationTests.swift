@@ -54,7 +54,7 @@ struct ConfigurationTests {
             ("api.max_concurrency", "256", nil), ("limits.overflow_policy", "queue", nil),
             ("limits.max_queue_depth", "1024", nil), ("limits.readiness_cache_ms", "250", "ms"),
             ("scheduler.misfire_tolerance_secs", "300", "s"), ("logger.level", "info", nil),
-            ("logger.format", "text", nil), ("api.scrape", "false", nil),
+            ("logger.format", "text", nil), ("api.scrape", "false", nil), ("api.trusted_proxies", "-", nil),
             ("encryption.enabled", "false", nil), ("encryption.kms_provider", "local", nil),
             ("encryption.kms_key_id", "-", nil), ("encryption.wrap_command", "-", nil),
             ("encryption.unwrap_command", "-", nil), ("backup.destination", "-", nil),
@@ -78,7 +78,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 175)
+        #expect(names.count == 176)
     }
 
     @Test func `the defaults are valid`() {
