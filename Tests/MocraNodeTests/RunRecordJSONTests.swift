@@ -21,6 +21,7 @@ struct RunRecordJSONTests {
         record.epoch = FencingToken(generation: 1, counter: 2)
         record.task = TaskInput(seeds: ["http://a.test/"])
         record.figures = .sample
+        (record.isStream, record.figures.backlog) = (true, StreamBacklog(tasks: 2, oldestMs: 3))
         return record
     }
 
