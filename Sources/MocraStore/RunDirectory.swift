@@ -146,13 +146,18 @@ package struct RunDirectory: Sendable {
         return SharedStore.path(in: isApart ? FilePaths.resolved(dataDirectory) ?? dataDirectory : "../..")
     }
 
-    /// Rewrites each `run.json` and link that is missing or out of date. Returns the records by run id.
-    @discardableResult
-    package static func repairAll(
-        in dataDirectory: String, from shared: SharedStore
-    ) throws(StoreError) -> [String: [UInt8]] {
+    /// Rewrites each `run.json` and link that is missing or out of date.
+    package static func repairAll(in dataDirectory: String, from shared: SharedStore) throws(StoreError) {
+        try repair(try shared.records(), in: dataDirectory, from: shared)
+        try repair(try shared.archivedRecords(), in: dataDirectory, from: shared)
+    }
+
+    /// As `repairAll`, for some records by run id.
+    package static func repair(
+        _ records: [String: [UInt8]], in dataDirectory: String, from shared: SharedStore
+    ) throws(StoreError) {
         try StoreDirectory(dataDirectory + "/runs").make()
-        let (records, target) = (try shared.records(), linkTarget(in: dataDirectory))
+        let target = linkTarget(in: dataDirectory)
         for (id, record) in records {
             guard !id.contains("/"), !id.hasPrefix(".") else {
                 throw .corrupt(path: shared.database.path, reason: "invalid run id \(id.debugDescription)")
@@ -162,7 +167,6 @@ package struct RunDirectory: Sendable {
             try StoreDirectory(run.path).make()
             try run.publish(record, linkTarget: target)
         }
-        return records
     }
 
     private static func target(ofLink path: String) -> String? {

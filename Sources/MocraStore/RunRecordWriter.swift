@@ -54,18 +54,29 @@ package final class RunRecordWriter: Sendable {
 
     deinit { thread.stop() }
 
-    /// Returns all records by run id, after importing those that exist only as a format 2 `run.json` and
-    /// repairing the files. Call it before any change.
+    /// Returns the records that are not archived, by run id, after repairing their files. Call it before any
+    /// change.
     ///
-    /// - Parameter check: Throws for a file that is no record.
+    /// - Parameters:
+    ///   - visitsAllRuns: Whether to check every run's directory, and to import the runs that exist only as
+    ///     a format 2 `run.json`.
+    ///   - check: Throws for a file that is no record.
     package func load(
-        check: (_ path: String, [UInt8]) throws -> Void
+        visitsAllRuns: Bool = true, check: (_ path: String, [UInt8]) throws -> Void
     ) throws -> [String: [UInt8]] {
         let runs = try StoreDirectory(dataDirectory + "/runs")
         try runs.make()
         try? FileManager.default.removeItem(atPath: trash)
+        try importFiles(of: visitsAllRuns ? runs.names() : Array(store.records().keys), check: check)
+        if visitsAllRuns { try RunDirectory.repair(store.archivedRecords(), in: dataDirectory, from: store) }
+        let records = try store.records()
+        try RunDirectory.repair(records, in: dataDirectory, from: store)
+        return records
+    }
+
+    private func importFiles(of ids: [String], check: (_ path: String, [UInt8]) throws -> Void) throws {
         var batch = StoreBatch()
-        for id in try runs.names() {
+        for id in ids {
             let run = RunDirectory(of: id, in: dataDirectory)
             if let stored = try store.database.value(.meta, SharedStore.recordKey(id)) {
                 guard run.hasOwnStore else { continue }
@@ -75,6 +86,10 @@ package final class RunRecordWriter: Sendable {
                     (try? check(run.recordPath, record)) != nil
                 else { continue }
                 batch.put(.meta, SharedStore.recordKey(id), record)
+                continue
+            }
+            guard try !store.hasRecord(of: id) else {
+                if run.hasOwnStore { try run.refuseCopy(of: store) }
                 continue
             }
             guard let record = try OwnedFile.read(run.recordPath) else { continue }
@@ -90,7 +105,6 @@ package final class RunRecordWriter: Sendable {
             batch.put(.meta, SharedStore.recordKey(id), record)
         }
         if !batch.isEmpty { try store.database.write(batch, durably: true) }
-        return try RunDirectory.repairAll(in: dataDirectory, from: store)
     }
 
     /// Stores a record. `then` is called once it is durable and the run's directory exists.

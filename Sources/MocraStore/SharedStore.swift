@@ -8,6 +8,8 @@ import Synchronization
 /// "shared"      1; tells this store from a single run's
 /// "record/ID"   the run's record, as in its run.json
 /// "number/ID"   the run's key prefix, from its first start
+/// "finished/…"  the node's archive of finished runs, whose records are in "finished/run/ID"
+/// "last_number" no archived run has a higher key prefix
 /// ```
 /// Isolation: any thread. At most one view of a run may write at a time.
 package final class SharedStore: RunStoreHost {
@@ -34,7 +36,9 @@ package final class SharedStore: RunStoreHost {
     package static func path(in dataDirectory: String) -> String { "\(dataDirectory)/\(directoryName)/store" }
 
     static func numberKey(_ id: String) -> [UInt8] { Array("number/\(id)".utf8) }
-    static func recordKey(_ id: String) -> [UInt8] { Array("record/\(id)".utf8) }
+    package static func recordKey(_ id: String) -> [UInt8] { Array("record/\(id)".utf8) }
+    package static func finishedKey(_ id: String) -> [UInt8] { Array("finished/run/\(id)".utf8) }
+    private static let lastNumberKey: [UInt8] = Array("last_number".utf8)
 
     /// Opens or creates the store of a node.
     ///
@@ -53,13 +57,7 @@ package final class SharedStore: RunStoreHost {
             batch.put(.meta, Self.markKey, [1])
             try database.write(batch, durably: true)
         }
-        // A number goes in one batch with its run's rows, so that of a dropped run is safe to use again.
-        var lastNumber: UInt64 = 0
-        try database.scanMeta("number") { _, value in
-            let prefix = unsafe value.withUnsafeBytes { unsafe KeyPrefix(bytes: Array($0)) }
-            lastNumber = max(lastNumber, prefix?.number ?? 0)
-            return true
-        }
+        let lastNumber = try Self.lastNumber(in: database)
         let hasFailed = Atomic(false)
         let reportOnce: @Sendable (StoreError) -> Void = { error in
             if !hasFailed.exchange(true, ordering: .relaxed) { onFailure(error) }
@@ -69,6 +67,31 @@ package final class SharedStore: RunStoreHost {
         state = Mutex(State(lastNumber: lastNumber, committers: [committer]))
         writer = StoreWriter(owning: committer)
         reclaimer = SpaceReclaimer(database)
+    }
+
+    /// A number goes in one batch with its run's rows, so that of a dropped run is safe to use again.
+    private static func lastNumber(in database: RocksDBStore) throws(StoreError) -> UInt64 {
+        var last: UInt64 = 0
+        guard let archived = try database.value(.meta, lastNumberKey) else {
+            try database.scanMeta("number") { _, value in
+                let prefix = unsafe value.withUnsafeBytes { unsafe KeyPrefix(bytes: Array($0)) }
+                last = max(last, prefix?.number ?? 0)
+                return true
+            }
+            return last
+        }
+        last = KeyPrefix(bytes: archived)?.number ?? 0
+        for id in try records(in: database, under: "record").keys {
+            let row = try database.value(.meta, numberKey(id))
+            last = max(last, row.flatMap { KeyPrefix(bytes: $0) }?.number ?? 0)
+        }
+        return last
+    }
+
+    /// Add this to a batch that archives runs, so that opening the store need not read their numbers.
+    package func putLastNumber(_ batch: inout StoreBatch) {
+        let prefix = KeyPrefix(number: max(1, state.withLock { $0.lastNumber }))
+        if let prefix { batch.put(.meta, Self.lastNumberKey, prefix.bytes) }
     }
 
     /// Opens the store at `path` as it is now, also beside a running node.
@@ -177,11 +200,25 @@ package final class SharedStore: RunStoreHost {
         try database.deleteRows(under: prefix, &batch)
     }
 
-    /// The records of all runs, by run id.
-    func records() throws(StoreError) -> [String: [UInt8]] {
+    /// Whether the store has a run's record, archived or not.
+    func hasRecord(of id: String) throws(StoreError) -> Bool {
+        if try database.value(.meta, Self.recordKey(id)) != nil { return true }
+        return try database.value(.meta, Self.finishedKey(id)) != nil
+    }
+
+    /// The records of the runs that are not archived, by run id.
+    func records() throws(StoreError) -> [String: [UInt8]] { try Self.records(in: database, under: "record") }
+
+    func archivedRecords() throws(StoreError) -> [String: [UInt8]] {
+        try Self.records(in: database, under: "finished/run")
+    }
+
+    private static func records(in database: RocksDBStore, under prefix: String) throws(StoreError)
+        -> [String: [UInt8]]
+    {
         var records: [String: [UInt8]] = [:]
-        try database.scanMeta("record") { key, value in
-            let id = String(decoding: key.dropFirst("record/".count), as: UTF8.self)
+        try database.scanMeta(prefix) { key, value in
+            let id = String(decoding: key.dropFirst(prefix.utf8.count + 1), as: UTF8.self)
             records[id] = unsafe value.withUnsafeBytes { unsafe Array($0) }
             return true
         }

@@ -27,7 +27,7 @@ package final class SharedStoreVerification {
     package func hasStarted(_ run: RunDirectory) -> Bool {
         do throws(StoreError) {
             guard let store, try store.prefix(of: run.id) == nil else { return true }
-            return try store.database.value(.meta, SharedStore.recordKey(run.id)) == nil
+            return try !store.hasRecord(of: run.id)
         } catch {
             return true
         }
@@ -42,7 +42,7 @@ package final class SharedStoreVerification {
         let prefix: KeyPrefix?
         do throws(StoreError) {
             prefix = try store.prefix(of: run.id)
-            if prefix == nil, try store.database.value(.meta, SharedStore.recordKey(run.id)) == nil {
+            if prefix == nil, try !store.hasRecord(of: run.id) {
                 throw .corrupt(path: run.path, reason: "the node's store lacks this run")
             }
         } catch {

@@ -48,7 +48,13 @@ struct NodeContext: Sendable {
     }
 
     /// The counts of the node's own runs and of sharded ones together.
-    func runCounts(_ table: RunTableMachine, _ look: NodePulse.Look) -> ShardedRunCounts.Reading {
+    func runCounts(_ look: NodePulse.Look) async -> ShardedRunCounts.Reading {
+        await runCounts(look, on: office)
+    }
+
+    private func runCounts(_ look: NodePulse.Look, on office: isolated RunManager) -> ShardedRunCounts.Reading
+    {
+        let table = office.table
         var counts = cluster?.shards?.context.runCounts.read() ?? ShardedRunCounts.Reading()
         counts.failures += table.failedCount
         for record in table.runs.values {
@@ -56,6 +62,10 @@ struct NodeContext: Sendable {
             if record.state == .running { counts.accounts.insert(record.account) }
             counts.deadLetters[record.modules.joined(separator: "+"), default: 0] +=
                 look.runs[record.id]?.deadLetters ?? record.deadLetters
+        }
+        for (group, usage) in office.archive.totals {
+            counts.states[group.state, default: 0] += usage.runs[group.state.rawValue] ?? 0
+            counts.deadLetters[group.modules.joined(separator: "+"), default: 0] += usage.deadLetters
         }
         // A count that appears with its first letters is no rise to Prometheus.
         counts.deadLetters.merge(office.setup.modules.map { ($0.name, 0) }, uniquingKeysWith: +)

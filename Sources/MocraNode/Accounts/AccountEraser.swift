@@ -47,7 +47,7 @@ struct AccountEraser: Sendable {
             try await control.client.raft.readBarrier()
         }
         guard !call.isFromPeer else {
-            return try .json(try await eraseOnThisNode(await node.runIndex.runs(in: scope).map(\.id)))
+            return try .json(try await eraseOnThisNode(try await node.runIndex.ids(in: scope)))
         }
         let ids = try await cancelRuns()
         let taskDeadLetters = try await eraseTaskDeadLetters()
@@ -70,9 +70,9 @@ struct AccountEraser: Sendable {
         let deadline = LoopInstant.now().advanced(byMs: Self.stopMs)
         var cancelled: Set<String> = []
         while true {
-            let runs = await node.runIndex.runs(in: scope)
+            let runs = await node.runIndex.recentRuns(in: scope)
             let open = runs.filter { !hasEnded($0) }.map(\.id)
-            if open.isEmpty { return runs.map(\.id) }
+            if open.isEmpty { return try await node.runIndex.ids(in: scope) }
             let new = open.filter { cancelled.insert($0).inserted }
             for id in new { try await cancel(id) }
             if new.isEmpty || deadline < .now() { try await wait(until: deadline, for: open[0]) }
@@ -146,10 +146,8 @@ struct AccountEraser: Sendable {
     /// - Parameter ids: The runs that the cluster knows. This node may also have some that it has evicted.
     private func eraseRuns(_ ids: [String]) async throws -> NodeReport {
         let (deadline, files) = (LoopInstant.now().advanced(byMs: Self.stopMs), office.files)
-        let local = await office.read { [account] table in
-            table.runs.values.filter { $0.account == account }.map(\.id)
-        }
-        while let busy = await Self.removeRuns(of: account, from: office) {
+        let local = try await office.allRuns(RunQuery(accounts: scope)).map(\.id)
+        while let busy = try await Self.removeRuns(of: account, from: office) {
             try await wait(until: deadline, for: busy)
         }
         let found: (own: [String], unlabelled: [String])
@@ -206,7 +204,9 @@ struct AccountEraser: Sendable {
     }
 
     /// Removes the account's runs with their rows and directories. Returns one that is still in use.
-    private static func removeRuns(of account: String, from office: isolated RunManager) -> String? {
+    private static func removeRuns(of account: String, from office: isolated RunManager) throws -> String? {
+        let query = RunQuery(accounts: AccountScope(names: [account]))
+        try RunRetention.recall(office.archive.ids(query, limit: .max), on: office)
         var busy: String?
         for id in office.table.runs.values.filter({ $0.account == account }).map(\.id) {
             guard office.table.hold(id) else {
@@ -214,9 +214,9 @@ struct AccountEraser: Sendable {
                 continue
             }
             office.table.forget(id, dropped: nil)
-            office.records.remove(id)
+            office.remove(id)
         }
-        office.table.dropUnusedBreakers()
+        office.dropUnusedBreakers()
         return busy
     }
 

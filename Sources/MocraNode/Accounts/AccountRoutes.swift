@@ -39,8 +39,8 @@ struct AccountRoutes: RouteGroup {
     }
 
     private func list(_ call: APICall) async throws -> APIAnswer {
-        let runs = Dictionary(grouping: await node.runIndex.runs(in: call.caller.accounts), by: \.account)
-        let accounts = runs.map { Account(account: $0.key, usage: Usage($0.value)) }
+        let usage = await node.runIndex.usage(in: call.caller.accounts)
+        let accounts = usage.map { Account(account: $0.key, usage: $0.value) }
         return try .json(["accounts": accounts.sorted { $0.account < $1.account }])
     }
 
@@ -54,7 +54,7 @@ struct AccountRoutes: RouteGroup {
 
     private func one(_ call: APICall) async throws -> APIAnswer {
         let name = try call.caller.accounts.resolve(call.place["account"]) ?? ""
-        let runs = await node.runIndex.runs(in: AccountScope(names: [name]))
-        return try .json(Account(account: name, usage: Usage(runs)))
+        let usage = await node.runIndex.usage(in: AccountScope(names: [name]))
+        return try .json(Account(account: name, usage: Usage(usage.values)))
     }
 }

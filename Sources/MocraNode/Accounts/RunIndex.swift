@@ -35,12 +35,24 @@ final class RunIndex: Sendable {
 
     /// Nil if the run is unknown.
     func account(of id: String) async -> String? {
-        guard let client else { return await Self.account(of: id, in: office) }
+        guard let client else { return try? await office.record(id)?.account }
         return client.replica.read { $0.runs[id] }.flatMap { decode($0) }?.account
     }
 
-    /// All retained runs of these accounts, in no particular order.
-    func runs(in accounts: AccountScope) async -> [Run] {
+    /// The totals of these accounts' retained runs, by account.
+    func usage(in accounts: AccountScope) async -> [String: Usage] {
+        guard client != nil else { return await Self.usage(in: accounts, on: office) }
+        return Self.usage(of: await recentRuns(in: accounts))
+    }
+
+    /// The ids of all retained runs of these accounts.
+    func ids(in accounts: AccountScope) async throws(NodeError) -> [String] {
+        guard client != nil else { return try await office.allRuns(RunQuery(accounts: accounts)).map(\.id) }
+        return await recentRuns(in: accounts).map(\.id)
+    }
+
+    /// The runs of these accounts that are not archived, in no particular order. A cluster archives none.
+    func recentRuns(in accounts: AccountScope) async -> [Run] {
         guard let client else { return await Self.runs(in: office) { accounts.includes($0.account) } }
         let all = client.replica.read { $0.runs.all }
         decoded.withLock { decoded in decoded = decoded.filter { all[$0.key] != nil } }
@@ -56,9 +68,14 @@ final class RunIndex: Sendable {
             .filter { accounts.includes($0.account) }
     }
 
-    func filter(for accounts: AccountScope) async -> Filter {
+    /// Of archived runs, the filter knows only those in `others`.
+    func filter(for accounts: AccountScope, including others: [String] = []) async -> Filter {
         guard accounts.isBound else { return Filter(ids: nil) }
-        return Filter(ids: Set(await runs(in: accounts).map(\.id)))
+        var ids = Set(await recentRuns(in: accounts).map(\.id))
+        for id in Set(others).subtracting(ids) {
+            if let account = await account(of: id), accounts.includes(account) { ids.insert(id) }
+        }
+        return Filter(ids: ids)
     }
 
     private func decode(_ source: ControlRun) -> Run? {
@@ -67,15 +84,23 @@ final class RunIndex: Sendable {
         let run = Run(record)
         let retained = client?.replica.read { $0.runs.all.count } ?? 0
         decoded.withLock { decoded in
-            // Only `runs` drops the entries of expired runs, and a node may never call it.
+            // Only `recentRuns` drops the entries of expired runs, and a node may never call it.
             if decoded.count > 2 * retained { decoded = [:] }
             decoded[source.id] = (source, run)
         }
         return run
     }
 
-    private static func account(of id: String, in office: isolated RunManager) -> String? {
-        office.table.runs[id]?.account
+    private static func usage(of runs: [Run]) -> [String: Usage] {
+        runs.reduce(into: [:]) { $0[$1.account, default: Usage()].add($1.usage) }
+    }
+
+    private static func usage(in accounts: AccountScope, on office: isolated RunManager) -> [String: Usage] {
+        var all = usage(of: runs(in: office) { accounts.includes($0.account) })
+        for (group, usage) in office.archive.totals where accounts.includes(group.account) {
+            all[group.account, default: Usage()].add(usage)
+        }
+        return all
     }
 
     /// An active run has the figures of the latest sample.

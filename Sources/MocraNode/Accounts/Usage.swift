@@ -22,15 +22,15 @@ struct Usage: Codable, Sendable {
         deadLetters = record.deadLetters
     }
 
-    init(_ all: [RunIndex.Run]) { for run in all { add(run.usage) } }
+    init(_ all: some Sequence<Usage>) { for usage in all { add(usage) } }
 
     /// Wraps on overflow, because another region's response can hold any number.
-    mutating func add(_ other: Usage) {
-        runs.merge(other.runs) { $0 &+ $1 }
-        pages &+= other.pages
-        requests &+= other.requests
-        items &+= other.items
-        bytes &+= other.bytes
-        deadLetters &+= other.deadLetters
+    mutating func add(_ other: Usage, times factor: Int = 1) {
+        for (state, count) in other.runs { runs[state, default: 0] &+= factor &* count }
+        pages &+= factor &* other.pages
+        requests &+= factor &* other.requests
+        items &+= factor &* other.items
+        bytes &+= factor &* other.bytes
+        deadLetters &+= factor &* other.deadLetters
     }
 }

@@ -45,7 +45,7 @@ struct ClusterRunList: Sendable {
     @Sendable func list(_ call: APICall) async throws -> APIAnswer {
         let (limit, state) = (try call.limit(), try RunRoutes.stateFilter(call))
         let (before, module) = (try call.cursor()?.description, call.query["module"])
-        let visible = await node.runIndex.filter(for: call.caller.accounts)
+        let visible = await node.runIndex.filter(for: try RunRoutes.accountFilter(call))
         let candidates = cluster.control.client.replica.read { control in
             control.runs.all.values.filter { run in
                 (before.map { run.id < $0 } ?? true) && (module.map { run.versions[$0] != nil } ?? true)

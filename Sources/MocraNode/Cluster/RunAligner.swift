@@ -88,6 +88,15 @@ struct RunAligner {
         guard !pending.isEmpty else { return [] }
         let runs = replica.read { state in pending.sorted().map { (id: $0, run: state.runs[$0]) } }
             .filter { $0.run?.isSharded != true }
+        // An archived run matters again only if the cluster has reopened it, or no longer has it here.
+        let reopened = runs.filter { $0.run.map { $0.phase != .ended || $0.owner != member } ?? false }
+        do throws(NodeError) {
+            try RunRetention.recall(reopened.map(\.id), on: manager)
+        } catch {
+            manager.log.error("\(error)")
+            for id in pending { manager.grants?.retryLater(id) }
+            return []
+        }
         for (id, run) in runs {
             if let run {
                 follow(run, on: manager)
@@ -96,7 +105,12 @@ struct RunAligner {
             }
         }
         manager.beginNext()
-        return runs.compactMap { update(of: $0.run, id: $0.id, on: manager) }
+        defer { RunRetention.archiveLater(on: manager) }
+        return runs.compactMap { id, run in
+            let update = update(of: run, id: id, on: manager)
+            if update == nil, manager.table.isArchivable(id) { manager.retention.markReported(id) }
+            return update
+        }
     }
 
     /// Whether placement would refuse this node the run now, so that giving it back cannot loop.

@@ -71,6 +71,9 @@ struct RunGrants: Sendable {
         onChange()
     }
 
+    /// As `recordChanged`, but it waits for the next round.
+    mutating func retryLater(_ id: String) { changed.insert(id) }
+
     mutating func takeChanged() -> Set<String> {
         defer { changed = [] }
         return changed

@@ -62,7 +62,8 @@ struct RegionRoutes: RouteGroup {
         let members = cluster?.report.summary.nodes
         return RegionSummary(
             region: region, status: health.report().status, nodes: members?.count ?? 1,
-            liveNodes: members?.count(where: \.live) ?? 1, totals: Usage(await node.runIndex.runs(in: .all)))
+            liveNodes: members?.count(where: \.live) ?? 1,
+            totals: Usage(await node.runIndex.usage(in: .all).values))
     }
 
     private func allRegions() async throws -> Federation {

@@ -66,7 +66,7 @@ enum RegionRules {
             throw NodeError.configuration("node.region cannot be reloaded: restart the node")
         }
         guard let regions = new.regions, regions != old.regions else { return }
-        for run in await runs?.runs(in: .all) ?? [] where !run.state.isOver || run.state == .suspended {
+        for run in await runs?.recentRuns(in: .all) ?? [] where !run.state.isOver || run.state == .suspended {
             guard let reason = regions.refusal(of: run.account) else { continue }
             throw NodeError.configuration(
                 "\(reason), where run \(run.id) is unfinished: wait for it or cancel it")

@@ -33,7 +33,9 @@ struct CancelledUploads {
                 table.runs.values.filter { $0.state == .cancelled && $0.starts > 0 }.map(\.id)
             }
             settled.formIntersection(cancelled)
-            for id in cancelled where !settled.contains(id) && !mayHaveLeftovers(id) { settled.insert(id) }
+            for id in cancelled where !settled.contains(id) {
+                if !Self.mayHaveLeftovers(in: office.files.directory(of: id)) { settled.insert(id) }
+            }
             let waiting = cancelled.filter { !settled.contains($0) }
             problems = problems.filter { waiting.contains($0.key) }
             // An attempt holds its run, so it should not have to wait for the store.
@@ -42,10 +44,11 @@ struct CancelledUploads {
         }
     }
 
-    private func mayHaveLeftovers(_ id: String) -> Bool {
+    /// Such a run is not archived.
+    static func mayHaveLeftovers(in directory: String) -> Bool {
         // A run that never opened its sinks may have no directory.
         let names =
-            (try? FileManager.default.contentsOfDirectory(atPath: office.files.directory(of: id))) ?? []
+            (try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []
         return !names.contains(Self.markerName) && names.contains { $0.hasPrefix(SinkContext.spoolPrefix) }
     }
 

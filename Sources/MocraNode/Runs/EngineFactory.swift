@@ -13,6 +13,8 @@ final class EngineFactory: Sendable {
         let modules: [String: NodeModule]
         /// One pool for all runs, so that they share what is known about each proxy. Nil until its first use.
         let proxies = Mutex<ProxyPool??>(nil)
+        /// By module, an engine that never runs. It checks tasks, so that none compiles its module for that.
+        let checkers = Mutex<[String: Engine]>([:])
 
         init(_ setup: NodeSetup) { (self.setup, modules) = (setup, setup.modulesByName) }
 
@@ -90,9 +92,16 @@ final class EngineFactory: Sendable {
         }
         guard let task = record.task else { return }
         do throws(EngineError) {
-            let engine = Engine(validated: version.setup.configuration.withoutClusterSettings)
-            for module in modules { try module.register(engine) }
-            try engine.check(task)
+            for module in modules {
+                var engine = version.checkers.withLock { $0[module.name] }
+                if engine == nil {
+                    let new = Engine(validated: version.setup.configuration.withoutClusterSettings)
+                    try module.register(new)
+                    version.checkers.withLock { $0[module.name] = new }
+                    engine = new
+                }
+                try engine?.check(task)
+            }
         } catch {
             throw .state("\(error)")
         }

@@ -21,7 +21,7 @@ struct NodeLetters: Sendable {
     func list(_ filter: DeadLetter.Filter, run: String?) async throws -> [Found] {
         let limit = filter.limit ?? 100
         var all: [Found] = []
-        for record in await runs(run) {
+        for record in try await runs(run) {
             // What is in the page already is newer than anything of a run that ended before.
             if all.count >= limit, let ended = record.endedAt, let last = all.last?.letter.id,
                 ended < WallClockInstant(milliseconds: Int64(clamping: last.milliseconds)).description
@@ -45,7 +45,7 @@ struct NodeLetters: Sendable {
     ) async throws -> [(run: String, ids: [UUIDv7])] {
         var all: [(String, [UUIDv7])] = []
         var left = filter.limit ?? .max
-        for record in await runs(run) where left > 0 && record.state != .cancelled {
+        for record in try await runs(run) where left > 0 && record.state != .cancelled {
             let most = left
             let ids = try await read(record.id, isOne: run != nil) { letters throws(StoreError) in
                 var ids: [UUIDv7] = []
@@ -65,7 +65,7 @@ struct NodeLetters: Sendable {
     func find(_ id: UUIDv7) async throws -> Found? {
         let time = WallClockInstant(milliseconds: Int64(clamping: id.milliseconds) + 1).description
         // Of later runs it cannot be.
-        for run in await runs(nil).filter({ $0.createdAt <= time }).map(\.id) {
+        for run in try await runs(nil).filter({ $0.createdAt <= time }).map(\.id) {
             let letter = try await read(run, isOne: false) { letters throws(StoreError) in
                 try letters.letter(id).map { [$0] } ?? []
             }
@@ -77,7 +77,7 @@ struct NodeLetters: Sendable {
     /// How many there are of each kind.
     func counts() async throws -> [String: Int] {
         var counts: [String: Int] = [:]
-        for run in await runs(nil).map(\.id) {
+        for run in try await runs(nil).map(\.id) {
             let own = try await read(run, isOne: false) { letters throws(StoreError) in [try letters.counts()]
             }
             for (kind, count) in own.joined() { counts[kind, default: 0] += count }
@@ -135,12 +135,8 @@ struct NodeLetters: Sendable {
     private func shards(of run: String) -> ShardHost? { shards?.has(run: run) == true ? shards : nil }
 
     /// Runs that may have letters, the newest first.
-    private func runs(_ only: String?) async -> [RunRecord] {
-        let own = await office.table.runs.values.filter { record in
-            // What a crash kept from being counted may be there.
-            let mayHave = record.deadLetters > 0 || (!record.state.isOver && record.starts > 0)
-            return (only ?? record.id) == record.id && mayHave
-        }
+    private func runs(_ only: String?) async throws -> [RunRecord] {
+        let own = try await office.allRuns(RunQuery(id: only, accounts: accounts, mayHaveDeadLetters: true))
         return await (own + (shards?.runsWithLetters(only: only) ?? []))
             .filter { accounts.includes($0.account) }.sorted { $0.id > $1.id }
     }

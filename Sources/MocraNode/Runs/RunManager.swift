@@ -34,6 +34,8 @@ actor RunManager: RunDispatcher {
     private let thread = NamedThread(name: "mocra-runs")
     private let identifiers = UUIDv7Generator()
     var table: RunTableMachine
+    var archive: RecordArchive
+    var retention = RunRetention()
     /// What the cluster lets this node run; nil on a standalone node.
     var grants: RunGrants?
     /// Pauses that were set on this node. The table also has the cluster's.
@@ -49,12 +51,12 @@ actor RunManager: RunDispatcher {
     private var waitersMade = 0
     /// False while the node warms up: runs are accepted, but none starts.
     private var isOpen = false
-    private var isStopping = false
+    private(set) var isStopping = false
     /// When a blocked run may be able to start, and the task that sleeps until then.
     private var waking: (at: WallClockInstant, task: Task<Void, Never>)?
     private var rates = RateLimitMachine<String>()
     /// When a run ended last.
-    private var endedAt = LoopInstant.now()
+    private(set) var endedAt = LoopInstant.now()
     /// Running runs whose `run.json` does not say so yet, with their starting times.
     private var unpublished: [String: LoopInstant] = [:]
     private var isPublishing = false
@@ -80,7 +82,9 @@ actor RunManager: RunDispatcher {
         self.log = log
         self.onStuck = onStuck
         gates = try NodeGates(files)
-        let records = try self.records.load()
+        let (archive, records) = try RunRetention.load(
+            self.records, files, runtime.store, isInCluster: grants != nil)
+        self.archive = archive
         try files.checkFormats(of: records)
         factory = try EngineFactory(
             setup, files, runtime, pulse, log, middleware: middleware, tracer: tracer,
@@ -116,7 +120,7 @@ actor RunManager: RunDispatcher {
         await runtime.reload()
         factory.replace(setup)
         table.limits = RunTableMachine.Limits(setup)
-        if isOpen { dropOldRuns() }
+        if isOpen { RunRetention.apply(on: self) }
         resumeForRoom()
         beginNext()
     }
@@ -129,7 +133,7 @@ actor RunManager: RunDispatcher {
         let left = table.waitingCount
         if left > 0 { log.info("resuming unfinished runs: \(left)") }
         for scope in table.paused { log.info("\(scope) is still paused: use mocra resume") }
-        dropOldRuns()
+        RunRetention.apply(on: self)
         beginNext()
     }
 
@@ -142,6 +146,7 @@ actor RunManager: RunDispatcher {
         while true {
             preconditionIsolated()
             guard !isStopping else { throw .stopping }
+            if let known = try archive.known(record.scopedKey, id: order.id?.description) { return known }
             let fullModules = table.fullModules(for: record)
             switch table.admit(record, mayShed: order.mayShed) {
             case .known(let id):
@@ -187,7 +192,8 @@ actor RunManager: RunDispatcher {
             guard unconfirmed[known.id] != nil else { return known }
             await withCheckedContinuation { unconfirmed[known.id]?.append($0) }
         }
-        return nil
+        // `dispatch` reports an archive that cannot be read.
+        return try? archive.known(key, id: id)
     }
 
     /// Validates a request, and counts it against its account's rate limit.
@@ -240,27 +246,7 @@ actor RunManager: RunDispatcher {
             preconditionIsolated()
             await withCheckedContinuation { endWaiters[id, default: []].append($0) }
         }
-        return table.runs[id].flatMap { $0.state.isOver ? $0 : nil }
-    }
-
-    /// Returns true once nothing has run or waited for `crawler.idle_stop_secs`; false when it is cancelled.
-    func idlesTooLong(unless expectsWork: @Sendable () async -> Bool) async -> Bool {
-        var since = LoopInstant.now()
-        while !Task.isCancelled {
-            preconditionIsolated()
-            let limitMs = setup.configuration.crawler.idleStopMs
-            if !tasks.isEmpty || table.waitingCount > 0 { since = .now() }
-            if limitMs > 0, await expectsWork() { since = .now() }
-            // A run may have started and ended between two checks.
-            since = max(since, endedAt)
-            if limitMs > 0, since.milliseconds(to: .now()) >= limitMs {
-                log.info("the node has been idle for \(limitMs / 1_000) s (crawler.idle_stop_secs)")
-                return true
-            }
-            // A cancelled task does not sleep, and the loop ends.
-            try? await Task.sleep(for: .seconds(1))
-        }
-        return false
+        return (try? record(id)).flatMap { $0.state.isOver ? $0 : nil }
     }
 
     // MARK: Engines
@@ -389,12 +375,13 @@ actor RunManager: RunDispatcher {
         let letters = hasNone ? 0 : await factory.letterCount(of: record.id)
         unpublished[record.id] = nil
         await persistEnd(of: record.id, end, progress.map { RunFigures($0) }, letters: letters)
+        retention.recordChanged(record.id)
         grants?.engineEnded(record.id, isOver: table.runs[record.id]?.state.isOver ?? true)
         grants?.recordChanged(record.id)
         log.report(end, of: table.runs[record.id] ?? record)
         resumeWaiters(of: record.id)
         tasks[record.id] = nil
-        dropOldRuns()
+        RunRetention.apply(on: self)
         beginNext()
     }
 
@@ -478,7 +465,7 @@ actor RunManager: RunDispatcher {
 
     /// The cancellation is durable after the next `records.flush()`.
     func cancel(_ id: String) throws(NodeError) {
-        guard let before = table.runs[id] else { throw .noRun(id) }
+        guard let before = try record(id) else { throw .noRun(id) }
         switch table.cancel(id, at: .now()) {
         case .none: throw .state("run \(id) has already ended")
         case .breakOff:
@@ -506,6 +493,7 @@ actor RunManager: RunDispatcher {
     func withDirectory<Value: Sendable>(
         of id: String, goesOn: Bool, _ body: @Sendable (String) async throws -> (Value, hasMore: Bool)
     ) async throws -> Value {
+        try RunRetention.recall([id], on: self)
         guard var record = table.runs[id] else { throw NodeError.noRun(id) }
         guard !goesOn || record.state != .cancelled else {
             throw NodeError.state("run \(id) was cancelled and cannot be resumed")
@@ -566,6 +554,7 @@ actor RunManager: RunDispatcher {
     /// Stores a run's record, without waiting.
     func save(_ id: String) {
         guard let record = table.runs[id] else { return }
+        retention.recordChanged(id)
         records.submit(record)
         grants?.recordChanged(id)
     }
@@ -588,11 +577,5 @@ actor RunManager: RunDispatcher {
             }
             isPublishing = false
         }
-    }
-
-    private func dropOldRuns() {
-        let keptMs = Int64(setup.configuration.store.runsKeptMs)
-        let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - keptMs)
-        for id in table.drop(before: moment) { records.remove(id) }
     }
 }

@@ -15,10 +15,12 @@ package struct RunRecords: Sendable {
         writer = RunRecordWriter(dataDirectory: files.path, store: store, onFileError: onError)
     }
 
-    /// Reads all records, and imports those of a format 2 directory. Call it before any change.
-    package func load() throws(NodeError) -> [RunRecord] {
+    /// Reads the records that are not archived. Call it before any change.
+    ///
+    /// - Parameter visitsAllRuns: Whether to check every run's directory, and import those of format 2.
+    package func load(visitsAllRuns: Bool = true) throws(NodeError) -> [RunRecord] {
         do {
-            let rows = try writer.load { path, bytes in
+            let rows = try writer.load(visitsAllRuns: visitsAllRuns) { path, bytes in
                 let _: RunRecord = try NodeFiles.decode(bytes, from: path)
             }
             return try rows.sorted { $0.key < $1.key }.map { id, bytes in

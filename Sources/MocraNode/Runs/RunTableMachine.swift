@@ -3,7 +3,7 @@
 
 import MocraEngine
 
-/// All runs that a node knows, by their identifiers.
+/// The runs that a node has in memory, by their identifiers. The others are in its `RecordArchive`.
 ///
 /// Complexity: an event costs O(unfinished runs) at most, and O(log) if one account has runs queued and
 /// the first of them may start.
@@ -86,6 +86,8 @@ struct RunTableMachine: Sendable {
     /// Sorted.
     private var queue: [QueueKey] = []
     private var running: Set<String> = []
+    /// The runs that may leave memory. A stream's run stays, because its next task resumes it.
+    private var finished: Set<String> = []
     private var queuedByAccount: [String: Int] = [:]
     private var runningByAccount: [String: Int] = [:]
     private var idsByKey: [String: String] = [:]
@@ -132,6 +134,15 @@ struct RunTableMachine: Sendable {
 
     var runningCount: Int { running.count }
     var waitingCount: Int { queue.count }
+    var finishedCount: Int { finished.count }
+
+    /// The finished runs that nobody holds, in the order of their ends.
+    var archivable: [String] {
+        finished.subtracting(held).map { (runs[$0].flatMap(Self.droppableEnd) ?? "", $0) }.sorted(by: <).map(
+            \.1)
+    }
+
+    func isArchivable(_ id: String) -> Bool { finished.contains(id) && !held.contains(id) }
 
     var standingRuns: [RunRecord] { standingIDs.values.compactMap { runs[$0] } }
 
@@ -297,9 +308,9 @@ struct RunTableMachine: Sendable {
     }
 
     /// Forgets the breakers of accounts that have no runs, so that the retained runs bound their number.
-    mutating func dropUnusedBreakers() {
+    mutating func dropUnusedBreakers(except archived: some Sequence<String>) {
         guard groupBreakers.keys.contains(where: { !$0.account.isEmpty }) else { return }
-        let accounts = Set(runs.values.map(\.account))
+        let accounts = Set(runs.values.map(\.account)).union(archived)
         groupBreakers = groupBreakers.filter { $0.key.account.isEmpty || accounts.contains($0.key.account) }
     }
 
@@ -470,7 +481,6 @@ struct RunTableMachine: Sendable {
             if end < limit { old.append(record.id) } else { oldestEnd = min(oldestEnd ?? end, end) }
         }
         for id in old { replace(id, with: nil) }
-        dropUnusedBreakers()
         return old.sorted()
     }
 
@@ -485,6 +495,7 @@ struct RunTableMachine: Sendable {
             if old.state == .queued { queue.remove(at: position(of: QueueKey(old))) }
             count(old, by: -1)
             running.remove(id)
+            finished.remove(id)
             if let key = old.scopedKey, idsByKey[key] == id { idsByKey[key] = nil }
             if let name = old.streamName, standingIDs[name] == id { standingIDs[name] = nil }
         }
@@ -495,7 +506,9 @@ struct RunTableMachine: Sendable {
         if record.state == .running { running.insert(id) }
         if let key = record.scopedKey { idsByKey[key] = id }
         if let name = record.streamName, record.state != .cancelled { standingIDs[name] = id }
-        if let end = Self.droppableEnd(of: record) { oldestEnd = min(oldestEnd ?? end, end) }
+        guard let end = Self.droppableEnd(of: record) else { return }
+        oldestEnd = min(oldestEnd ?? end, end)
+        if record.isStream != true || record.state == .cancelled { finished.insert(id) }
     }
 
     private mutating func count(_ record: RunRecord, by change: Int) {

@@ -141,7 +141,7 @@ struct ScrapeJobs: Sendable {
                 throw ClusterError.unavailable("the cluster has no leader, or this node cannot reach it")
             }
         } else {
-            record = await node.office.record(id)
+            record = try await node.office.record(id)
         }
         guard let record, record.scrapeJob?.kind == kind, call.caller.accounts.includes(record.account) else {
             let early = node.cluster == nil ? "" : ", or earlier if the cluster holds too many finished runs"
@@ -166,8 +166,4 @@ struct ScrapeJobs: Sendable {
         guard record.state.isOver else { return .nowhere(record) }
         throw ClusterWideRoutes.unreachable([record.node ?? "that ran it"])
     }
-}
-
-extension RunManager {
-    fileprivate func record(_ id: String) -> RunRecord? { table.runs[id] }
 }

@@ -89,7 +89,7 @@ extension RunManager {
     func finishedRuns(among ids: [String]) -> Set<String> {
         Set(
             ids.filter { id in
-                table.runs[id].map { $0.state.isOver && $0.state != .failed && !$0.wasShed } ?? false
+                (try? record(id)).map { $0.state.isOver && $0.state != .failed && !$0.wasShed } ?? false
             })
     }
 

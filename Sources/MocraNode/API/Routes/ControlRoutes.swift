@@ -122,9 +122,7 @@ struct ControlRoutes: RouteGroup {
             throw NodeError.noModule(module, nearest: nil)
         }
         var runs: [String: [String: Int]] = [:]
-        let records = await office.table.runs.values.filter {
-            $0.modules.contains(module) && only ?? $0.id == $0.id
-        }
+        let records = try await office.allRuns(RunQuery(id: only, module: module))
         if let only, records.isEmpty { throw NodeError.noRun(only) }
         for id in records.filter({ $0.starts > 0 }).map(\.id) {
             var used: [String: Int]?

@@ -266,7 +266,7 @@ struct FrontierRoutes: RouteGroup {
         if let shards, shards.has(run: run) {
             result = try await shards.add(request, to: run)
         } else {
-            guard await office.table.runs[run] != nil else { throw NodeError.noRun(run) }
+            guard try await office.record(run) != nil else { throw NodeError.noRun(run) }
             result = try await office.engine(of: run)?.add(request)
         }
         guard let added = result else {

@@ -73,7 +73,7 @@ struct MetricsRoutes: RouteGroup {
 
     private func metrics() async -> NodeMetrics {
         let (table, overflow) = (await office.table, await office.overflow)
-        let runs = node.runCounts(table, pulse.last)
+        let runs = await node.runCounts(pulse.last)
         return NodeMetrics(
             look: pulse.last, states: runs.states, failedRuns: runs.failures, paused: table.paused,
             deadLetters: runs.deadLetters,

@@ -197,8 +197,9 @@ struct ObservationRoutes: RouteGroup {
     private func logLines(_ call: APICall) async throws -> APIAnswer {
         let limit = try call.limit()
         guard call.caller.accounts.isBound else { return try .json(["lines": node.log.last(limit)]) }
-        let visible = await node.runIndex.filter(for: call.caller.accounts)
-        let lines = node.log.last(.max).filter { line in line.run.map { visible.includes($0) } ?? false }
+        let all = node.log.last(.max)
+        let visible = await node.runIndex.filter(for: call.caller.accounts, including: all.compactMap(\.run))
+        let lines = all.filter { line in line.run.map { visible.includes($0) } ?? false }
         return try .json(["lines": Array(lines.suffix(limit))])
     }
 
@@ -219,17 +220,16 @@ struct ObservationRoutes: RouteGroup {
     private func totals(of accounts: AccountScope, _ look: inout NodePulse.Look) async -> Totals {
         var totals = Totals()
         guard accounts.isBound else {
-            let counts = node.runCounts(await office.table, look)
+            let counts = await node.runCounts(look)
             totals.usage.runs = Dictionary(uniqueKeysWithValues: counts.states.map { ($0.rawValue, $1) })
             totals.usage.pages = look.totals.pages
             totals.usage.deadLetters = counts.deadLetters.values.reduce(0, +)
             (totals.errors, totals.skips) = (look.totals.errors, look.totals.skips)
             return totals
         }
-        let own = await node.runIndex.runs(in: accounts)
-        let ids = Set(own.map(\.id))
-        look.runs = look.runs.filter { ids.contains($0.key) }
-        totals.usage = Usage(own)
+        let visible = await node.runIndex.filter(for: accounts)
+        look.runs = look.runs.filter { visible.includes($0.key) }
+        totals.usage = Usage(await node.runIndex.usage(in: accounts).values)
         for run in look.runs.values {
             totals.errors.merge(run.progress.counters.errors, uniquingKeysWith: +)
             totals.skips.merge(run.progress.skips, uniquingKeysWith: +)

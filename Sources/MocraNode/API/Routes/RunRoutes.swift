@@ -50,6 +50,11 @@ struct RunRoutes: RouteGroup {
             forecast: run?.waitsFor == nil ? run?.forecast : nil)
     }
 
+    private func views(_ query: RunQuery, limit: Int, on office: isolated RunManager) throws -> [RunView] {
+        let samples = query.id.map { id in pulse.run(id).map { [id: $0] } ?? [:] } ?? pulse.last.runs
+        return try office.runs(query, limit: limit).map { shown($0, office.table, samples[$0.id]) }
+    }
+
     private static let counts: APISchema = .map(.integer(nil))
     private static let warning: APISchema = .object([
         .init("code", .string), .init("subject", .string),
@@ -103,16 +108,16 @@ struct RunRoutes: RouteGroup {
                 parameters: [
                     .init("state", .choice(RunRecord.State.allCases.map(\.rawValue)), "Filter by state."),
                     .init("module", .string, "Filter by module."),
+                    .init("account", .text(APIBody.textMax), "Filter by account."),
                 ] + APIRoute.Parameter.paging, answers: (200, .page(Self.run, "runs")), handle: runs),
             APIRoute(
                 method: .get, pattern: "/runs/{id}", access: .read, scope: .run, text: "Get a run.",
                 others: [(404, "Run not found.")], answers: (200, Self.run),
                 handle: { call in
                     let id = call.place["id"] ?? ""
-                    let view = await office.read { table in
-                        table.runs[id].map { shown($0, table, pulse.run(id)) }
+                    guard let view = try await views(RunQuery(id: id), limit: 1, on: office).first else {
+                        throw NodeError.noRun(id)
                     }
-                    guard let view else { throw NodeError.noRun(id) }
                     return try .json(view)
                 }),
             APIRoute(
@@ -174,17 +179,22 @@ struct RunRoutes: RouteGroup {
         }
     }
 
+    /// Errors: 403 for an account that is not the key's.
+    static func accountFilter(_ call: APICall) throws(APIFault) -> AccountScope {
+        guard let requested = call.query["account"], let name = try call.caller.accounts.resolve(requested)
+        else { return call.caller.accounts }
+        return AccountScope(names: [name])
+    }
+
     func runs(_ call: APICall) async throws -> APIAnswer {
         let limit = try call.limit()
         let state = try Self.stateFilter(call)
         let before = try call.cursor()?.description
-        let (table, look) = (await office.table, pulse.last)
-        let found = table.runs.values.filter { record in
-            (state ?? record.state) == record.state && (before.map { record.id < $0 } ?? true)
-                && (call.query["module"].map(record.modules.contains) ?? true)
-                && call.caller.accounts.includes(record.account)
-        }.sorted { $0.id > $1.id }
-        let page = found.prefix(limit).map { shown($0, table, look.runs[$0.id]) }
+        let query = RunQuery(
+            before: before, state: state, module: call.query["module"], accounts: try Self.accountFilter(call)
+        )
+        let found = try await views(query, limit: limit + 1, on: office)
+        let page = Array(found.prefix(limit))
         return try .json(RunPage(runs: page, next: found.count > limit ? page.last?.record.id : nil))
     }
 
@@ -208,7 +218,7 @@ struct RunRoutes: RouteGroup {
         if let shards, shards.has(run: id) {
             rows = try await shards.reading(id, latest).sorted { $0.at < $1.at }.suffix(limit)
         } else {
-            guard await office.table.runs[id] != nil else { throw NodeError.noRun(id) }
+            guard try await office.record(id) != nil else { throw NodeError.noRun(id) }
             rows = try await node.reading(id, latest) ?? []
         }
         var writer = JSONWriter()
@@ -229,10 +239,9 @@ struct RunRoutes: RouteGroup {
         }
         let shard = await shards?.shard(of: url)
         let sharded = Set(shard?.store.runs.filter { (call.query["run"] ?? $0) == $0 } ?? [])
-        let whole = await office.table.runs.values.filter {
-            $0.starts > 0 && (call.query["run"] ?? $0.id) == $0.id
-        }
-        let visible = await node.runIndex.filter(for: call.caller.accounts)
+        let query = RunQuery(id: call.query["run"], accounts: call.caller.accounts, hasStarted: true)
+        let whole = try await office.runs(query, limit: Self.runsSearchedMax)
+        let visible = await node.runIndex.filter(for: call.caller.accounts, including: whole.map(\.id))
         let ids = sharded.union(whole.map(\.id)).filter { visible.includes($0) }.sorted(by: >)
         var runs: [String: [URLHistory]] = [:]
         let rules = office.setup.configuration.frontier.canonicalization

@@ -1,0 +1,150 @@
+import Logging
+import MocraEngine
+
+/// Moves a node's finished runs from memory to the archive, and removes them after `store.retention.runs`.
+struct RunRetention {
+    /// The latest finished runs stay in memory, because callers mostly ask for those.
+    private static let recentMax: Int = 128
+    /// Runs in one batch, which blocks dispatches for a few milliseconds.
+    private static let batchMax: Int = 128
+    /// With more archived runs than this, checking their directories is left to `mocra verify`.
+    private static let visitedMax: Int = 2_000
+
+    /// While runs are being archived, those whose records have been written again meanwhile.
+    private var rewritten: Set<String>?
+    /// Finished runs that the cluster's control state needs to hear no more about.
+    private var reported: Set<String> = []
+    /// Finished runs that stay in memory, because they have their own store.
+    private var pinned: Set<String> = []
+    private var isRemoving: Bool = false
+
+    /// A run's record is about to be written, or the run is gone.
+    mutating func recordChanged(_ id: String) {
+        rewritten?.insert(id)
+        reported.remove(id)
+    }
+
+    mutating func markReported(_ id: String) { reported.insert(id) }
+
+    /// Reads the archive and the other runs that an earlier process left.
+    static func load(_ records: RunRecords, _ files: NodeFiles, _ store: SharedStore, isInCluster: Bool)
+        throws(NodeError) -> (archive: RecordArchive, records: [RunRecord])
+    {
+        var archive = try RecordArchive(store)
+        try archive.repairFiles(in: files.path)
+        let left = try records.load(visitsAllRuns: archive.count <= visitedMax)
+        let unadopted = try isInCluster ? archive.takeStandaloneRuns() : []
+        return (archive, unadopted + left)
+    }
+
+    /// Does a bounded amount of work, and continues in a task of its own if there is more.
+    static func apply(on manager: isolated RunManager) {
+        do throws(NodeError) {
+            try removeExpired(on: manager)
+        } catch {
+            manager.log.error("\(error)")
+        }
+        archiveLater(on: manager)
+    }
+
+    /// Puts archived runs back into the manager's table.
+    static func recall(_ ids: [String], on manager: isolated RunManager) throws(NodeError) {
+        let absent = ids.filter { manager.table.runs[$0] == nil }
+        for record in try manager.archive.take(absent) { manager.table.put(record) }
+    }
+
+    private static func removeExpired(on manager: isolated RunManager) throws(NodeError) {
+        let keptMs = Int64(manager.setup.configuration.store.runsKeptMs)
+        let moment = WallClockInstant(milliseconds: WallClockInstant.now().milliseconds - keptMs)
+        let archived =
+            try manager.retention.isRemoving ? [] : manager.archive.ids(endedBefore: moment, limit: batchMax)
+        try recall(archived, on: manager)
+        let expired = manager.table.drop(before: moment)
+        for id in expired { manager.remove(id) }
+        if !expired.isEmpty { manager.dropUnusedBreakers() }
+        guard archived.count == batchMax else { return }
+        manager.retention.isRemoving = true
+        Task {
+            await manager.records.flush()
+            manager.retention.isRemoving = false
+            if !manager.isStopping { apply(on: manager) }
+        }
+    }
+
+    static func archiveLater(on manager: isolated RunManager) {
+        let count = manager.table.finishedCount - manager.retention.pinned.count
+        guard manager.retention.rewritten == nil, !manager.isStopping, count >= recentMax + batchMax else {
+            return
+        }
+        let isStandalone = manager.grants == nil
+        let ready = manager.table.archivable.filter {
+            !manager.retention.pinned.contains($0)
+                && (isStandalone || manager.retention.reported.contains($0))
+        }
+        guard ready.count > recentMax else { return }
+        manager.retention.rewritten = []
+        Task {
+            // A write that is still pending would put the record back beside its archived copy.
+            await manager.records.flush()
+            var left = ready.dropLast(recentMax)
+            var hasFailed = false
+            while !left.isEmpty, !manager.isStopping, !hasFailed {
+                hasFailed = !archive(left.prefix(batchMax), on: manager)
+                left = left.dropFirst(batchMax)
+                await Task.yield()
+            }
+            manager.retention.rewritten = nil
+        }
+    }
+
+    /// Returns false after an error.
+    private static func archive(_ ids: ArraySlice<String>, on manager: isolated RunManager) -> Bool {
+        var records: [RunRecord] = []
+        for id in ids where manager.retention.rewritten?.contains(id) == false {
+            guard manager.table.isArchivable(id), manager.tasks[id] == nil,
+                let record = manager.table.runs[id]
+            else { continue }
+            let directory = manager.files.directory(of: id)
+            // Version 0.1.0 can still change such a run, which each start has to check.
+            if RunDirectory(directory).hasOwnStore {
+                manager.retention.pinned.insert(id)
+            } else if record.state != .cancelled || !CancelledUploads.mayHaveLeftovers(in: directory) {
+                records.append(record)
+            }
+        }
+        guard !records.isEmpty else { return true }
+        let archived: Set<String>
+        do throws(NodeError) {
+            archived = Set(try manager.archive.add(records, isStandalone: manager.grants == nil).map(\.id))
+        } catch {
+            manager.log.error("\(error)")
+            return false
+        }
+        for record in records {
+            if archived.contains(record.id) {
+                manager.table.forget(record.id, dropped: nil)
+                manager.retention.reported.remove(record.id)
+            } else {
+                manager.save(record.id)
+            }
+        }
+        return true
+    }
+
+    fileprivate mutating func forget(_ id: String) {
+        recordChanged(id)
+        pinned.remove(id)
+    }
+}
+
+extension RunManager {
+    /// Removes a run that the table has forgotten, with its rows and its directory.
+    func remove(_ id: String) {
+        retention.forget(id)
+        records.remove(id)
+    }
+
+    func dropUnusedBreakers() {
+        table.dropUnusedBreakers(except: archive.totals.keys.lazy.map(\.account))
+    }
+}
