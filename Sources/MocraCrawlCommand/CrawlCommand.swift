@@ -109,9 +109,10 @@ package struct CrawlCommand: AsyncParsableCommand {
         options.history.confirmsRemovals = changeOptions.confirmRemovals
         do {
             let configuration = try engineConfiguration(plan, state)
-            let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
+            let pipe = plan.pipe(of: list)
+            let seedFiles = try pipe == nil ? plan.openSeedFiles(adding: &list, in: state?.path) : []
             engine = try Engine(configuration: configuration)
-            try Self.register(plan, seedFiles, state: state?.path, in: engine)
+            try Self.register(plan, seedFiles, pipe: pipe, state: state?.path, in: engine)
             try engine.useDownloaders(of: plan.downloaderLayers())
             if let cache = try plan.cache?.open() { try engine.use(cache) }
             if let proxies = try plan.proxyPool() { try engine.use(proxies) }
@@ -306,7 +307,7 @@ package struct CrawlCommand: AsyncParsableCommand {
                 engine, options,
                 reporting.quiet
                     ? .faults : Terminal.isInteractive && !itemsGoToTerminal(plan) ? .live : .lines)
-        let summary: RunSummary
+        var summary: RunSummary
         do throws(EngineError) {
             summary = try await engine.run(options)
         } catch {
@@ -319,6 +320,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             throw Ending(error.exitCode, error.description + Self.wayOn(error, state))
         }
         await progress.end()
+        if let pipe = engine.pipedInputs { summary.note(pipe.progress, state: state?.path) }
         let links = try await plan.linkReport(summary, state: state?.path)
         report(summary, links: links)
         if let state {

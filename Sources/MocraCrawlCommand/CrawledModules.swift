@@ -4,8 +4,9 @@ internal import MocraFastPath
 
 extension CrawlCommand {
     /// Gives the engine what the plan names.
-    static func register(_ plan: CrawlPlan, _ seedFiles: [SeedFile], state: String?, in engine: Engine) throws
-    {
+    static func register(
+        _ plan: CrawlPlan, _ seedFiles: [SeedFile], pipe: PipedInputs?, state: String?, in engine: Engine
+    ) throws {
         for warning in engine.configuration.warnings { Terminal.printError("warning: \(warning)") }
         if let modules = try plan.declaredModules() {
             for warning in modules.flatMap(\.seedWarnings) { Terminal.printError("warning: \(warning)") }
@@ -26,7 +27,8 @@ extension CrawlCommand {
         if plan.isList == true {
             return try engine.register(
                 ListModule(
-                    try StreamedSeeds(seedFiles, canonicalization: canonicalization),
+                    try pipe.map { StreamedSeeds($0) }
+                        ?? StreamedSeeds(seedFiles, canonicalization: canonicalization),
                     headers: try headers(plan),
                     fields: fields, features: features, cookies: cookies, followsCookies: plan.cookies != nil)
             )

@@ -35,6 +35,31 @@ extension CrawlPlan {
         }
     }
 
+    /// The pipe that the crawl reads while it runs. Nil if its list is copied first: `--cookie` needs all
+    /// hosts in advance, and a stored copy must be compared with the whole list.
+    func pipe(of list: StartList) -> PipedInputs? {
+        guard isList == true, seedFiles == nil else { return nil }
+        guard !list.urls.isEmpty else { return PipedInputs() }
+        return cookies?.pairs.isEmpty == false ? nil : list.pipe
+    }
+
     /// The fields that every item may have.
     var standardFields: [String] { isList == true ? ListModule.itemFields : SiteModule.itemFields }
+}
+
+extension RunSummary {
+    /// Says where a crawl has stopped reading its pipe, unless that was the pipe's end.
+    mutating func note(_ pipe: PipedInputs.Progress, state: String?) {
+        for warning in pipe.warnings { Terminal.printError("mocra: standard input: \(warning)") }
+        guard pipe.wasAsked, !pipe.isComplete else { return }
+        let example =
+            pipe.failure.map { "\($0)" } ?? (pipe.line > 0 ? "standard input" : "an earlier standard input")
+        let again = state.map { "mocra crawl --resume \($0) --from - --list, which skips those that it has" }
+        progress.add(
+            CrawlWarning(
+                code: "input_unread", severity: .limit, example: example,
+                cause: "the list was not read to its end"
+                    + (pipe.line > 0 ? ", but to line \(pipe.line)" : ""),
+                remedy: "pipe the inputs to " + (again ?? "another crawl")))
+    }
 }

@@ -15,6 +15,8 @@ struct StartList {
     private var rest: (urls: ArraySlice<WebURL>, reader: SeedReader)?
     /// With `--list`, the inputs that have been read, and the reader of the others.
     private var inputs: (first: [ListInput], reader: SeedReader)?
+    /// With `--list`, standard input if it is no file.
+    private(set) var pipe: PipedInputs?
     private let name: String
 
     /// - Parameter isList: Whether every row is an input, valid or not. `urls` then has the first valid one.
@@ -33,7 +35,9 @@ struct StartList {
             throw Ending(
                 Ending.wrongUse, "--list takes its inputs from --from FILE, or from - for standard input")
         }
-        if let path {
+        if isList, path == "-", Self.hasPipedInput {
+            try readFirstPipedInputs()
+        } else if let path {
             try isList ? readFirstInputs(path, bytesMax: bytesMax) : read(path, bytesMax: bytesMax)
         }
         var seen: Set<WebURL> = []
@@ -42,10 +46,17 @@ struct StartList {
 
     /// Copies the rest of a large list to a state directory, or to memory without one. Nil for a small list.
     mutating func copyRest(to directory: String?) throws -> SeedFile? {
-        guard rest != nil || inputs != nil else { return nil }
+        guard rest != nil || inputs != nil || pipe != nil else { return nil }
         let writer = try SeedFileWriter(directory: directory)
         try readRest { try writer.append($0) }
         try readInputs { try writer.append($0) }
+        do {
+            while let inputs = try pipe?.read(countMax: Self.inMemoryCountMax) {
+                for input in inputs { try writer.append(input) }
+            }
+        } catch let error as TextFileError {
+            throw Ending(Ending.wrongUse, "--from \(error)")
+        }
         return try writer.finish()
     }
 
@@ -86,6 +97,32 @@ struct StartList {
         } catch {
             throw Ending(Ending.wrongUse, "--from \(error)")
         }
+        try takeFirstURL(of: first)
+    }
+
+    private static var hasPipedInput: Bool {
+        var status = stat()
+        return unsafe fstat(STDIN_FILENO, &status) == 0 && status.st_mode & S_IFMT != S_IFREG
+    }
+
+    private mutating func readFirstPipedInputs() throws {
+        var first: [ListInput] = []
+        do {
+            let pipe = try PipedInputs(descriptor: STDIN_FILENO, name: name)
+            while first.last?.isValid != true, first.count < Self.inMemoryCountMax,
+                let inputs = try pipe.read(countMax: 1)
+            {
+                first += inputs
+            }
+            pipe.putBack(first)
+            if !first.isEmpty { self.pipe = pipe }
+        } catch {
+            throw Ending(Ending.wrongUse, "--from \(error)")
+        }
+        try takeFirstURL(of: first)
+    }
+
+    private mutating func takeFirstURL(of first: [ListInput]) throws {
         guard let last = first.last else { return Terminal.printError("mocra: \(name) contains no URLs") }
         guard last.isValid else {
             throw Ending(Ending.wrongUse, "\(name), line \(first[0].line): \(first[0].problem)")

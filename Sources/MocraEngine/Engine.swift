@@ -85,6 +85,11 @@ public final class Engine: Sendable {
         }
     }
 
+    /// The pipe from which a registered list reads its inputs.
+    package var pipedInputs: PipedInputs? {
+        state.withLock { $0.parts.modules.first?.taskRules.streamedSeeds?.pipe }
+    }
+
     var routing: SinkRouting { state.withLock { $0.parts.routing } }
 
     /// Adds a middleware, which sees the modules' requests, responses and items.

@@ -6,6 +6,7 @@ import csv
 import json
 import random
 import sqlite3
+import subprocess
 import time
 
 from network import (
@@ -144,6 +145,74 @@ def test_flags_that_contradict_a_list_are_refused(lab):
     ):
         assert "--list" in run(lab, "crawl", "--from", name, *LIST, *flags, code=2).stderr, flags
     assert "line 1" in run(lab, "crawl", "--from", write_list(lab, ["nothing"]), *LIST, code=2).stderr
+
+
+def piped(lab, *flags):
+    command = [lab.binary, "crawl", "--from", "-", *map(str, flags)]
+    pipes = {"stdin": subprocess.PIPE, "stderr": subprocess.PIPE}
+    process = subprocess.Popen(command, cwd=lab.directory, text=True, **pipes)
+    lab.callback(process.kill)
+    return process
+
+
+def feed(process, text):
+    process.stdin.write(text)
+    process.stdin.flush()
+
+
+def wait_for_rows(lab, count):
+    path = lab.directory / "rows.jsonl"
+    wait_until(f"{count} rows", lambda: path.exists() and path.read_text().count("\n") == count)
+    return sorted(rows(lab), key=lambda row: row["input_line"])
+
+
+def test_a_pipe_gets_rows_while_it_is_open(lab):
+    other = Site(lab, {"/own": Reply("own"), "/target": Reply("target")}, "127.0.3.1")
+    site = Site(lab, {"/": redirect(other.url + "/target")})
+    seen = record_headers(other)
+    for state in (["--state", "state"], ["--no-state"]):
+        seen.clear()
+        (lab.directory / "rows.jsonl").unlink(missing_ok=True)
+        flags = ("--list", "-o", "rows.jsonl", "--header", "Authorization: Bearer secret")
+        process = piped(lab, *FAST, *flags, *state)
+        feed(process, f"\ufeffurl,note\r\n{site.url}/,first\r\n")
+        assert wait_for_rows(lab, 1)[0]["input_columns"] == {"note": "first"}
+        assert [headers["Authorization"] for _, headers in seen] == [None, None]
+        feed(process, f'n/a,bad\n{other.url}/own,"two\n')
+        assert outcome(wait_for_rows(lab, 2)[1]) == "invalid_url"
+        feed(process, 'lines"\n')
+        assert wait_for_rows(lab, 3)[2]["input_columns"] == {"note": "two\nlines"}
+        assert (seen[-1][0], seen[-1][1]["Authorization"]) == ("/own", "Bearer secret")
+        errors = process.communicate(f"{site.url}/,last", timeout=60)[1]
+        assert process.returncode == 0 and len(rows(lab)) == 4, errors
+
+
+def test_a_pipe_that_was_not_read_to_its_end_is_reported_and_continued(lab):
+    site = Site(lab, {f"/{n}": Reply("page") for n in range(6)})
+    lines = [f"{site.url}/{n}\n" for n in range(6)]
+    process = piped(lab, *LIST)
+    feed(process, "".join(lines[:2]))
+    wait_for_rows(lab, 2)
+    process.terminate()
+    assert process.wait(60) == 11 and "but to line 2" in process.stderr.read()
+    process = piped(lab, "--resume", "state", "--list")
+    feed(process, "".join(lines[:4]))
+    wait_for_rows(lab, 4)
+    process.kill()
+    process.wait()
+    assert "input_unread" in run(lab, "crawl", "--resume", "state", code=4).stderr
+    run(lab, "crawl", "--resume", "state", "--from", "-", "--list", input="".join(lines))
+    assert [row["input_line"] for row in wait_for_rows(lab, 6)] == [1, 2, 3, 4, 5, 6]
+    assert "input_unread" not in run(lab, "crawl", "--resume", "state").stderr
+
+
+def test_a_pipe_that_turns_binary_keeps_its_rows(lab):
+    site = Site(lab, {"/": Reply("page")})
+    process = piped(lab, *LIST)
+    feed(process, f"{site.url}/\n")
+    wait_for_rows(lab, 1)
+    errors = process.communicate("\0\0", timeout=60)[1]
+    assert process.returncode == 4 and "not UTF-8" in errors, errors
 
 
 def test_credentials_stay_with_the_origin_of_their_input(lab):

@@ -6,10 +6,15 @@ package import MocraFastPath
 /// has read.
 package struct StreamedSeeds: Sendable {
     let files: [SeedFile]
-    let index: SeedIndex
+    /// Nil for a pipe, whose seeds are not known in advance.
+    let index: SeedIndex?
+    var pipe: PipedInputs?
 }
 
 extension StreamedSeeds {
+    /// For a list only, which needs no scope.
+    package init(_ pipe: PipedInputs) { self.init(files: [], index: nil, pipe: pipe) }
+
     /// Checks and indexes the files. Complexity: O(seeds).
     ///
     /// - Parameter canonicalization: The rules of the run that will crawl them.

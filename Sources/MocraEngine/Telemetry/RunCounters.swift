@@ -174,6 +174,9 @@ public struct RunProgress: Sendable, Equatable {
     /// Why the result may be incomplete. A persistent run includes the warnings from before it was resumed.
     public var warnings: [CrawlWarning] { counters.warnings.sorted }
 
+    /// For a warning that the program around the engine has found.
+    package mutating func add(_ warning: CrawlWarning) { counters.warnings.add(warning) }
+
     /// Pages per second since the run began.
     public var pagesPerSecond: Double {
         elapsedMs > 0 ? Double(counters.pages) * 1_000 / Double(elapsedMs) : 0

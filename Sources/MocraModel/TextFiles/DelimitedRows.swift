@@ -16,6 +16,8 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     var lines: LineCursor
     let delimiter: UInt8?
+    /// Whether the text ended within a quoted cell of the last row.
+    var endedInQuotes: Bool = false
 
     mutating func next() -> Row? {
         while lines.remainingCount > 0 {
@@ -26,6 +28,7 @@ struct DelimitedRows: Sequence, IteratorProtocol {
 
     /// Consumes one row. Nil if it is empty or a comment.
     mutating func popRow() -> Row? {
+        endedInQuotes = false
         guard let line = lines.popFirst(), !line.isBlankOrComment || isDataDespiteHash(line.text) else {
             return nil
         }
@@ -61,7 +64,10 @@ struct DelimitedRows: Sequence, IteratorProtocol {
         var cell: [UInt8] = []
         while true {
             guard let byte = input.popFirst() else {
-                guard let line = following.popFirst() else { return nil }
+                guard let line = following.popFirst() else {
+                    endedInQuotes = true
+                    return nil
+                }
                 cell.append(0x0A)
                 input = line.text[...].utf8
                 continue

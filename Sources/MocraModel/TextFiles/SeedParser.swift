@@ -24,6 +24,9 @@ struct SeedParser {
     /// Bytes that have not been parsed yet.
     var remainingCount: Int { rows.lines.remainingCount }
 
+    /// Whether the text ended within a quoted cell of the last row, whose quote was then read as text.
+    var endedInQuotes: Bool { rows.endedInQuotes }
+
     /// Invalid rows, as `line 3: …`.
     var problems: [String] {
         let more = invalidCount - Self.messagesMax

@@ -47,6 +47,19 @@ package final class TextReader {
         return text
     }
 
+    /// The lines that one read of a pipe completes. Nil if nothing came in time.
+    func readAvailable(waitMs: Int) throws(TextFileError) -> [UInt8]? {
+        var request = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        guard unsafe poll(&request, 1, Int32(waitMs)) > 0 else { return nil }
+        let count = unsafe buffer.withUnsafeMutableBytes { [descriptor] in
+            unsafe Glibc.read(descriptor, $0.baseAddress, $0.count)
+        }
+        if count < 0, errno == EINTR || errno == EAGAIN { return nil }
+        guard count >= 0 else { throw Self.systemError(errno, name) }
+        isAtEnd = count == 0
+        return try decoder.decode(Array(buffer[..<count]), isLast: isAtEnd)
+    }
+
     /// Returns less than the buffer's size only at the end of the file.
     private func fillBuffer() throws(TextFileError) -> Int {
         var filled = 0

@@ -29,7 +29,7 @@ package struct ListModule: Module {
     }
 
     package var options: ModuleOptions {
-        var scope = CrawlScope(seeds: [])
+        var scope = inputs.pipe == nil ? CrawlScope(seeds: []) : .any
         scope.seedIndex = inputs.index
         var options = ModuleOptions(scope: scope, session: followsCookies ? true : nil)
         options.media = page.fields.isEmpty && page.features?.content == nil ? .unread : .text

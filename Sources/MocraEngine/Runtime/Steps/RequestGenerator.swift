@@ -130,7 +130,7 @@ final class RequestGenerator {
 
     /// Admits a module's streamed seeds. False if that was interrupted; the start input then stays stored.
     ///
-    /// It does not wait for the frontier to shrink, which would starve the hosts at the end of the list. It
+    /// A file does not wait for the frontier to shrink, which would starve the hosts at its end. The feed
     /// runs outside the module's turn, so that a kill does not count as a crash of the start input.
     private func enqueue(
         _ seeds: StreamedSeeds, of input: StepInput, _ lineages: RequestLineages, on lane: isolated CrawlLane
@@ -153,10 +153,12 @@ final class RequestGenerator {
                     context.coordinator.removeOutstanding(1)
                     return false
                 }
+                guard !requests.isEmpty else { continue }
                 guard await enqueue(requests, of: input, lineages, isLast: false, on: lane) else {
                     return false
                 }
                 feed.saveCheckpoint()
+                if let most = feed.backlogMax { await context.coordinator.waitForRoom(outstandingMax: most) }
             }
             return !lane.isAborted
         } catch let error as StoreError {
@@ -182,8 +184,13 @@ final class RequestGenerator {
     /// A module's credentials are for the origins of its seeds.
     private func startOrigins(of requests: [Request], _ input: StepInput) -> Set<String> {
         guard isOwnStart(input) else { return [] }
+        let module = context.modules[input.moduleIndex]
+        // A pipe may never end. Without credentials, only the search domains depend on its origins.
+        if module.taskRules.streamedSeeds?.pipe != nil, !module.hasCredentials {
+            return Set(requests.lazy.filter { !$0.url.host.contains(".") }.map(\.url.origin))
+        }
         let origins = requests.lazy.map(\.url.origin)
-        guard let index = context.modules[input.moduleIndex].scope.seedIndex else { return Set(origins) }
+        guard let index = module.scope.seedIndex else { return Set(origins) }
         return Set(origins.filter { !index.contains(origin: $0) })
     }
 

@@ -1,0 +1,106 @@
+import MocraFastPath
+import Synchronization
+
+/// The inputs of a list that come through a pipe, and are crawled while the pipe is open.
+///
+/// Guard of `@unchecked Sendable`: after `init`, one thread at a time calls `read`. `progress` has a mutex.
+package final class PipedInputs: @unchecked Sendable {
+    package struct Progress: Sendable {
+        /// Whether the crawl has asked for inputs. A resumed one does so only if the pipe had not ended.
+        package var wasAsked: Bool = false
+        /// Whether the crawl has every input up to the end of the pipe.
+        package var isComplete: Bool = false
+        /// The line of the last input that the crawl has stored.
+        package var line: Int = 0
+        /// Why the rest cannot be read.
+        package var failure: TextFileError?
+        /// Guesses about the encoding or layout.
+        package var warnings: [String] = []
+    }
+
+    /// How long one call of `read` waits.
+    private static let waitMs: Int = 100
+    /// The layout is decided from this much text, or from what has come when the producer pauses.
+    private static let sampleBytes: Int = 1 << 16
+    /// After this many waits without its closing quote, a quote counts as a stray one.
+    private static let quoteWaitsMax: Int = 20
+
+    /// Nil for a crawl that was resumed without its pipe.
+    private var source: (text: TextReader, parser: SeedParser)?
+    private var returned: [ListInput] = []
+    private var lastLine: Int = 0
+    private var quoteWaits: Int = 0
+    private let state: Mutex<Progress> = Mutex(Progress())
+
+    /// Stands for the pipe of an earlier process.
+    package init() {}
+
+    /// Waits until a row with a URL has come, or the pipe has ended.
+    package init(descriptor: Int32, name: String) throws(TextFileError) {
+        let text = TextReader(descriptor: descriptor, name: name, bytesMax: .max)
+        var sample: [UInt8] = []
+        while !text.isAtEnd, sample.count < Self.sampleBytes {
+            if let lines = try text.readAvailable(waitMs: Self.waitMs) {
+                sample += lines
+            } else if SeedLayout.detect(in: LineCursor(sample), name: name).hasURLs {
+                break
+            }
+        }
+        source = (text, SeedParser(sample, name: name))
+    }
+
+    package var progress: Progress { state.withLock { $0 } }
+
+    /// Makes the next `read` return these inputs again.
+    package func putBack(_ inputs: [ListInput]) { returned = inputs + returned }
+
+    /// The inputs that have come, which are none after a short wait. Nil at the end.
+    package func read(countMax: Int) throws(TextFileError) -> [ListInput]? {
+        var inputs = Array(returned.prefix(countMax))
+        returned.removeFirst(inputs.count)
+        var hasWaited = false
+        while case (let text, var parser)? = source.take() {
+            defer { source = (text, parser) }
+            parse(into: &inputs, countMax: countMax, &parser, isAtEnd: text.isAtEnd)
+            guard inputs.isEmpty, !hasWaited else { return inputs }
+            guard !text.isAtEnd else { return nil }
+            hasWaited = true
+            let lines = try text.readAvailable(waitMs: Self.waitMs)
+            if let lines { parser.append(lines) } else if parser.remainingCount > 0 { quoteWaits += 1 }
+        }
+        return nil
+    }
+
+    /// As `read`, for the crawl. An error ends the inputs, and shows in `progress`.
+    package func next(countMax: Int) -> [ListInput]? {
+        let result = Result { () throws(TextFileError) in try read(countMax: countMax) }
+        let inputs = try? result.get()
+        lastLine = inputs?.last?.line ?? lastLine
+        state.withLock { [warnings = source?.parser.warnings] progress in
+            (progress.wasAsked, progress.warnings) = (true, warnings ?? [])
+            if case .failure(let error) = result { progress.failure = error }
+            progress.isComplete = inputs == nil && warnings != nil && progress.failure == nil
+        }
+        return inputs
+    }
+
+    /// The inputs that `next` has returned are stored.
+    package func confirm() { state.withLock { [lastLine] in $0.line = lastLine } }
+
+    private func parse(
+        into inputs: inout [ListInput], countMax: Int, _ parser: inout SeedParser, isAtEnd: Bool
+    ) {
+        while inputs.count < countMax, parser.remainingCount > 0 {
+            var trial = parser
+            let input = trial.parseInput()
+            // The rest of a cell of several lines may be on its way.
+            if trial.endedInQuotes, !isAtEnd, quoteWaits < Self.quoteWaitsMax,
+                parser.remainingCount < SeedReader.lookaheadBytes
+            {
+                return
+            }
+            (parser, quoteWaits) = (trial, 0)
+            if let input { inputs.append(input) }
+        }
+    }
+}
