@@ -174,7 +174,7 @@ run_tests() {
 process_test() { .build/python/bin/python "Tests/$1" "$mocra" "${@:2}"; }
 cluster_tests() { process_test Cluster/quick.py; }
 queue_tests() { process_test Queues/quick.py; }
-stream_tests() { process_test Queues/streams.py; }
+stream_tests() { process_test Queues/streams.py && process_test Queues/shard_streams.py; }
 shard_tests() { process_test Cluster/shards.py; }
 module_tests() { process_test Cluster/shard_modules.py && process_test Cluster/shard_redirects.py; }
 fault_tests() { process_test Cluster/node_faults.py --only lost_the_broker; }
@@ -204,7 +204,7 @@ operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
-region_tests() { process_test Accounts/regions.py; }
+region_tests() { process_test Accounts/regions.py && process_test Cluster/history.py; }
 outage_tests() { process_test Reachability/outages.py; }
 list_tests() { process_test Reachability/lists.py && process_test Reachability/certificates.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
@@ -221,7 +221,7 @@ process_test_steps() {
     step "rendering" browser_tests
     step "recrawls and restores" side_by_side recrawl_tests restore_tests
     step "task streams, scrape API and MCP" side_by_side stream_tests scrape_api_tests
-    step "accounts and regions" side_by_side account_tests region_tests
+    step "accounts, regions and finished runs" side_by_side account_tests region_tests
     step "data stored by released versions" side_by_side stored_data cluster_data
     step "actor isolation" "$(dirname "$mocra")/IsolationCheck"
 }

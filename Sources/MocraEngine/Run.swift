@@ -29,7 +29,7 @@ final class Run: Sendable {
 
     var handle: RunHandle { RunHandle(lanes: lanes, context: context) }
     var workflows: WorkflowDriver { WorkflowDriver(lanes: lanes, context: context) }
-    var shard: ShardEndpoint? { ShardEndpoint(lanes, context) }
+    var shard: ShardEndpoint? { ShardEndpoint(lanes, context, features) }
     private var reporter: RunReporter {
         RunReporter(lanes: lanes, context: context, features: features, startedAt: startedAt)
     }

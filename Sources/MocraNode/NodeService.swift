@@ -32,6 +32,7 @@ public final class NodeService: Service {
         var isCancelled = false
         var office: RunManager?
         var runIndex: RunIndex?
+        var shards: ShardHost?
         var server: APIServer?
         var certificate: APICertificate?
         /// Where a reload that nobody brings settings for gets them.
@@ -150,8 +151,8 @@ public final class NodeService: Service {
             cluster == nil ? try NodeSchedules(setup.modules, office, files.schedules, logger) : nil
         let warmup = NodeWarmup(office, logger)
         let gate = AccountGate(office, cluster?.control)
-        state.withLock { $0.runIndex = gate.runIndex }
-        let tasks = try TaskQueue(name: name, office, gate, logger)
+        state.withLock { ($0.runIndex, $0.shards) = (gate.runIndex, cluster?.shards) }
+        let tasks = try TaskQueue(name: name, office, gate, cluster?.shards, logger)
         let health = NodeHealth(office, warmup, cluster, tasks)
         var listeners: [APIListener] = []
         do {
@@ -274,7 +275,7 @@ public final class NodeService: Service {
         if server?.take(keys, setup.configuration.api) == true { result.applied.append("the API's keys") }
         log.take(setup.configuration.logger)
         await office.take(setup)
-        if !result.applied.isEmpty { await NodeStreams.restart(on: office) }
+        if !result.applied.isEmpty { await NodeStreams.restart(on: office, state.withLock { $0.shards }) }
         log.logger.info("configuration reloaded; \(result)")
         return result
     }

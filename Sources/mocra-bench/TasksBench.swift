@@ -22,12 +22,14 @@ struct TasksBench: Sendable {
     var usesBroker: Bool = false
     /// Adds a task that does not end to every 100 others.
     var hasSlowHost: Bool = false
+    /// Set to run the nodes on the crawler's core: three with this many shards, or with 0 a standalone one.
+    var shards: Int?
 
     func client(_ name: String, _ program: String) -> CrawlWorkload.Client {
         CrawlWorkload.Client(name: name) { try await measure(CrawlBenchOptions.absolute(program)) }
     }
 
-    private func configuration(port: UInt16, apiPort: Int) -> String {
+    private func configuration(port: UInt16, apiPort: Int?) -> String {
         let stream = """
             sinks = ["items"]
             stream = { results = "results", retention_secs = \(retentionSeconds) }
@@ -36,11 +38,12 @@ struct TasksBench: Sendable {
             type = "jsonl"
             path = "results/{run}.jsonl"
             """
+        let api = apiPort.map { "api = { port = \($0), api_key = '\(NodeAPI.key)', rate_limit = 1000000 }" }
         return """
             name = "bench"
-            api = { port = \(apiPort), api_key = "\(NodeAPI.key)", rate_limit = 1000000 }
+            \(api ?? "")
             limits = { max_queue_depth = 1000000 }
-            crawler = { task_concurrency = \(Self.callers) }
+            crawler.task_concurrency = \(Self.callers)
             politeness = { delay_ms = 0 }
             download_config = { address_policy = "any" }
             \(usesBroker ? "channel_config.nats.url = 'nats://127.0.0.1:\(NATSPublisher.port)'" : "")
@@ -81,6 +84,13 @@ struct TasksBench: Sendable {
             usesBroker ? try await RunsBench(options: options).startBroker(in: folder + "/nats") : nil
         defer { withExtendedLifetime(broker) {} }
         return try await NodeAPI.with(connections: Self.callers) { api in
+            if let shards {
+                let cluster = try CrawlCluster(
+                    mocra, nodes: shards > 0 ? 3 : 1, shards: shards,
+                    configuration: configuration(port: origin.port, apiPort: nil), api, folder: folder,
+                    options)
+                return try await drive(cluster, api, origin, in: folder)
+            }
             try TemporaryFolder.write(
                 configuration(port: origin.port, apiPort: api.port), to: folder + "/node.toml")
             let node = try MeasuredProcess(
@@ -119,6 +129,34 @@ struct TasksBench: Sendable {
         if !usesBroker { sample.figures[.idleTaskMs] = try await latencyMs(api, port: origin.port) }
         let kibibytes = try ChildProcess.run(["du", "-sk", folder + "/data"]).output.number(before: "\t")
         sample.figures[.dataMiB] = kibibytes.map { $0 / 1_024 }
+        return sample
+    }
+
+    private func drive(_ cluster: CrawlCluster, _ api: NodeAPI, _ origin: NginxProcess, in folder: String)
+        async throws -> CrawlSample
+    {
+        try await cluster.waitUntilBalanced()
+        let (started, cpuBefore) = (ContinuousClock.now, cluster.cpuSeconds)
+        try await send(api, port: origin.port)
+        let counters = cluster.nodes.keys.map { (path: "\(folder)/n\($0)/results", lines: LineCounter()) }
+        var results = 0
+        try await cluster.wait(for: "finish all tasks") {
+            results = counters.reduce(0) { sum, counter in
+                // A node has no such directory before its first result.
+                let name = (try? FileManager.default.contentsOfDirectory(atPath: counter.path))?.first
+                return sum + (name.map { counter.lines.count(in: "\(counter.path)/\($0)") } ?? 0)
+            }
+            return results >= count
+        }
+        var sample = CrawlSample(figures: [
+            .tasksPerSecond: Double(count) / (started.duration(to: .now) / .seconds(1)),
+            .cpuUsPerTask: (cluster.cpuSeconds - cpuBefore) * 1e6 / Double(count),
+        ])
+        let requests = LineCounter().count(in: origin.folder + "/requests")
+        if requests != count || results != count {
+            sample.failures.append("\(count) tasks made \(requests) requests and \(results) results")
+        }
+        sample.figures[.idleTaskMs] = try await latencyMs(api, port: origin.port)
         return sample
     }
 

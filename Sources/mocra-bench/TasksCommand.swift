@@ -27,11 +27,14 @@ struct TasksCommand: AsyncParsableCommand {
     var nats: Bool = false
     @Flag(help: "Also measure the stream with one task in 100 for a host that never finishes a response.")
     var slowHost: Bool = false
+    @Option(help: "Also measure three nodes with this many shards beside a standalone node, all on one core.")
+    var shards: Int?
     @OptionGroup var options: CrawlBenchOptions
 
     func validate() throws {
         try CrawlBenchOptions.require("tasks", tasks, in: 1...100_000_000)
         try CrawlBenchOptions.require("runs", runs, in: 0...100_000)
+        try CrawlBenchOptions.require("shards", shards ?? 3, in: 3...256)
         try CrawlBenchOptions.require("batch", batch, in: 1...10_000)
         try CrawlBenchOptions.require("retention", retention, in: 1...31_536_000)
     }
@@ -53,6 +56,14 @@ struct TasksCommand: AsyncParsableCommand {
                 slow.client("slow host", options.program), stream.client("stream", options.program),
             ]
             workloads.append(CrawlWorkload(name: "tasks-slow-host", clients: clients))
+        }
+        if let shards {
+            let clients = [("three nodes", shards), ("standalone", 0)].map { name, count in
+                var bench = stream
+                bench.shards = count
+                return bench.client(name, options.program)
+            }
+            workloads.append(CrawlWorkload(name: "tasks-sharded", clients: clients))
         }
         try await options.run(workloads)
     }

@@ -37,7 +37,7 @@ public struct StreamTask: Sendable {
     /// The task's first page.
     public let url: String
     /// A JSON object on one line. Empty if the task has no metadata.
-    let metaJSON: String
+    package let metaJSON: String
 
     /// Creates a task. Its items and its result get `meta` as their `task_meta`.
     public init(id: String, url: String, meta: [String: String] = [:]) {
@@ -69,7 +69,7 @@ package struct StandingRun: Sendable {
 
 extension EngineConfiguration {
     /// Without the budgets of a run, which a stream would use up and never get back.
-    var withoutBudgets: EngineConfiguration {
+    package var withoutBudgets: EngineConfiguration {
         var configuration = self
         (configuration.frontier.maxPages, configuration.frontier.maxBytes) = (nil, nil)
         (configuration.frontier.maxPagesPerHost, configuration.frontier.maxBytesPerHost) = (nil, nil)

@@ -31,6 +31,8 @@ final class FrontierStore: @unchecked Sendable {
         var held: [HeldInput] = []
         /// What other partitions must apply once this is written.
         var transfers: [Transfer] = []
+        /// From other shards, for a feature to apply in the same batch.
+        var notes: [[UInt8]] = []
         /// When it was written.
         var endedAt: LoopInstant?
 

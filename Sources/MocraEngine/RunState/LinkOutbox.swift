@@ -112,6 +112,11 @@ final class LinkOutbox {
         return rows
     }
 
+    /// Sends a feature's note to another shard.
+    func send(note: [UInt8], to shard: Int, _ counts: inout StoredCounts, _ batch: inout StoreBatch) {
+        put(ShardMessage.value(note: note), count: 1, to: shard, &counts, &batch)
+    }
+
     // MARK: Destinations
 
     /// The next shard on a link's way. Nil if another shard has a request with its idempotency key.

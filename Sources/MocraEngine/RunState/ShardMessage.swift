@@ -6,11 +6,13 @@ import MocraFastPath
 /// 1 (1 byte) | a `TransferRow`
 /// 2 (1 byte) | the module's first step | origins, each as text
 /// 3 (1 byte) | a `TransferRow` of links from the shard of their idempotency keys
+/// 4 (1 byte) | a feature's note
 /// ```
 enum ShardMessage: Sendable {
     case work(links: [FrontierStore.Found], steps: StepInputs, parentLog: UInt64, areKeysChecked: Bool)
     /// Origins of seed URLs, which receive a module's credentials.
     case origins([String], module: Int)
+    case note([UInt8])
 
     /// A parent's log row from this number on is in another shard, which the bits above name.
     static let remoteLogMin: UInt64 = 1 << 48
@@ -18,6 +20,8 @@ enum ShardMessage: Sendable {
     static func value(transfer: [UInt8], areKeysChecked: Bool) -> [UInt8] {
         [areKeysChecked ? 3 : 1] + transfer
     }
+
+    static func value(note: [UInt8]) -> [UInt8] { [4] + note }
 
     static func value(origins: [String], firstStep: Int) -> [UInt8] {
         var writer = RowWriter()
@@ -44,6 +48,7 @@ enum ShardMessage: Sendable {
             var origins: [String] = []
             while !reader.isAtEnd { origins.append(try reader.text()) }
             self = .origins(origins, module: module)
+        case 4: self = .note(Array(value.dropFirst()))
         default: throw RowError(reason: "an unknown kind of message", offset: 0)
         }
     }

@@ -3,4 +3,11 @@ package struct StreamBacklog: Codable, Sendable, Equatable {
     package var tasks: Int
     /// When the oldest of them was accepted, in milliseconds since 1970.
     package var oldestMs: Int64?
+
+    /// With that of another shard or stream.
+    package func adding(_ other: StreamBacklog?) -> StreamBacklog {
+        guard let other else { return self }
+        return StreamBacklog(
+            tasks: tasks + other.tasks, oldestMs: [oldestMs, other.oldestMs].compactMap(\.self).min())
+    }
 }

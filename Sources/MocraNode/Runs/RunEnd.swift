@@ -24,3 +24,15 @@ extension RunProgress {
     /// Without any, the run has added no dead letter.
     var hasFailures: Bool { ledger.dead > 0 || !counters.errors.isEmpty }
 }
+
+extension RunTableMachine.End {
+    /// Why an engine has ended by itself, unless that was an error of this machine.
+    func failure(wasStopped: Bool) -> String? {
+        switch self {
+        case .failed(let reason): reason
+        case .outcome(.limited(let limit)): limit.rawValue
+        case .outcome(.stopped) where !wasStopped: "its module stopped it"
+        case .outcome, .waits: nil
+        }
+    }
+}

@@ -89,9 +89,10 @@ package enum NodeValidation {
         guard traits.overflowPolicy == nil || traits.maxQueueDepth != nil else {
             throw .configuration("\(subject): overflow_policy needs max_queue_depth")
         }
-        guard traits.stream == nil || !setup.configuration.raft.isEnabled else {
+        let raft = setup.configuration.raft
+        guard traits.stream == nil || !raft.isEnabled || raft.shards > 0 else {
             throw .configuration(
-                "\(subject): a stream cannot run in a Raft cluster: use nodes without [raft]"
+                "\(subject): a stream in a cluster needs shards: set raft.shards, or use nodes without [raft]"
             )
         }
         if let route = traits.sinks { try check(route, of: subject, setup) }

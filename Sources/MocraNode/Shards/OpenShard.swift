@@ -175,6 +175,12 @@ actor OpenShard {
         defer { parts[id] = part }
         (part.session, part.activity, part.letterCount) = (nil, session.part.activity, nil)
         part.totals = result.totals ?? part.totals
+        if session.isStream, let reason = result.end.failure(wasStopped: session.stop != nil) {
+            let openMs = context.office.setup.configuration.limits.breakerOpenMs
+            postpone(id, "\(reason): its circuit breaker is open (limits.breaker_open_ms)", &part)
+            part.retryAt = LoopInstant.now().advanced(byMs: openMs)
+            return
+        }
         switch result.end {
         case .outcome(.limited(let limit)):
             (part.end, part.isClosed) = (PartEnd(state: .limited, reason: limit.rawValue), true)
@@ -230,6 +236,41 @@ actor OpenShard {
                 context.log.error("run \(batch.run): \(error)")
             }
             return false
+        }
+    }
+
+    /// Stores tasks whose ids select this shard.
+    func add(_ tasks: [StreamTask], to id: String, reportsRefusals: Bool) async -> TaskCall.Reply {
+        let changing = "its run is still starting or ending"
+        guard include(id) else { return .unavailable(changing) }
+        parts[id, default: Part()].holds += 1
+        defer { parts[id]?.holds -= 1 }
+        let deadline = LoopInstant.now().advanced(byMs: Self.pollMs)
+        repeat {
+            preconditionIsolated()
+            // Until its coordinator has seen the hold, the run may be ending without these tasks.
+            if let part = parts[id], part.shouldClose == false, let engine = part.engine {
+                do throws(StoreError) {
+                    let receipt = try await engine.add(tasks, reportsRefusals: reportsRefusals)
+                    if let receipt { return .receipt(receipt) }
+                } catch {
+                    return .unavailable("\(error)")
+                }
+            }
+            align(id)
+            if let part = parts[id], part.session == nil, let problem = part.problem {
+                return .unavailable(problem)
+            }
+            guard context.client.replica.read({ $0.runs[id]?.phase }) == .active else { break }
+        } while (try? await Task.sleep(for: .milliseconds(10))) != nil && !isClosing && .now() < deadline
+        return .unavailable(changing)
+    }
+
+    /// Lets the engines of streams finish their fetches and start again, with the node's current setup.
+    func restartStreams() {
+        for (id, part) in parts {
+            if part.session?.value.isStream == true { part.session?.value.stop(.pause) }
+            parts[id]?.retryAt = .now()
         }
     }
 

@@ -32,6 +32,7 @@ final class PartSession: Sendable {
         key = NodePulse.key(ofPart: "\(part.shards.own)-\(UInt64.random(in: 0...UInt64.max))", in: part.run)
     }
 
+    var isStream: Bool { plan.record.isStream == true }
     var stop: Stop? { state.withLock { $0.stop } }
 
     /// Nil while the engine starts or stops.

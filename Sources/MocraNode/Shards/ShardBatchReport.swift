@@ -68,6 +68,7 @@ private struct Remarks: Codable, Equatable {
     var notices: [String] = []
     var warnings: [CrawlWarning]?
     var changes: ChangeCounts?
+    var backlog: StreamBacklog?
     var sweepResult: Bool?
     var interruptedWriters: [OutputWriter]?
 }
@@ -109,7 +110,8 @@ extension RowWriter {
             storedLetters: part.storedLetters, end: part.end, problem: part.problem,
             changedModules: part.changedModules, notices: part.totals?.figures.notices ?? [],
             warnings: part.totals?.figures.warnings, changes: part.totals?.figures.changes,
-            sweepResult: part.sweepResult, interruptedWriters: part.interruptedWriters)
+            backlog: part.totals?.figures.backlog, sweepResult: part.sweepResult,
+            interruptedWriters: part.interruptedWriters)
         blob(remarks == Remarks() ? [] : Array(try JSONEncoder().encode(remarks)))
     }
 
@@ -166,6 +168,7 @@ extension RowReader {
         part.totals?.figures.notices = remarks.notices
         part.totals?.figures.warnings = remarks.warnings
         part.totals?.figures.changes = remarks.changes
+        part.totals?.figures.backlog = remarks.backlog
         (part.sweepResult, part.interruptedWriters) = (remarks.sweepResult, remarks.interruptedWriters)
         return part
     }

@@ -29,6 +29,8 @@ final class ShardContext: Sendable {
     let fail: @Sendable (NodeError) -> Void
     /// Whether an operator has paused this node.
     let isPaused: Atomic<Bool> = Atomic(false)
+    /// The run of each stream, as far as this node has looked it up.
+    let standingRuns: Mutex<[NodeStreams.Name: String]> = Mutex([:])
     /// The hosts whose override has changed since the running engines were last told.
     private let changedHosts: Mutex<Set<String>> = Mutex([])
     /// By run.

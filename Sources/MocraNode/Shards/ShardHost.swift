@@ -261,6 +261,12 @@ actor ShardHost {
             return (try? Array(JSONEncoder().encode([JournalRepair(index: index, context: context).copy])))
                 ?? []
         case .disk: return Array(context.disk.utf8)
+        case .tasks:
+            guard let call = try? TaskCall(payload) else { return [] }
+            return TaskCall.encode(await take(call))
+        case .taskResult:
+            guard let call = EngineCall(payload) else { return [] }
+            return await taskResult(call)
         case .referrers:
             guard let call = EngineCall(payload) else { return [] }
             do {

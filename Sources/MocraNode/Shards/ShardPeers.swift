@@ -24,6 +24,10 @@ struct ShardPeers: Sendable {
         case copy = 7
         /// No request. The response is the identity of the node's data directory.
         case disk = 8
+        /// A `TaskCall`.
+        case tasks = 9
+        /// An `EngineCall` with a task's id. The response is a byte, followed by the task's result if any.
+        case taskResult = 10
     }
 
     private static let linksTimeoutMs: Int = 5_000
@@ -40,6 +44,14 @@ struct ShardPeers: Sendable {
         let receipts = try? await client.raft.call(member, payload, timeoutMs: Self.linksTimeoutMs)
         guard let receipts, receipts.count == batches.count else { return batches.map { _ in false } }
         return receipts.map { $0 == 1 }
+    }
+
+    /// The reply of each shard. Empty if the node did not respond, and the tasks may then be stored or not.
+    func send(_ call: TaskCall, to member: MemberID) async -> [Int: TaskCall.Reply] {
+        let payload = [Call.tasks.rawValue] + call.bytes
+        // The caller sends the tasks again.
+        let response = try? await client.raft.call(member, payload, timeoutMs: Self.linksTimeoutMs)
+        return response.flatMap { try? TaskCall.replies(in: $0) } ?? [:]
     }
 
     /// Nil if the node did not respond.

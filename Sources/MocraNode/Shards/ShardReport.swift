@@ -92,6 +92,7 @@ struct PartTotals: Codable, Sendable, Equatable {
         figures.skipped.merge(other.figures.skipped, uniquingKeysWith: +)
         figures.notices = Array((figures.notices + other.figures.notices).prefix(Self.noticesMax))
         add(other.figures.warnings ?? [])
+        figures.backlog = other.figures.backlog?.adding(figures.backlog) ?? figures.backlog
         if let changes = other.figures.changes, figures.changes?.add(changes) == nil {
             figures.changes = changes
         }

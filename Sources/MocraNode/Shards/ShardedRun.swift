@@ -51,7 +51,8 @@ struct ShardedRun {
         letterCounts = Array(repeating: nil, count: context.count)
         warnings = ShardedRunWarnings(record.figures.warnings ?? [])
         earlierMs = record.figures.durationMs
-        let frontier = context.office.factory.configuration(of: record).frontier
+        let configuration = context.office.factory.configuration(of: record)
+        let frontier = (record.isStream == true ? configuration.withoutBudgets : configuration).frontier
         pages = frontier.maxPages.map { PageBudgetMachine(limit: $0, shards: context.count) }
         bytesMax = frontier.maxBytes
     }

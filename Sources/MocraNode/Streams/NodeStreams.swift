@@ -7,6 +7,22 @@ struct NodeStreams: Sendable {
     struct Name: Sendable, Hashable {
         let module: String
         let account: String
+
+        /// Starts the stream's run.
+        var order: RunOrder {
+            var order = RunOrder(modules: [module])
+            (order.account, order.isStream, order.mayShed) = (account, true, false)
+            return order
+        }
+    }
+
+    /// What a stream has made of a batch.
+    struct Receipt: Sendable {
+        let run: String
+        /// Nil for a task that its shard has not taken.
+        let verdicts: [TaskVerdict?]
+        /// Why a shard has not taken its tasks. They can succeed later.
+        var fault: APIFault?
     }
 
     private enum Target: Sendable {
@@ -25,6 +41,10 @@ struct NodeStreams: Sendable {
 
     let office: RunManager
     let gate: AccountGate
+    /// Nil on a standalone node.
+    let shards: ShardHost?
+
+    private var sharded: ShardedStreams? { shards.map { ShardedStreams(context: $0.context, gate: gate) } }
 
     /// Errors: `noModule`, and `state` for a module that takes no stream.
     func options(of module: String) throws(NodeError) -> TaskStreamOptions {
@@ -41,24 +61,20 @@ struct NodeStreams: Sendable {
     /// Stores a batch in its standing run, which is started or resumed for that.
     ///
     /// Errors: those of `options` and of a dispatch; `APIFault` 429 and 503 if the batch can succeed later.
-    func add(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> (
-        run: String, verdicts: [TaskVerdict]
-    ) {
+    func add(_ tasks: [StreamTask], to name: Name, reportsRefusals: Bool) async throws -> Receipt {
         _ = try options(of: name.module)
+        if let sharded { return try await sharded.add(tasks, to: name, reportsRefusals: reportsRefusals) }
         let deadline = LoopInstant.now().advanced(byMs: Self.waitMs)
         var pauseMs = 1
         while .now() < deadline {
             switch await Self.target(name, on: office) {
             case .running(let id, let engine):
                 switch try await engine.add(tasks, reportsRefusals: reportsRefusals) {
-                case .verdicts(let verdicts)?: return (id, verdicts)
-                case .full(let reason)?: throw APIFault(429, "backlog", reason, retryAfterS: 1)
+                case .verdicts(let verdicts)?: return Receipt(run: id, verdicts: verdicts)
+                case .full(let reason)?: throw Self.full(reason)
                 case nil: break
                 }
-            case .absent:
-                var order = RunOrder(modules: [name.module])
-                (order.account, order.isStream, order.mayShed) = (name.account, true, false)
-                _ = try await gate.dispatch(order)
+            case .absent: _ = try await gate.dispatch(name.order)
             case .ended(let id):
                 do {
                     try await office.withDirectory(of: id, goesOn: true) { _ in ((), hasMore: true) }
@@ -77,6 +93,7 @@ struct NodeStreams: Sendable {
     /// A task's result or pending state as JSON. Nil if the stream has no such task.
     func result(of id: String, in name: Name) async throws -> [UInt8]? {
         let options = try options(of: name.module)
+        if let sharded { return try await sharded.result(of: id, in: name) }
         guard let run = await office.read({ $0.standingRun(name)?.id }) else { return nil }
         let (directory, shared) = (RunDirectory(office.files.directory(of: run)), office.runtime.store)
         return try await BlockingPool.disk.run {
@@ -93,9 +110,10 @@ struct NodeStreams: Sendable {
     }
 
     /// Lets the standing runs finish their fetches and resume, so that they use the node's current setup.
-    static func restart(on office: isolated RunManager) {
+    static func restart(on office: isolated RunManager, _ shards: ShardHost?) async {
         for id in office.table.restartStandingRuns() { office.engines[id]?.stop() }
         office.beginNext()
+        for shard in await shards?.openShards ?? [] { await shard.restartStreams() }
     }
 
     private static func target(_ name: Name, on office: isolated RunManager) -> Target {
@@ -115,7 +133,9 @@ struct NodeStreams: Sendable {
         return .blocked(reason: "the node starts no runs for a moment, after a failure: see its log")
     }
 
-    private static func unavailable(_ reason: String) -> APIFault {
+    static func full(_ reason: String) -> APIFault { APIFault(429, "backlog", reason, retryAfterS: 1) }
+
+    static func unavailable(_ reason: String) -> APIFault {
         APIFault(503, "stream_unavailable", "the stream takes no tasks now: \(reason)", retryAfterS: 2)
     }
 }

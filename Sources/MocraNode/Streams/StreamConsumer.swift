@@ -4,6 +4,7 @@ import MocraEngine
 import MocraFastPath
 
 /// Passes the messages of the stream topic to their standing runs, and acknowledges them after delivery.
+/// A sharded cluster acknowledges them once they are stored, since its journals outlive any disk.
 ///
 /// Each stream has its own batch in flight, so one that is full or paused holds up the others only once its
 /// waiting messages have used up the consumer's capacity.
@@ -107,22 +108,23 @@ actor StreamConsumer {
         while !Task.isCancelled, let all = waiting[stream], !all.isEmpty {
             preconditionIsolated()
             let batch = Array(all.prefix(Self.batchMax))
-            guard await store(batch.filter { isHeld($0.content.message, epoch: $0.epoch) }, in: stream) else {
-                // Cancellation ends the loop.
-                try? await Task.sleep(for: .milliseconds(Self.tickMs))
-                continue
-            }
-            waiting[stream]?.removeFirst(batch.count)
-            load.messages -= batch.count
-            load.bytes -= batch.reduce(0) { $0 + $1.content.message.record.value.count }
+            let left = await store(batch.filter { isHeld($0.content.message, epoch: $0.epoch) }, in: stream)
+            waiting[stream]?.replaceSubrange(..<batch.count, with: left)
+            load.messages -= batch.count - left.count
+            load.bytes -= Self.bytes(of: batch) - Self.bytes(of: left)
             updatePause()
+            // Cancellation ends the loop.
+            if !left.isEmpty { try? await Task.sleep(for: .milliseconds(Self.tickMs)) }
         }
     }
 
-    /// Returns false if the batch must be tried again.
-    private func store(_ batch: [Waiting], in stream: NodeStreams.Name) async -> Bool {
-        guard !batch.isEmpty else { return true }
-        guard isOpen() else { return false }
+    private static func bytes(of messages: [Waiting]) -> Int {
+        messages.reduce(0) { $0 + $1.content.message.record.value.count }
+    }
+
+    /// Returns the messages that must be tried again.
+    private func store(_ batch: [Waiting], in stream: NodeStreams.Name) async -> [Waiting] {
+        guard !batch.isEmpty, isOpen() else { return batch }
         var refusal = streams.office.setup.regions?.refusal(of: stream.account)
         do throws(NodeError) {
             _ = try streams.options(of: stream.module)
@@ -131,31 +133,36 @@ actor StreamConsumer {
         }
         if let refusal {
             await deadLetter(batch.map { ($0.content.message, refusal, $0.epoch) }, .config)
-            return true
+            return []
         }
         do {
-            let (run, verdicts) = try await streams.add(
-                batch.map(\.content.task), to: stream, reportsRefusals: true)
+            let receipt = try await streams.add(batch.map(\.content.task), to: stream, reportsRefusals: true)
             var refused: [(BrokerMessage, reason: String, epoch: Int)] = []
-            for (entry, verdict) in zip(batch, verdicts)
-            where isHeld(entry.content.message, epoch: entry.epoch) {
+            for (entry, verdict) in zip(batch, receipt.verdicts)
+            where verdict != nil && isHeld(entry.content.message, epoch: entry.epoch) {
                 let (task, message) = (entry.content.task, entry.content.message)
-                if case .refused(let reason) = verdict {
+                if case .refused(let reason)? = verdict {
                     refused.append((message, reason, entry.epoch))
+                } else if streams.shards != nil {
+                    group.acknowledge(message.position)
                 } else {
-                    stored[run, default: Stored()].messages.stored(TaskKey(id: task.id), at: message.position)
+                    stored[receipt.run, default: Stored()].messages.stored(
+                        TaskKey(id: task.id), at: message.position)
                 }
             }
             await deadLetter(refused, .decode)
-            return true
+            if let fault = receipt.fault { warn(fault.message, about: stream) }
+            return zip(batch, receipt.verdicts).filter { $1 == nil }.map(\.0)
         } catch {
-            if isOpen(), warnedAt?.milliseconds(to: .now()) ?? .max >= Self.warningMs {
-                warnedAt = .now()
-                let reason = (error as? APIFault)?.message ?? "\(error)"
-                log.warning("tasks for module \(stream.module) are waiting: \(reason)")
-            }
-            return false
+            warn((error as? APIFault)?.message ?? "\(error)", about: stream)
+            return batch
         }
+    }
+
+    private func warn(_ reason: String, about stream: NodeStreams.Name) {
+        guard isOpen(), warnedAt?.milliseconds(to: .now()) ?? .max >= Self.warningMs else { return }
+        warnedAt = .now()
+        log.warning("tasks for module \(stream.module) are waiting: \(reason)")
     }
 
     /// Each message stays unacknowledged until the broker has stored its dead letter.

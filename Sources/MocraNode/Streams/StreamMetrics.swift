@@ -1,6 +1,6 @@
 import MocraEngine
 
-/// The backlog of each stream module, over all its accounts.
+/// The backlog of each stream module, over all its accounts. In a cluster, that of this node's shards.
 struct StreamMetrics {
     private var tasks: [String: Int] = [:]
     private var ageSeconds: [String: Int] = [:]
@@ -12,14 +12,13 @@ struct StreamMetrics {
         for module in modules where module.traits.stream != nil {
             (tasks[module.name], ageSeconds[module.name]) = (0, 0)
         }
-        for record in table.standingRuns {
-            // A run that waits has the backlog that it stopped with.
-            guard let backlog = look.runs[record.id]?.progress.backlog ?? record.figures.backlog else {
-                continue
-            }
-            let (module, ageMs) = (
-                record.modules[0], now.milliseconds - (backlog.oldestMs ?? now.milliseconds)
-            )
+        // A run that waits has the backlog that it stopped with.
+        let waiting = table.standingRuns.filter { look.runs[$0.id]?.progress.backlog == nil }
+        let all =
+            look.runs.values.map { ($0.modules, $0.progress.backlog) }
+            + waiting.map { ($0.modules[0], $0.figures.backlog) }
+        for case (let module, let backlog?) in all {
+            let ageMs = now.milliseconds - (backlog.oldestMs ?? now.milliseconds)
             tasks[module, default: 0] += backlog.tasks
             ageSeconds[module] = max(ageSeconds[module] ?? 0, Int(ageMs / 1_000))
         }

@@ -29,7 +29,7 @@ struct StreamRoutes: RouteGroup {
 
     let node: NodeContext
 
-    private var streams: NodeStreams { NodeStreams(office: office, gate: node.gate) }
+    private var streams: NodeStreams { NodeStreams(office: office, gate: node.gate, shards: shards) }
 
     var routes: [APIRoute] {
         [
@@ -62,8 +62,10 @@ struct StreamRoutes: RouteGroup {
             throw APIFault(503, "not_ready", reason, hint: "see GET /status/readiness", retryAfterS: 10)
         }
         // The others get their verdicts below.
-        let (run, verdicts) = try await streams.add(
+        let receipt = try await streams.add(
             read.compactMap { try? $0.get() }, to: name, reportsRefusals: false)
+        if let fault = receipt.fault { throw fault }
+        let (run, verdicts) = (receipt.run, receipt.verdicts.compactMap(\.self))
         var (writer, rest) = (JSONWriter(capacity: 64 * read.count), verdicts[...])
         writer.beginObject()
         writer.field("run_id", run)

@@ -37,12 +37,15 @@ final class TaskQueue: Sendable {
     private let name: String
     private let broker: any Broker
     private let runs: TaskRuns
+    private let streams: NodeStreams
     private let configuration: EngineConfiguration
     private let log: Logger
     private let state = Mutex(State())
 
     /// Nil if no broker is configured.
-    init?(name: String, _ office: RunManager, _ gate: AccountGate, _ log: Logger) throws(NodeError) {
+    init?(name: String, _ office: RunManager, _ gate: AccountGate, _ shards: ShardHost?, _ log: Logger)
+        throws(NodeError)
+    {
         configuration = office.setup.configuration
         do throws(BrokerError) {
             guard let broker = try Brokers.open(configuration) else { return nil }
@@ -53,6 +56,7 @@ final class TaskQueue: Sendable {
         self.name = name
         self.log = log
         runs = TaskRuns(office: office, gate: gate)
+        streams = NodeStreams(office: office, gate: gate, shards: shards)
         letters = TaskLetters(name: name, broker, configuration.channel, log)
     }
 
@@ -142,9 +146,8 @@ final class TaskQueue: Sendable {
                 let group = try await broker.join(letters.streamTopic, options: options)
                 state.withLock { $0.streamGroup = group }
                 defer { state.withLock { $0.streamGroup = nil } }
-                let streams = NodeStreams(office: runs.office, gate: runs.gate)
                 await StreamConsumer(name: name, group, streams, letters, log) {
-                    self.state.withLock { $0.isOpen }
+                    self.state.withLock { $0.isOpen } && self.runs.dispatcher.mayTakeTasks
                 }
                 .run { self.report($0) }
             } catch {

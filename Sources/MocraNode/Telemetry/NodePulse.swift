@@ -52,6 +52,7 @@ final class NodePulse: Sendable {
             for (index, sink) in zip(progress.sinks.indices, other.progress.sinks) {
                 progress.sinks[index].waitingBytes += sink.waitingBytes
             }
+            progress.backlog = other.progress.backlog?.adding(progress.backlog) ?? progress.backlog
             failingSinks.formUnion(other.failingSinks)
             (pause, forecast) = (pause ?? other.pause, nil)
             deadLetters += other.deadLetters

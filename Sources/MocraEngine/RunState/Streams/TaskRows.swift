@@ -144,7 +144,7 @@ struct TaskRows: Sendable {
         return TaskKey(hash: URLFingerprint(high: try reader.sortable64(), low: try reader.sortable64()))
     }
 
-    private static func write(_ page: TaskPage, to writer: inout RowWriter) {
+    static func write(_ page: TaskPage, to writer: inout RowWriter) {
         writer.byte(page.flags.rawValue)
         writer.number(page.items)
         writer.text(page.error)
@@ -156,7 +156,7 @@ struct TaskRows: Sendable {
     }
 
     @_lifetime(reader: copy reader)
-    private static func read(_ reader: inout RowReader) throws(RowError) -> TaskPage {
+    static func read(_ reader: inout RowReader) throws(RowError) -> TaskPage {
         var page = TaskPage(flags: TaskPage.Flags(rawValue: try reader.byte()))
         (page.items, page.error) = (try reader.count(), try reader.text())
         for _ in 0..<(try reader.count()) { page.warnings.append(try reader.text()) }

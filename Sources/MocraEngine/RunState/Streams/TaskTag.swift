@@ -8,6 +8,9 @@ package struct TaskKey: Sendable, Hashable {
 
     init(hash: URLFingerprint) { self.hash = hash }
 
+    /// The shard that keeps the task's state and result.
+    package func shard(of count: Int) -> Int { Int(hash.low % UInt64(count)) }
+
     func write(to writer: inout RowWriter) {
         writer.sortable(hash.high)
         writer.sortable(hash.low)

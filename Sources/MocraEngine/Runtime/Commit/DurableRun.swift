@@ -260,10 +260,28 @@ final class DurableRun: Sendable {
 
     /// Commits what another shard has sent, and returns the step inputs that it starts.
     func receive(
-        _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int
+        _ messages: [(sequence: UInt64, message: ShardMessage)], from sender: Int,
+        notes receiver: (any ShardNoteReceiver)?
     ) async throws(StoreError) -> [(task: StoredTask, place: StoredTask.Place)] {
-        try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
-            try frontier.receive(messages, from: sender, &batch)
+        let (row, written) = (Box<(sequence: UInt64, items: ItemBatch)>(), Box<@Sendable () -> Void>())
+        return try await admit(to: 0, on: nil) { frontier, batch throws(StoreError) in
+            var total = try frontier.receive(messages, from: sender, &batch)
+            guard !total.notes.isEmpty else { return total }
+            guard let effects = try receiver?.apply(total.notes, frontier, &batch) else {
+                throw .corrupt(
+                    path: frontier.store.path, reason: "no feature takes the notes of shard \(sender)")
+            }
+            let admission = try frontier.admit(effects.found, known: effects.known, parentLog: 0, &batch)
+            (total.queued, total.newCount) = (
+                total.queued + admission.queued, total.newCount + admission.newCount
+            )
+            if let records = effects.records { row.value = (frontier.putRecords(records, &batch), records) }
+            written.value = effects.written
+            frontier.count(RunCounters(), &batch)
+            return total
+        } afterFirst: { [self] in
+            emit(row.value)
+            written.value?()
         }.started
     }
 

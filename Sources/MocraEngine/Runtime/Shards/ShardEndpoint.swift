@@ -4,15 +4,17 @@ struct ShardEndpoint: Sendable {
     private let context: RunContext
     private let part: RunPart
     private let durable: DurableRun
+    private let features: [any Feature]
 
     private var workflows: WorkflowDriver { WorkflowDriver(lanes: [lane], context: context) }
 
     /// Nil unless the run is a shard's.
-    init?(_ lanes: [CrawlLane], _ context: RunContext) {
+    init?(_ lanes: [CrawlLane], _ context: RunContext, _ features: [any Feature]) {
         guard let part = (context.lifeCycle as? ShardLifeCycle)?.part, let durable = context.durable else {
             return nil
         }
         (lane, self.context, self.part, self.durable) = (lanes[0], context, part, durable)
+        self.features = features
     }
 
     func setPageCeiling(_ ceiling: Int) {
@@ -60,7 +62,8 @@ struct ShardEndpoint: Sendable {
                 areKeysChecked: areKeysChecked)
         }
         do throws(StoreError) {
-            let started = try await durable.receive(messages, from: batch.sender)
+            let receiver = features.last { $0 is any ShardNoteReceiver } as? any ShardNoteReceiver
+            let started = try await durable.receive(messages, from: batch.sender, notes: receiver)
             workflows.begin(started.map { ($0.task, $0.place) })
             return true
         } catch {

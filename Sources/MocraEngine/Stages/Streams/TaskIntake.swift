@@ -69,7 +69,7 @@ struct TaskIntake: Sendable {
 
     private var refusalWhenFull: TaskReceipt? {
         let count = stream.ledger.openCount
-        guard count >= max(1, stream.options.maxBacklog) else { return nil }
+        guard count >= stream.backlogMax else { return nil }
         return .full("the stream has \(HumanText.count(count)) unfinished tasks (stream.max_backlog)")
     }
 

@@ -4,7 +4,7 @@ import Synchronization
 /// Makes a run the standing run of a task stream. It keeps the run open, and ties each page to its task.
 ///
 /// Isolation: any thread.
-final class TaskStream: Feature, VerdictStage {
+final class TaskStream: Feature, VerdictStage, ShardNoteReceiver {
     private struct State {
         /// Whether the stream counts as outstanding work, so that its run does not complete.
         var holdsRun: Bool = false
@@ -18,7 +18,11 @@ final class TaskStream: Feature, VerdictStage {
     let ledger: TaskLedger
     let options: TaskStreamOptions
     let pagesMax: Int
+    /// In a sharded run, this shard's part of `TaskStreamOptions.maxBacklog`.
+    let backlogMax: Int
     let ownership: RequestOwnership
+    /// Nil unless the run is sharded.
+    private let shards: ShardMap?
     private let context: RunContext
     private let durable: DurableRun
     private let idleMs: Int?
@@ -58,9 +62,13 @@ final class TaskStream: Feature, VerdictStage {
     ) throws(StoreError) {
         (self.context, self.durable, self.options, idleMs) = (context, durable, options, standing.idleMs)
         (pagesMax, ownership) = (min(options.maxPages, standing.pagesMax ?? .max), context.urlRules.ownership)
+        shards = durable.frontier.outbox.remote?.map
+        backlogMax = (max(1, options.maxBacklog) - 1) / (shards?.count ?? 1) + 1
         sharedHosts = context.modules[0].taskRules.keptInScope.map { Set($0.map(\.host)) }
         rows = TaskRows(store: durable.frontier.store)
-        uploadingSinks = context.plan.itemSinks.compactMap { $0 as? any ItemUploadingSink }
+        // A shard's tasks are acknowledged once its journal has them.
+        uploadingSinks =
+            shards == nil ? context.plan.itemSinks.compactMap { $0 as? any ItemUploadingSink } : []
         var source: ItemBatch.Source?
         // A disabled sink has a name, but takes nothing.
         if let name = options.resultSink, context.routing.names.contains(name) {
@@ -106,21 +114,66 @@ final class TaskStream: Feature, VerdictStage {
         return host == home || host == "www." + home || "www." + host == home || sharedHosts.contains(host)
     }
 
+    /// The shard that keeps a task's state. Nil if that is this run's own store.
+    func otherShard(of key: TaskKey) -> Int? {
+        guard let shards, case let shard = key.shard(of: shards.count), shard != shards.own else {
+            return nil
+        }
+        return shard
+    }
+
+    /// Applies a page's report in this batch, or sends it to its task's shard and returns nil.
+    func settle(_ report: TaskPageReport, _ frontier: FrontierStore, _ batch: inout StoreBatch)
+        throws(StoreError) -> TaskPageReport.Effects?
+    {
+        guard shards != nil, let shard = otherShard(of: report.tag.key) else {
+            return try report.apply(to: ledger, pagesMax: pagesMax, frontier, &batch)
+        }
+        frontier.outbox.send(note: report.encoded(frontier.modules), to: shard, &frontier.counts, &batch)
+        return nil
+    }
+
+    func apply(_ notes: [[UInt8]], _ frontier: FrontierStore, _ batch: inout StoreBatch) throws(StoreError)
+        -> ShardNoteEffects
+    {
+        var (all, changes) = (ShardNoteEffects(), [TaskLedger.Change]())
+        for note in notes {
+            let report: TaskPageReport
+            do throws(RowError) {
+                report = try TaskPageReport(note, for: frontier)
+            } catch {
+                throw .corrupt(
+                    path: frontier.store.path, reason: "a task's page from another shard: \(error)")
+            }
+            let effects = try report.apply(to: ledger, pagesMax: pagesMax, frontier, &batch)
+            all.found += effects.found
+            all.known += effects.known
+            changes.append(effects.change)
+        }
+        let results = changes.compactMap(\.result)
+        if let first = results.first {
+            all.records = ItemBatch(lines: results.flatMap(\.lines), count: results.count)
+            all.records?.source = first.source
+        }
+        all.written = { [self, changes] in for change in changes { written(change, sequence: 0) } }
+        return all
+    }
+
     /// A commit of a task has reached the disk.
     func written(_ change: TaskLedger.Change, sequence: UInt64) {
         if ledger.written(change, sequence: sequence) { endTask(change.key) }
     }
 
     private func endTask(_ key: TaskKey) {
-        commit { [ledger] batch throws(StoreError) in try ledger.endTask(key, &batch) }
+        commit { [ledger] _, batch throws(StoreError) in try ledger.endTask(key, &batch) }
     }
 
     private func commit(
-        _ body: @escaping @Sendable (inout StoreBatch) throws(StoreError) -> TaskLedger.Change?
+        _ body: @escaping @Sendable (FrontierStore, inout StoreBatch) throws(StoreError) -> TaskLedger.Change?
     ) {
         let change = Box<TaskLedger.Change>()
-        durable.submitRecords { _, batch throws(StoreError) in
-            change.value = try body(&batch)
+        durable.submitRecords { frontier, batch throws(StoreError) in
+            change.value = try body(frontier, &batch)
             return change.value?.result
         } then: { [self] sequence in
             if let change = change.value { written(change, sequence: sequence) }
@@ -130,16 +183,15 @@ final class TaskStream: Feature, VerdictStage {
     // MARK: The run
 
     func start(_ lanes: [CrawlLane], _ context: RunContext) {
-        hold()
+        // A sharded run stays open while any of its shards has work or has had a batch.
+        if shards == nil { hold() }
         do throws(StoreError) {
             for key in try rows.tasksWithoutOpenPages() { endTask(key) }
             for lost in try rows.lostPages() {
-                commit { [ledger] batch throws(StoreError) in
+                commit { [self] frontier, batch throws(StoreError) in
                     batch.delete(.meta, lost.row)
-                    guard let number = lost.tag.page else {
-                        return ledger.endOnlyPage(lost.page, of: lost.tag, &batch)
-                    }
-                    return try ledger.endPage(number, of: lost.tag, &batch) { _, _ in lost.page }
+                    return try settle(TaskPageReport(tag: lost.tag, outcome: lost.page), frontier, &batch)?
+                        .change
                 }
             }
         } catch {

@@ -1,0 +1,124 @@
+import MocraFastPath
+
+/// What one page tells the ledger of its task. In a sharded run it travels to the shard of the task's id.
+///
+/// ```
+/// id | meta | page, or 0 | the task's host | the page's row | has next (1 byte)
+///    | whether each link is free (bytes) | a `TransferRow` of the links
+/// ```
+struct TaskPageReport: Sendable {
+    /// What the ledger has made of a report.
+    struct Effects {
+        let change: TaskLedger.Change
+        /// The task's new requests, and those beyond its budget.
+        var found: [FrontierStore.Found] = []
+        /// The links that the task had already.
+        var known: Int = 0
+    }
+
+    /// Without a page number, this is the task's only page.
+    var tag: TaskTag
+    var outcome: TaskPage
+    /// Whether the first link takes the page's place.
+    var hasNext: Bool = false
+    /// Each has an identity. A free one does not count towards the page budget.
+    var links: [(candidate: FrontierStore.Candidate, isFree: Bool)] = []
+
+    /// Ends the page, and makes its new links requests of the task.
+    func apply(to ledger: TaskLedger, pagesMax: Int, _ frontier: FrontierStore, _ batch: inout StoreBatch)
+        throws(StoreError) -> Effects
+    {
+        guard let number = tag.page else {
+            return Effects(change: ledger.endOnlyPage(outcome, of: tag, &batch))
+        }
+        var (outcome, found, known) = (outcome, [FrontierStore.Found](), 0)
+        let change = try ledger.endPage(number, of: tag, &batch) { pages, batch in
+            var child = tag
+            for (index, link) in links.enumerated() {
+                var candidate = link.candidate
+                let (page, isNext) = (candidate.identity?.pageNumber ?? 1, hasNext && index == 0)
+                candidate.identity = nil
+                switch pages.admit(page, isFree: link.isFree, pagesMax: pagesMax) {
+                case .admitted(let row):
+                    TaskRows.put(row, page, of: tag.key, &batch)
+                    child.page = page
+                    child.attach(to: &candidate.payload)
+                    if isNext { (outcome.error, outcome.flags) = ("", outcome.flags.union(.replaced)) }
+                    found.append((candidate, nil))
+                case .duplicate:
+                    if isNext { outcome.noteRedirectToKnownPage() }
+                    known += 1
+                case .overBudget:
+                    outcome.noteLimit()
+                    found.append((candidate, .budget))
+                }
+            }
+            return outcome
+        }
+        if outcome.warnings.contains(TaskPage.limitCode) {
+            frontier.warn(.taskPageLimit(tag.id, pagesMax: pagesMax), &batch)
+        }
+        return Effects(change: change, found: found, known: known)
+    }
+
+    func encoded(_ modules: ModuleNumbers) -> [UInt8] {
+        var writer = RowWriter(capacity: 192)
+        writer.text(tag.id)
+        writer.text(tag.metaJSON)
+        writer.number(tag.page ?? 0)
+        writer.text(tag.home)
+        TaskRows.write(outcome, to: &writer)
+        writer.byte(hasNext ? 1 : 0)
+        writer.blob(links.map { $0.isFree ? 1 : 0 })
+        writer.blob(
+            TransferRow.value(.links(links.map { ($0.candidate, nil) }), parentLog: 0) {
+                FrontierStore.frontierRow(
+                    $0, RequestTries(), notBefore: $0.payload.request.notBefore, modules)
+            })
+        return writer.bytes
+    }
+}
+
+extension TaskPageReport {
+    init(_ bytes: [UInt8], for frontier: FrontierStore) throws(RowError) {
+        var reader = unsafe RowReader(bytes.span.bytes)
+        tag = TaskTag(id: try reader.text(), metaJSON: try reader.text())
+        let page = try reader.number()
+        (tag.page, tag.home) = (page == 0 ? nil : page, try reader.text())
+        outcome = try TaskRows.read(&reader)
+        hasNext = try reader.byte() == 1
+        let areFree = try reader.blob()
+        let rows = try TransferRow(try reader.part(try reader.count())).links
+        guard rows.count == areFree.count else { throw RowError(reason: "a link is missing", offset: 0) }
+        for (link, isFree) in zip(rows, areFree) { links.append((try frontier.link(link.row), isFree == 1)) }
+    }
+}
+
+extension TaskPage {
+    fileprivate static let limitCode: String = "task_page_limit"
+
+    mutating func noteLimit() {
+        if !warnings.contains(Self.limitCode) { warnings.append(Self.limitCode) }
+        flags.insert(.incomplete)
+    }
+
+    /// Before the task's URL has a page, the only known pages are its own redirects.
+    fileprivate mutating func noteRedirectToKnownPage() {
+        guard flags.contains(.own) else { return flags.formUnion(.replaced) }
+        (error, message) = ("redirect_loop", "its redirects form a loop")
+    }
+}
+
+extension CrawlWarning {
+    fileprivate static func taskPageLimit(_ id: String, pagesMax: Int) -> CrawlWarning {
+        CrawlWarning(
+            code: TaskPage.limitCode, severity: .limit, example: "task \(id)",
+            cause: "pages had links beyond their task's limit of \(pagesMax) pages",
+            remedy: "raise the module's stream.max_pages")
+    }
+}
+
+extension URLFingerprint {
+    /// Identifies a request within its task, and is never 0.
+    var pageNumber: UInt64 { (high ^ low) | 1 }
+}

@@ -1,0 +1,194 @@
+"""Task streams in a sharded cluster: shard_streams.py PATH_OF_MOCRA [--full] [--only REGEX].
+
+Run it with a Python that has msgpack.
+"""
+
+import argparse
+import http.server
+import itertools
+import json
+import threading
+import time
+from collections import Counter
+
+from brokers import NATS, Kafka
+from harness import main, wait_until
+from sharding import sharded, wait_balanced
+from streams import published, reload, result, send, stream_module, verdicts
+
+SHARDS = 6
+
+
+def start_cluster(lab, broker, config=None, **stream):
+    sinks = [
+        {"type": broker.kind, "name": name, "topic": f"{broker.name}.{name}"} for name in ("items", "results")
+    ]
+    own = {"modules": [stream_module(**stream)], "sinks": sinks}
+    cluster = lab.cluster(3, sharded(broker, SHARDS, own, config or {}))
+    wait_balanced(cluster)
+    return cluster
+
+
+def redirector(lab):
+    """Returns the URL that redirects to the one that is appended to it."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def do_GET(self):
+            self.send_response(302)
+            self.send_header("Location", self.path.partition("?")[2])
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def log_message(self, *_):
+            pass
+
+    server = http.server.ThreadingHTTPServer(("127.0.2.1", 0), Handler)
+    threading.Thread(target=server.serve_forever, args=[0.05]).start()
+    lab.callback(server.server_close)
+    lab.callback(server.shutdown)
+    return f"http://127.0.2.1:{server.server_port}/to?"
+
+
+def wait_for_results(broker, count, timeout=60):
+    def results():
+        found = published(broker, "results")
+        assert len({each["task_id"] for each in found}) >= count, len(found)
+        return found
+
+    return wait_until(f"{count} results", results, timeout, interval=min(3, 0.3 + count / 2_000))
+
+
+def test_tasks_get_their_outcomes_from_any_node(lab):
+    origin, broker, detour = lab.origin(), NATS(lab), redirector(lab)
+    first, second, third = start_cluster(lab, broker, max_pages=4).nodes
+    kinds = {
+        "one": (lambda host: origin.url(host), ("completed", 1, 1)),
+        "site": (lambda host: origin.url(host, pages=3), ("completed", 3, 3)),
+        "moved": (lambda host: detour + origin.url(host, pages=3), ("completed", 3, 3)),
+        "large": (lambda host: origin.url(host, pages=50), ("incomplete", 4, 4)),
+        "gone": (lambda host: origin.url(host) + "/gone", ("failed", 1, 0)),
+    }
+    tasks = [
+        {"id": f"{kind}-{host}", "url": url(host), "meta": {"host": host}}
+        for kind, (url, _) in kinds.items()
+        for host in range(1, 7)
+    ]
+    wanted = {task["id"]: kinds[task["id"].partition("-")[0]][1] for task in tasks}
+    bad = {"id": "ftp", "url": "ftp://127.0.0.1/"}
+    assert verdicts(first, [*tasks, bad]) == ["accepted"] * len(tasks) + ["refused"]
+    assert verdicts(second, tasks) == ["duplicate"] * len(tasks)
+    results = wait_for_results(broker, len(tasks))
+    assert {each["task_id"]: (each["state"], each["pages"], each["items"]) for each in results} == wanted
+    assert len(results) == len({each["_mocra_id"] for each in results}) == len(tasks)
+    assert result(third, "moved-2")["task_meta"] == {"host": 2}
+    assert third.request("GET", "/tasks/results/ftp?module=pages").status == 404
+    counts = {name: outcome[2] for name, outcome in wanted.items() if outcome[2]}
+    wait_until("the items", lambda: Counter(each["task_id"] for each in published(broker, "items")) == counts)
+
+    message = json.dumps({"module": "pages", "id": "published", "url": origin.url(1)}).encode()
+    broker.publish([message], "stream")
+    wait_for_results(broker, len(tasks) + 1)
+    (run,) = first.runs()
+    first.post(f"/runs/{run['id']}/cancel")
+    first.wait_for_run(run["id"], "cancelled")
+    assert verdicts(first, tasks[:1]) == ["accepted"] and len(first.runs()) == 2
+
+
+def test_politeness_backlog_and_reload(lab):
+    origin, broker = lab.origin(), NATS(lab)
+    cluster = start_cluster(lab, broker, {"politeness": {"delay_ms": 200}}, max_backlog=2 * SHARDS)
+    for number, node in enumerate(cluster.nodes):
+        verdicts(node, [{"id": f"paced-{number}", "url": origin.url(1, "paced", 3)}])
+    wait_for_results(broker, 3)
+    times = [request.time for request in origin.requests("paced")]
+    # A gap can shrink by the time that this server needs to notice a request.
+    assert len(times) == 9 and times[-1] - times[0] >= 7 * 0.2, times
+
+    origin.hold("held")
+    held = [{"id": f"held-{n}", "url": origin.url(2 + n, "held", 1, 1)} for n in range(40)]
+    verdicts(cluster.nodes[0], held)
+    late = [{"id": f"late-{n}", "url": origin.url(2 + n)} for n in range(20)]
+    assert send(cluster.nodes[1], late).status == 429
+    wait_until("the metric", lambda: sum(node.metric("mocra_stream_backlog") for node in cluster.nodes) >= 40)
+    origin.release("held")
+    wait_until("room", lambda: verdicts(cluster.nodes[1], late))
+    wait_for_results(broker, 63)
+
+    for node in cluster.nodes:
+        reload(node, stream_module(max_pages=1))
+    wait_until("a task", lambda: verdicts(cluster.nodes[0], [{"id": "cut", "url": origin.url(1, pages=3)}]))
+    assert result(cluster.nodes[2], "cut")["pages"] == 1
+
+
+def test_errors_open_a_breaker_and_the_run_continues(lab):
+    origin, broker = lab.origin(), NATS(lab)
+    module = stream_module() | {"options": {"max_errors": 2}}
+    node = start_cluster(lab, broker, {"modules": [module], "limits": {"breaker_open_ms": 1_000}}).nodes[0]
+    urls = [origin.url(1, "site", 1, n) for n in range(10)]
+    origin.broken.update(urls)
+    run = send(node, [{"id": str(n), "url": url} for n, url in enumerate(urls)]).body["run_id"]
+    assert {each["state"] for each in wait_for_results(broker, 10)} == {"failed"}
+    assert node.run(run)["state"] == "running"
+
+
+def test_an_idle_run_completes_and_keeps_its_ids(lab):
+    origin, broker = lab.origin(), NATS(lab)
+    first, second, _ = start_cluster(lab, broker).nodes
+    tasks = [{"id": str(n), "url": origin.url(1 + n)} for n in range(12)]
+    run = send(first, tasks[:1]).body["run_id"]
+    first.wait_for_run(run, timeout=120)
+    assert result(second, "0")["state"] == "completed"
+    assert verdicts(second, tasks) == ["duplicate"] + ["accepted"] * 11
+    assert len(wait_for_results(broker, 12)) == 12 and len(first.runs()) == 1
+
+
+def check_faults(lab, broker):
+    """A lost disk, a new node and a planned stop, while tasks arrive over HTTP and through the broker."""
+    origin, detour, count = lab.origin(), redirector(lab), lab.options.tasks
+    cluster = start_cluster(lab, broker)
+    tasks = [
+        {"id": str(n), "url": (detour if n % 4 == 0 else "") + origin.url(1 + n % 50, "site", 1, n)}
+        for n in range(count)
+    ]
+    parts = iter([tasks[start::4] for start in range(4)])
+
+    def offer():
+        part = next(parts)
+        broker.publish([json.dumps(task | {"module": "pages"}).encode() for task in part[::2]], "stream")
+        nodes = itertools.cycle([node for node in cluster.nodes if node.is_running])
+        for start in range(1, len(part), 400):
+            batch = part[start : start + 400 : 2]
+            wait_until("a batch", lambda batch=batch: verdicts(next(nodes), batch), timeout=120)
+
+    offer()
+    lost = cluster.nodes[1]
+    lost.wipe()
+    offer()
+    lost.start()
+    cluster.wait_healthy()
+    cluster.add().start()
+    offer()
+    time.sleep(1)
+    cluster.nodes[0].stop()
+    offer()
+    results = wait_for_results(broker, count, timeout=600)
+    assert {each["state"] for each in results} == {"completed"}, Counter(each["state"] for each in results)
+    wait_until("the items", lambda: len({each["task_id"] for each in published(broker, "items")}) == count)
+
+
+def test_faults_on_nats(lab):
+    check_faults(lab, NATS(lab))
+
+
+def test_faults_on_kafka(lab):
+    check_faults(lab, Kafka(lab))
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--full", action="store_true", help="all tests, instead of the first")
+    parser.add_argument("--tasks", type=int, default=4_000, help="the number of tasks in the fault tests")
+    tests = [test for name, test in globals().items() if name.startswith("test_")]
+    main(tests if parser.parse_known_args()[0].full else tests[:1], parser)
