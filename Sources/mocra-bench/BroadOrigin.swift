@@ -4,6 +4,7 @@ internal import Glibc
 enum BroadOrigin {
     /// One line of the log. Times are milliseconds since 1970.
     struct Request {
+        /// A `www` name has its domain's number plus the number of hosts.
         var host: Int
         /// -1 for robots.txt.
         var page: Int
@@ -29,8 +30,13 @@ enum BroadOrigin {
     static func start(_ web: BroadWeb, core: Int, folder: String) throws -> NginxProcess {
         let site = "keepalive_timeout 15s; location / { content_by_lua_block { serve() } }"
         let servers =
-            web.usesTLS
-            ? try tlsServers(web, site: site, folder: folder) : "server { listen 80 backlog=8192; \(site) }"
+            if web.isRealistic {
+                try RealisticOrigin.servers(site: site, folder: folder)
+            } else if web.usesTLS {
+                try tlsServers(web, site: site, folder: folder)
+            } else {
+                "server { listen 80 backlog=8192; \(site) }"
+            }
         return try NginxProcess(
             core: core, files: [],
             main: "load_module \(modules)/ndk_http_module.so; load_module \(modules)/ngx_http_lua_module.so; "
@@ -48,6 +54,7 @@ enum BroadOrigin {
             init_by_lua_block {
             \(modelScript(web))
             \(bodyScript)
+            \(web.isRealistic ? RealisticOrigin.script(folder: folder) : "")
             \(handlerScript(web, log: folder + "/requests"))
             }
             init_worker_by_lua_block { ngx.timer.every(0.005, tick) }
@@ -108,7 +115,7 @@ enum BroadOrigin {
     /// The Lua twin of `BroadWeb`.
     private static func modelScript(_ web: BroadWeb) -> String {
         """
-        local uniform, tls = \(web.isUniform), \(web.usesTLS)
+        local uniform, tls, realistic = \(web.isUniform), \(web.usesTLS), \(web.isRealistic)
         local modulus, multiplier = \(BroadWeb.modulus), \(BroadWeb.multiplier)
         local function step(x) return x % modulus * multiplier % modulus end
         local function draw(host, salt)
@@ -123,6 +130,10 @@ enum BroadOrigin {
             end
             return d % 100 < \(web.deadPercent + web.slowPercent) and 'slow' or 'normal'
         end
+        local function latency_of(host)
+            return health(host) == 'slow' and \(BroadWeb.slowMs) or \(web.latencyMs)
+        end
+        local function has_www(host) return false end
         local function page_count(host)
             if uniform then return 1000 end
             local count, d = 32, draw(host, 2)
@@ -209,17 +220,22 @@ enum BroadOrigin {
             local var = ngx.var
             local host = tonumber(var.host:match('%d+'))
             local page = var.uri == '/robots.txt' and -1 or tonumber(var.uri:match('%d+') or 0)
-            local compressed = not uniform and page >= 0 and draw(host, 4) % 4 > 0
+            local compressed = not uniform and page >= 0 and (realistic or draw(host, 4) % 4 > 0)
                 and (var.http_accept_encoding or ''):find('gzip')
-            log:write(('%d %d %.0f %.0f %s %d %d\\n'):format(host, page, ticks[1], now() + 1,
+            local is_www = var.host:sub(1, 4) == 'www.'
+            log:write(('%d %d %.0f %.0f %s %d %d\\n'):format(
+                is_www and host + \(web.hosts) or host, page, ticks[1], now() + 1,
                 var.connection_requests, var.http2 == 'h2' and 1 or 0, compressed and 1 or 0))
             log:flush()
             local state, body = health(host), 'User-agent: *\\nDisallow: /private/\\n'
             if state == 'silent' then ngx.sleep(3600) end
+            if has_www(host) and not is_www then
+                return ngx.redirect('https://www.' .. var.http_host .. var.uri, 301)
+            end
             if page < 0 then
                 ngx.header.content_type = 'text/plain'
             else
-                local latency = state == 'slow' and \(BroadWeb.slowMs) or \(web.latencyMs)
+                local latency = latency_of(host)
                 if latency > 0 then ngx.sleep(latency / 1000) end
                 local links, text = head(host, page), texts[(host + page) % 256]
                 body = compressed and gzip(links, text) or links .. text.plain

@@ -54,7 +54,8 @@ final class BroadResolver {
         guard let nameEnd = query.dropFirst(12).firstIndex(of: 0), nameEnd + 5 <= query.count else {
             return nil
         }
-        let digits = query.dropFirst(13).prefix(Int(query[12])).dropFirst()
+        let isDigit: (UInt8) -> Bool = { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
+        let digits = query[12..<nameEnd].drop { !isDigit($0) }.prefix(while: isDigit)
         let host = Int(String(decoding: digits, as: UTF8.self)) ?? -1
         let exists = (0..<web.hosts).contains(host) && web.health(of: host) != .unresolvable
         let hasAnswer = exists && query[nameEnd + 1] == 0 && query[nameEnd + 2] == 1

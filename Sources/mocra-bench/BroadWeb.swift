@@ -21,10 +21,14 @@ struct BroadWeb: Sendable {
     var usesTLS = false
     /// Every host has 1,000 pages, and none uses gzip or HTTP/2.
     var isUniform = false
+    /// Each host is a domain of its own, as `RealisticOrigin` describes. None is slow or silent.
+    var isRealistic = false
 
     func health(of host: Int) -> Health {
         let draw = Self.draw(host, 1)
-        if draw % 100 < deadPercent { return [.unresolvable, .refusing, .silent][draw / 100 % 3] }
+        if draw % 100 < deadPercent {
+            return [.unresolvable, .refusing, isRealistic ? .unresolvable : .silent][draw / 100 % 3]
+        }
         return draw % 100 < deadPercent + slowPercent ? .slow : .normal
     }
 
@@ -34,8 +38,11 @@ struct BroadWeb: Sendable {
     }
 
     func rootURL(of host: Int) -> String {
-        let isHTTP2 = usesTLS && !isUniform && Self.draw(host, 3) % 2 == 0
+        let draw = Self.draw(host, 3)
+        let isHTTP2 = isRealistic ? draw % 5 > 0 : usesTLS && !isUniform && draw % 2 == 0
         let port = health(of: host) == .refusing ? ":81" : isHTTP2 ? ":8443" : ""
+        // The origin writes a domain's name over one of the same length in a certificate.
+        if isRealistic { return "https://d\(String(10_000_000 + host).dropFirst()).test\(port)/" }
         return "\(usesTLS ? "https" : "http")://h\(host).d\(host % domains).test\(port)/"
     }
 
@@ -65,5 +72,12 @@ struct BroadWeb: Sendable {
         let linear = (host * 7_919 + salt * 104_729) % modulus * multiplier % modulus
         let low = linear % 65_536
         return (linear + low * low) % modulus * multiplier % modulus
+    }
+}
+
+extension BroadWeb {
+    init(realisticDomains count: Int) {
+        self.init(
+            hosts: count, domains: count, slowPercent: 0, deadPercent: 10, usesTLS: true, isRealistic: true)
     }
 }

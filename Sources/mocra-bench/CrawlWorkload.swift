@@ -7,6 +7,9 @@ enum CrawlMetric: String, CaseIterable {
     case hosts
     case pagesPerSecond = "pages_per_second"
     case cpuUsPerPage = "cpu_us_per_page"
+    case cpuUsPerDomain = "cpu_us_per_domain"
+    case pageKiB = "page_kib"
+    case wireKiBPerPage = "wire_kib_per_page"
     case connectionsPerPage = "connections_per_page"
     case runsPerSecond = "runs_per_second"
     case cpuMsPerRun = "cpu_ms_per_run"
@@ -37,7 +40,7 @@ enum CrawlMetric: String, CaseIterable {
     /// Whether a ratio between two clients means anything.
     var isCompared: Bool {
         let counts: [CrawlMetric] = [.pages, .failedPages, .hosts, .unvisitedSeeds, .earlyRequests]
-        return !(counts + [.gzipShare, .http2Share, .originBusy]).contains(self)
+        return !(counts + [.gzipShare, .http2Share, .originBusy, .pageKiB, .wireKiBPerPage]).contains(self)
     }
 }
 

@@ -11,7 +11,8 @@ struct MocraBench: AsyncParsableCommand {
         subcommands: [
             FetchCommand.self, CodecCommand.self, QueueCommand.self, ParseCommand.self, EngineCommand.self,
             FrontierCommand.self, HostsCommand.self, RaftCommand.self, RaftMemberCommand.self,
-            BroadCommand.self, SiteCommand.self, RunsCommand.self, TasksCommand.self, ClusterCommand.self,
+            BroadCommand.self, WebCommand.self, SiteCommand.self, RunsCommand.self, TasksCommand.self,
+            ClusterCommand.self,
             OverheadCommand.self,
             SelectorsCommand.self, RecrawlCommand.self, RevisitCommand.self, AllCommand.self,
         ])

@@ -100,7 +100,7 @@ struct EngineBenchTests {
         #expect(lines.first?.contains("32k pages, in memory, 64 hosts") == true)
     }
 
-    @Test("Help has examples and ends with 0", arguments: ["engine", "frontier", "broad", "all"])
+    @Test("Help has examples and ends with 0", arguments: ["engine", "frontier", "broad", "web", "all"])
     func helpHasExamples(command: String) async throws {
         let result = try await bench([command, "--help"])
         expectEnded(result, ExitCode.done)
