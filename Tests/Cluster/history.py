@@ -71,14 +71,14 @@ def test_archived_runs_behave_like_recent_ones(lab):
 
     node.stop()
     lab.mocra("verify", node.data)
-    lab.mocra("backup", node.data, lab.directory / "backup.tar.zst")
-    lab.mocra("restore", lab.directory / "backup.tar.zst", lab.directory / "restored")
+    lab.mocra("backup", "snapshot", "--data-dir", node.data, "-o", lab.directory / "backup.tar.zst")
+    lab.mocra("restore", lab.directory / "backup.tar.zst", "--data-dir", lab.directory / "restored")
     assert json.loads((lab.directory / "restored/runs" / good["id"] / "run.json").read_text()) == good
 
     node.start()
     assert node.call("DELETE", "/accounts/acme")["runs"] == 2
     assert node.runs("account=acme") == [] and not (node.data / "runs" / good["id"]).exists()
-    node.configure({"store": {"retention": {"runs": "1s"}}})
+    node.configure({"store": {"retention": {"runs": 1}}})
     node.stop()
     node.start()
 
