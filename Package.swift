@@ -157,7 +157,9 @@ let package = Package(
             swiftSettings: swiftSettings),
 
         // Modules, scheduling and commits.
-        .target(name: "MocraEngine", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),
+        .target(
+            name: "MocraEngine", dependencies: ["MocraConfiguration", "COpenSSL"],
+            swiftSettings: swiftSettings),
 
         // Rendering in Chromium, which it drives over the DevTools pipe.
         .target(name: "MocraBrowser", dependencies: ["MocraConfiguration"], swiftSettings: swiftSettings),

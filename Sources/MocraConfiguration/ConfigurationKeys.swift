@@ -6,8 +6,8 @@ import MocraFastPath
 extension EngineConfiguration {
     /// Every key of this version, in the order of the reference.
     public static let keys: [ConfigurationKey] =
-        nodeKeys + downloadKeys + politenessKeys + frontierKeys + crawlerKeys + ClusterKeys.channel
-        + storeKeys
+        nodeKeys + downloadKeys + politenessKeys + publisherKeys + frontierKeys + crawlerKeys
+        + ClusterKeys.channel + storeKeys
         + storageKeys + serviceKeys + ClusterKeys.coordination
 
     private static let timeoutRange = 1...3_600_000

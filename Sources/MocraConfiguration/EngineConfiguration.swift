@@ -11,6 +11,8 @@ public struct EngineConfiguration: Sendable, Equatable {
     public var node = NodeConfiguration()
     public var download = DownloadConfiguration()
     public var politeness = PolitenessConfiguration()
+    public var identity = IdentityConfiguration()
+    public var usage = UsageConfiguration()
     public var frontier = FrontierConfiguration()
     public var crawler = CrawlerConfiguration()
     public var channel = ChannelConfiguration()

@@ -110,6 +110,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         do {
             let configuration = try engineConfiguration(plan, state)
             let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
+            try Self.checkPlace(ofIdentity: configuration.identity.file, state: state?.path)
             engine = try Engine(configuration: configuration)
             try Self.register(plan, seedFiles, state: state?.path, in: engine)
             try engine.useDownloaders(of: plan.downloaderLayers())
@@ -157,6 +158,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
         plan.module = seeds.module
         plan.render = network.render
+        (plan.identity, plan.purposes) = (network.identity, Self.joined(politeness.purpose))
         plan.config = settings.config
         return plan
     }
@@ -420,7 +422,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         }
         try plan.checkList()
         _ = try CrawlOutputs(plan)
-        _ = try engineConfiguration(plan, nil)
+        try plan.checkIdentityAndPurposes(try engineConfiguration(plan, nil))
         _ = try plan.proxyPool()
         try Self.checkModules(plan)
         try plan.checkChanges()

@@ -170,6 +170,13 @@ extension CrawlCommand {
         @Option(
             help: ArgumentHelp("Whether to obey or ignore robots.txt (default: obey).", valueName: "mode"))
         var robots: String?
+        @Option(
+            help: ArgumentHelp(
+                """
+                Withhold content that its publisher reserves against this use: ai-train, ai-input or search. \
+                Repeatable.
+                """, valueName: "purpose"))
+        var purpose: [String] = []
     }
 
     struct NetworkOptions: ParsableArguments {
@@ -185,6 +192,10 @@ extension CrawlCommand {
             help: ArgumentHelp(
                 "The User-Agent header. Its first word selects the rules in robots.txt.", valueName: "text"))
         var userAgent: String?
+        @Option(
+            help: ArgumentHelp(
+                "Sign every request with this file from mocra identity new.", valueName: "file"))
+        var identity: String?
         @Option(
             help: ArgumentHelp(
                 """

@@ -28,7 +28,8 @@ package struct CrawlOutputs {
         if fields != nil, !hasTable {
             throw Ending(Ending.wrongUse, "--fields selects columns: add -o FILE.csv or -o FILE.parquet")
         }
-        let known = plan.standardFields + selected + (try plan.featureFields())
+        let usage = plan.purposes == nil ? [] : [UsageConfiguration.itemField]
+        let known = plan.standardFields + selected + (try plan.featureFields()) + usage
         if plan.module == nil, let wrong = fields?.first(where: { !known.contains($0) }) {
             throw Ending(
                 Ending.wrongUse,

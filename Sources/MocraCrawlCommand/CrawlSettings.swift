@@ -28,6 +28,22 @@ extension CrawlPlan {
         }
     }
 
+    /// Refuses an unusable identity, and a purpose that would keep a link check from reading pages.
+    func checkIdentityAndPurposes(_ configuration: EngineConfiguration) throws(Ending) {
+        do throws(IdentityError) {
+            _ = try RequestSigner.open(configuration.identity)
+        } catch {
+            throw Ending(Ending.wrongUse, "\(identity == nil ? "identity.file" : "--identity"): \(error)")
+        }
+        guard purposes.map({ ["", "-"].contains($0) }) != true else {
+            throw Ending(Ending.wrongUse, "--purpose needs a value: ai-train, ai-input or search")
+        }
+        guard configuration.usage.purposes.isEmpty || !checksLinks else {
+            throw Ending(
+                Ending.wrongUse, "--check-links must read every page: omit --purpose and usage.purpose")
+        }
+    }
+
     static func isDownloaderSetting(_ text: String) -> Bool { text.hasPrefix("downloaders.") }
 
     /// The file and the environment, with the `--set` flags for `[downloaders]`.
@@ -87,5 +103,18 @@ extension ConfigurationLayers {
         } catch {
             throw Ending(Ending.wrongUse, error.description)
         }
+    }
+}
+
+extension CrawlCommand {
+    /// Refuses an identity file in the state directory, and warns about one that others can read.
+    static func checkPlace(ofIdentity path: String?, state: String?) throws(Ending) {
+        guard let file = path.map(IdentityFile.init) else { return }
+        do throws(IdentityError) {
+            if let state { try file.checkIsOutside(state) }
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
+        if let warning = file.exposureWarning { Terminal.printError("mocra: warning: \(warning)") }
     }
 }

@@ -65,6 +65,10 @@ package struct CrawlPlan: Codable, Equatable {
     var config: String?
     package var content: ContentPlan?
     var render: String?
+    /// The path of the identity file.
+    var identity: String?
+    /// Names with spaces between.
+    var purposes: String?
     var files: FilePlan?
     var changes: ChangePlan?
     var upsert: Bool?
@@ -102,6 +106,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.diskReserve = diskReserve ?? earlier.diskReserve
         plan.robots = robots ?? earlier.robots
         plan.render = render ?? earlier.render
+        (plan.identity, plan.purposes) = (identity ?? earlier.identity, purposes ?? earlier.purposes)
         plan.include = include ?? earlier.include
         plan.exclude = exclude ?? earlier.exclude
         plan.allowPrivate = allowPrivate || earlier.allowPrivate
@@ -137,6 +142,7 @@ package struct CrawlPlan: Codable, Equatable {
             ("--loops", "node.io_threads", loops),
             ("--disk-reserve", "store.disk_reserve", diskReserve),
             ("--robots", "politeness.robots", robots),
+            ("--identity", "identity.file", identity), ("--purpose", "usage.purpose", purposes),
             ("--render", "download_config.render", render),
             ("--save-max-size", "download_config.max_file_size", saveMaxSize),
             ("--include", "frontier.include", include),
@@ -304,6 +310,7 @@ package final class CrawlState {
         plan.module = plan.module.map(absolute)
         plan.config = plan.config.map(absolute)
         plan.caFile = plan.caFile.map(absolute)
+        plan.identity = plan.identity.map(absolute)
         plan.checksum = nil
         do {
             plan.checksum = Self.checksum(of: try Self.encoded(plan))

@@ -262,6 +262,9 @@ public final class NodeService: Service {
             log.logger.warning("\(warning)")
         }
         try NodeLog.check(setup.configuration.logger)
+        for warning in try NodeValidation.checkIdentity(setup.configuration) {
+            log.logger.warning("\(warning)")
+        }
         guard
             case (let office?, let server, let certificate) = state.withLock({
                 ($0.office, $0.server, $0.certificate)

@@ -64,7 +64,7 @@ struct Mocra: AsyncParsableCommand {
             subcommands: [
                 BackupCommand.self, RestoreCommand.self, VerifyCommand.self, RebuildCommand.self,
                 MigrateCommand.self, ShardCommand.self, DiagnosticsCommand.self, EncryptionCommand.self,
-                DecryptCommand.self,
+                DecryptCommand.self, IdentityCommand.self,
             ]),
     ]
 }

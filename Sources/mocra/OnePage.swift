@@ -20,6 +20,9 @@ struct PageOptions: ParsableArguments {
         help: ArgumentHelp("Render the page in Chromium: never (default), auto or always.", valueName: "mode")
     )
     var render: String?
+    @Option(
+        help: ArgumentHelp("Sign every request with this file from mocra identity new.", valueName: "file"))
+    var identity: String?
 
     private static let redirectsMax = 10
 
@@ -60,7 +63,7 @@ struct PageOptions: ParsableArguments {
         _ first: Request, _ fetcher: Fetcher, home: String? = nil,
         module: (file: String, step: StepRendering?)? = nil
     ) async throws -> FixturePage {
-        let fields = try fields()
+        let (fields, signer) = (try fields(), try signer())
         let home = home ?? first.url.origin
         var request = first
         var visited: [WebURL] = []
@@ -72,7 +75,7 @@ struct PageOptions: ParsableArguments {
                 headers: request.headers + (url.origin == home ? fields : []), body: request.body)
             fetch.usesSearchDomains = url.host == (try? WebURL(home))?.host
             do throws(FetchError) {
-                let response = try await fetcher.fetch(fetch)
+                let response = try await fetcher.fetch(signer?.signed(fetch) ?? fetch)
                 var headers: [HeaderField] = []
                 response.forEachHeader { headers.append(HeaderField($0, $1)) }
                 page = FixturePage(url, status: response.status, headers: headers, body: response.bodyCopy())
@@ -84,7 +87,8 @@ struct PageOptions: ParsableArguments {
             let mode = render.flatMap(RenderMode.init)
             if mode != nil || module != nil, Response(page).redirectTarget == nil {
                 page = try await PageRendering.render(
-                    page, of: fetch, after: visited, mode, step: module?.step, fetcher, settings: module?.file
+                    page, of: fetch, after: visited, mode, step: module?.step, fetcher, signer,
+                    settings: module?.file
                 )
             }
             guard var target = Response(page).redirectTarget else { return page }
@@ -99,6 +103,18 @@ struct PageOptions: ParsableArguments {
         throw Ending(Ending.failed, "\(first.url.href): more than \(Self.redirectsMax) redirects")
     }
 
+    private func signer() throws -> RequestSigner? {
+        guard let identity else { return nil }
+        // The environment may choose the form of the headers.
+        var configuration = try CrawlPlan.checkedLayers(nil).configuration.identity
+        configuration.file = identity
+        do throws(IdentityError) {
+            return try RequestSigner.open(configuration)
+        } catch {
+            throw Ending(Ending.wrongUse, "--identity: \(error)")
+        }
+    }
+
     private func fields() throws -> [HeaderField] {
         try header.map { line in
             do throws(FetchError) {
@@ -107,5 +123,13 @@ struct PageOptions: ParsableArguments {
                 throw Ending(Ending.wrongUse, "--header: \(error.message)")
             }
         }
+    }
+}
+
+extension RequestSigner {
+    func signed(_ request: FetchRequest) -> FetchRequest {
+        var request = request
+        sign(&request)
+        return request
     }
 }

@@ -10,7 +10,7 @@ enum PageRendering {
     static func render(
         _ page: FixturePage, of request: FetchRequest, after visited: [WebURL], _ mode: RenderMode?,
         step: StepRendering?,
-        _ fetcher: Fetcher, settings file: String?
+        _ fetcher: Fetcher, _ signer: RequestSigner?, settings file: String?
     ) async throws -> FixturePage {
         let layers = try CrawlPlan.checkedLayers(file)
         let options: RenderOptions
@@ -29,7 +29,9 @@ enum PageRendering {
         var job = RenderJob(
             request, document: OwnedAnswer(status: page.status, headers: page.headers, body: page.body),
             options: options, userAgent: defaults.userAgent, bodyBytesMax: defaults.maxResponseSizeBytes
-        ) { request, _ throws(FetchError) in Download(try await fetcher.fetch(request)).owned() }
+        ) { request, _ throws(FetchError) in
+            Download(try await fetcher.fetch(signer?.signed(request) ?? request)).owned()
+        }
         job.isStub = Response(page).isStub
         job.mayRedirect = { !visited.contains($0) }
         let isOptional = Response(page).isRenderingOptional(options)

@@ -48,13 +48,21 @@ struct ScrapeNodeOptions: ParsableArguments {
         help: ArgumentHelp("Render pages in Chromium: never (default), auto or always.", valueName: "mode"))
     var render: String?
     @Option(
+        help: ArgumentHelp("Sign every request with this file from mocra identity new.", valueName: "file"))
+    var identity: String?
+    @Option(
+        help: ArgumentHelp(
+            "Withhold content that is reserved against this use: ai-train, ai-input or search. Repeatable.",
+            valueName: "purpose"))
+    var purpose: [String] = []
+    @Option(
         name: .long, parsing: .unconditionalSingleValue,
         help: ArgumentHelp(
             "Override a configuration key, such as politeness.delay_ms=250. Repeatable.",
             valueName: "key=value"))
     var set: [String] = []
 
-    var isGiven: Bool { allowPrivate || render != nil || !set.isEmpty }
+    var isGiven: Bool { allowPrivate || render != nil || identity != nil || !purpose.isEmpty || !set.isEmpty }
 
     /// The settings, and the key in the data directory unless others are configured. The first start
     /// generates that key.
@@ -63,11 +71,16 @@ struct ScrapeNodeOptions: ParsableArguments {
         -> (ConfigurationLayers, key: String?)
     {
         var layers = ConfigurationLayers(file: nil)
-        let own = [
+        let own: [(key: String, value: String?, flag: String)] = [
             ("download_config.address_policy", allowPrivate ? "any" : nil, "--allow-private"),
             ("download_config.render", render, "--render"), ("api.scrape", "true", "this command"),
+            ("identity.file", identity, "--identity"),
+            ("usage.purpose", purpose.isEmpty ? nil : purpose.joined(separator: " "), "--purpose"),
             ("name", layers.name ?? "mocra", "this command"),
         ]
+        // Every caller of the scrape API has an account.
+        let defaults =
+            identity == nil ? defaults : defaults.merging(["identity.accounts": "*"]) { own, _ in own }
         for (key, value) in defaults where layers.source(of: key) == .builtIn {
             try Self.set(key, value, "this command", in: &layers)
         }

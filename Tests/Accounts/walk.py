@@ -14,7 +14,7 @@ from urllib.parse import quote
 from support import Client, Lab, Node, refusal, wait_until
 
 SHARED = re.compile(
-    r"GET /v2/team/credit-usage|"
+    r"GET /v2/team/credit-usage|GET /\.well-known/http-message-signatures-directory|"
     r"GET /(|live|health|ready|metrics(/history)?|openapi\.json|dashboard/\w+\.\w+|regions/(local|directory))"
 )
 

@@ -33,7 +33,10 @@ struct ConfigurationTests {
             ("politeness.per_host_concurrency", "1", nil),
             ("politeness.per_address_concurrency", "8", nil), ("politeness.per_address_delay_ms", "0", "ms"),
             ("politeness.crawl_delay_max_ms", "60000", "ms"),
-            ("politeness.adaptive", "true", nil),
+            ("politeness.adaptive", "true", nil), ("identity.file", "-", nil),
+            ("identity.accounts", "-", nil),
+            ("identity.signature_agent", "dictionary", nil), ("identity.reuse_secs", "240", "s"),
+            ("usage.purpose", "-", nil), ("usage.require_files", "true", nil),
             ("frontier.max_depth", "-", nil), ("frontier.max_pages", "-", nil),
             ("frontier.max_pages_per_host", "-", nil), ("frontier.max_bytes_per_host", "-", "bytes"),
             ("frontier.max_pages_per_domain", "-", nil), ("frontier.max_bytes", "-", "bytes"),
@@ -78,7 +81,7 @@ struct ConfigurationTests {
     @Test func `no key is declared twice, and none but those above`() {
         let names = EngineConfiguration.keys.map(\.name)
         #expect(Set(names).count == names.count)
-        #expect(names.count == 176)
+        #expect(names.count == 182)
     }
 
     @Test func `the defaults are valid`() {

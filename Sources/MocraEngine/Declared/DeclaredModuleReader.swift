@@ -234,6 +234,12 @@ struct DeclaredModuleReader {
         options.robots = table.read("robots", "\"obey\" or \"ignore\"") { kind in
             if case .text(let text) = kind { RobotsMode(rawValue: text) } else { nil }
         }
+        options.purposes = table.list("purpose").compactMap { value in
+            if let purpose = value.typed.flatMap(UsagePurpose.init) { return purpose }
+            let names = UsagePurpose.allCases.map(\.rawValue.debugDescription).joined(separator: ", ")
+            table.fault("purpose", value, "found \(value.found), accepted: \(names)")
+            return nil
+        }
         options.responseCache = table.read("response_cache", "seconds, true or false") { kind in
             if case .boolean(let isUsed) = kind { return isUsed ? .asServed : .never }
             return DeclaredValue(kind)?.asNumber.flatMap { $0 > 0 && $0 < 1e9 ? .fixed(.seconds($0)) : nil }

@@ -112,8 +112,11 @@ struct HostPoliteness: Sendable, Equatable {
     /// Where there is a delay, no other began beside it.
     mutating func spared() {
         ended(sentAt: nil, hadLeft: false)
-        if isPaced { lastStart = startBefore }
+        returnTurn()
     }
+
+    /// The fetch that began last has sent nothing, so no delay counts from it.
+    mutating func returnTurn() { if isPaced { lastStart = startBefore } }
 
     /// Nothing starts before `instant`. An earlier moment than the one already set changes nothing.
     mutating func block(until instant: LoopInstant) {

@@ -110,6 +110,7 @@ package struct CompiledModule: Sendable {
     let proxyPool: ProxyPool?
     let responseCache: CacheUse?
     let robots: RobotsMode?
+    let purposes: [UsagePurpose]
     let maxErrors: Int?
     let media: MediaUse
     let listsPages: Bool
@@ -210,7 +211,7 @@ package struct CompiledModule: Sendable {
         sessionPool = options.sessionPool
         proxyPool = options.proxyPool
         responseCache = options.responseCache
-        robots = options.robots
+        (robots, purposes) = (options.robots, options.purposes)
         (media, listsPages, sinks) = (options.media, options.listsPages, options.sinks)
         maxErrors = options.maxErrors
         if let maxErrors, maxErrors < 0 { throw .maxErrors(module: module.name, found: maxErrors) }

@@ -92,6 +92,8 @@ public struct ModuleOptions: Sendable {
     public var responseCache: CacheUse?
     /// Whether robots.txt and pages' robots directives are obeyed; nil uses the configuration.
     public var robots: RobotsMode?
+    /// Pages that publishers reserve against one of these are withheld. They add to `usage.purpose`.
+    public var purposes: [UsagePurpose] = []
     /// The module is disabled after this many consecutive errors in its code, and the run ends if it has no
     /// other module. 0 disables the limit, and nil uses the configuration.
     public var maxErrors: Int?

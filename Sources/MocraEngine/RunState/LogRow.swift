@@ -24,6 +24,9 @@ package struct LogRow: Sendable, Equatable {
         case filtered = 4
     }
 
+    /// Begins the message of a page that was withheld because of its usage preferences.
+    static let reservedPrefix: String = "reserved against "
+
     package var end: End
     package var at: WallClockInstant
     /// A number of the store's `StoredModules`.
@@ -48,6 +51,8 @@ package struct LogRow: Sendable, Equatable {
         self.node = node
         self.url = url
     }
+
+    var isWithheld: Bool { end == .done && message.hasPrefix(Self.reservedPrefix) }
 
     static func key(_ sequence: UInt64) -> [UInt8] {
         var writer = RowWriter(capacity: 8)

@@ -60,7 +60,9 @@ package struct URLHistory: Sendable {
     private var fateText: String {
         switch fate {
         case .queued: "queued"
-        case .done: "done"
+        case .done:
+            fetches.last.flatMap { $0.isWithheld ? "withheld: \(HumanText.printable($0.message))" : nil }
+                ?? "done"
         case .filtered(let reason): "not fetched: \(reason.rawValue) (\(reason.explanation))"
         case .dead(let kind): "dead-lettered: \(kind.rawValue)"
         }
@@ -105,7 +107,8 @@ extension LogRow {
     package func text() -> String {
         var words = ["\(at)"]
         if attempt > 0 { words.append("try \(attempt):") }
-        words.append(status > 0 ? "status \(status)" : attempt > 0 ? "no response" : "not fetched")
+        words.append(
+            status > 0 ? "status \(status)" : attempt > 0 && !isWithheld ? "no response" : "not fetched")
         if status > 0 { words.append("\(HumanText.bytes(bytes)) in \(fetchMs) ms") }
         if let error { words.append(error.rawValue) }
         words.append("→ \(end)")

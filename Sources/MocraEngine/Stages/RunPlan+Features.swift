@@ -1,9 +1,12 @@
 extension RunPlan {
     /// The features of a run. Within a phase, their stages run in this order. One that is off is nil.
     func features(_ context: RunContext, _ options: RunOptions) async throws(EngineError) -> [any Feature] {
+        let usage = UsageGate(context, options)
         let all: [(any Feature)?] = [
             CookieStage(context),
             MiddlewareStage(context),
+            try SigningStage(context),
+            usage,
             SessionPools(context),
             Logins(context),
             SuppliedSessionStage(context),
@@ -11,10 +14,11 @@ extension RunPlan {
             Forms(context),
             PageHookStage(context),
             LinkCheckStage(context),
-            RunArchive(context),
-            try RunRendering(context),
+            RunArchive(context, usage),
+            try RunRendering(context, usage),
             Traps(context),
-            FileStage(context),
+            UsageOutput(usage),
+            FileStage(context, usage),
             // These three read the final verdict and all gaps, so a new feature goes above them.
             GapReportStage(context),
             try await Recrawl.open(context, options, configuration),

@@ -22,12 +22,15 @@ package struct PageGaps: Sendable {
 }
 
 extension CrawlWarning {
+    package static let usageReservedCode: String = "usage_reserved"
+    static let usageUnknownCode: String = "usage_unknown"
+
     private static let missedPageCodes: Set<String> = [
         "cookie_gate", "form_rejected", hostBlockedCode, "invalid_embedded_json", "login_rejected",
         "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
         "render_failed", "render_replaced", "render_skipped",
         "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
-        "sitemap_unreadable", trapCode,
+        "sitemap_unreadable", trapCode, usageReservedCode, usageUnknownCode,
     ]
 
     /// Whether items may exist that the run has not seen.

@@ -21,12 +21,17 @@ package struct RobotsParser {
         var rules: [RobotsRules.Rule] = []
         var patterns: [UInt8] = []
         var crawlDelay: Duration?
+        var usage: [UsageRules.Rule] = []
     }
 
-    private enum Field { case userAgent, allow, disallow, crawlDelay, sitemap }
+    private enum Field { case userAgent, allow, disallow, crawlDelay, sitemap, contentUsage, contentSignal }
 
     /// In lower case.
     private let productToken: [UInt8]
+    private let readsUsage: Bool
+    /// The `Content-Signal` lines before the first group, which are taken to address everyone.
+    private var ungroupedUsage: [UsageRules.Rule] = []
+    private var hasGroup = false
     private var named = Collected()
     private var anyone = Collected()
     private var sitemaps: [String] = []
@@ -37,9 +42,13 @@ package struct RobotsParser {
     /// Whether the group has had a rule, so that the next user-agent line opens another.
     private var hasRules = false
 
-    init(productToken: String) {
+    init(productToken: String, readsUsage: Bool = false) {
+        self.readsUsage = readsUsage
         self.productToken = productToken.utf8.prefix { Self.isTokenByte($0) }.map { Self.lowercased($0) }
     }
+
+    /// The usage preferences for the crawler, after `parse`.
+    var usageRules: [UsageRules.Rule] { ungroupedUsage + (named.isNamed ? named : anyone).usage }
 
     mutating func parse(_ bytes: Span<UInt8>) -> RobotsRules {
         if let text = Self.transcodedFromUTF16(bytes) {
@@ -99,7 +108,7 @@ package struct RobotsParser {
         var colon = range.lowerBound
         while colon < range.upperBound, line[colon] != UInt8(ascii: ":") { colon += 1 }
         if colon < range.upperBound,
-            let field = Self.field(line, Self.trimmed(line, range.lowerBound..<colon))
+            let field = field(line, Self.trimmed(line, range.lowerBound..<colon))
         {
             read(field, line.extracting(Self.trimmed(line, (colon + 1)..<range.upperBound)))
         } else {
@@ -111,7 +120,7 @@ package struct RobotsParser {
     private mutating func readWithoutColon(_ line: Span<UInt8>, _ range: Range<Int>) {
         var space = range.lowerBound
         while space < range.upperBound, !Self.isBlank(line[space]) { space += 1 }
-        guard let field = Self.field(line, range.lowerBound..<space) else { return }
+        guard let field = field(line, range.lowerBound..<space) else { return }
         let value = line.extracting(Self.trimmed(line, space..<range.upperBound))
         for index in value.indices where Self.isBlank(value[index]) { return }
         guard !value.isEmpty else { return }
@@ -120,7 +129,7 @@ package struct RobotsParser {
             read(field, value)
         case .allow, .disallow:
             if value[0] == UInt8(ascii: "/") || value[0] == UInt8(ascii: "*") { read(field, value) }
-        case .crawlDelay, .sitemap:
+        case .crawlDelay, .sitemap, .contentUsage, .contentSignal:
             break
         }
     }
@@ -128,6 +137,7 @@ package struct RobotsParser {
     private mutating func read(_ field: Field, _ value: Span<UInt8>) {
         switch field {
         case .userAgent:
+            hasGroup = true
             if hasRules {
                 (addressesNamed, addressesAnyone, hasRules) = (false, false, false)
             }
@@ -146,6 +156,13 @@ package struct RobotsParser {
             guard let delay = Self.delay(value) else { return }
             if addressesNamed { named.crawlDelay = max(named.crawlDelay ?? .zero, delay) }
             if addressesAnyone { anyone.crawlDelay = max(anyone.crawlDelay ?? .zero, delay) }
+        case .contentUsage, .contentSignal:
+            hasRules = true
+            let line = unsafe value.withUnsafeBufferPointer { unsafe Array($0) }
+            let rule = UsageRules.Rule(field == .contentUsage ? .contentUsage : .contentSignal, line: line)
+            if addressesNamed { named.usage.append(rule) }
+            if addressesAnyone { anyone.usage.append(rule) }
+            if !hasGroup, field == .contentSignal { ungroupedUsage.append(rule) }
         case .sitemap:
             guard !value.isEmpty, value.count <= Self.sitemapBytesMax, sitemaps.count < Self.sitemapsMax
             else { return }
@@ -211,16 +228,18 @@ package struct RobotsParser {
     }
 
     /// The field's name in any case; for the two that matter most also the misspellings seen in the wild.
-    private static func field(_ line: Span<UInt8>, _ range: Range<Int>) -> Field? {
-        guard range.count >= 5, range.count <= 11 else { return nil }
+    private func field(_ line: Span<UInt8>, _ range: Range<Int>) -> Field? {
+        guard range.count >= 5, range.count <= (readsUsage ? 14 : 11) else { return nil }
         var name = ""
-        for index in range { name.unicodeScalars.append(Unicode.Scalar(lowercased(line[index]))) }
+        for index in range { name.unicodeScalars.append(Unicode.Scalar(Self.lowercased(line[index]))) }
         return switch name {
         case "user-agent", "useragent", "user agent": .userAgent
         case "disallow", "dissallow", "dissalow", "disalow", "diasllow", "disallaw", "desallow": .disallow
         case "allow": .allow
         case "crawl-delay": .crawlDelay
         case "sitemap": .sitemap
+        case "content-usage": .contentUsage
+        case "content-signal": .contentSignal
         default: nil
         }
     }

@@ -1,8 +1,6 @@
 // What one robots.txt says to one crawler (RFC 9309): may this path be fetched, how slowly, which sitemaps.
 // Must not know how the file was fetched, nor when it expires. Reading a file: RobotsParser.swift.
 
-public import MocraFastPath
-
 /// The rules of a robots.txt for one product token.
 ///
 /// Shape: one array of pattern bytes and one of small records, longest pattern first, so that the first match
@@ -60,19 +58,6 @@ public struct RobotsRules: Sendable, Equatable {
     public static func parse(_ bytes: Span<UInt8>, productToken: String) -> RobotsRules {
         var parser = RobotsParser(productToken: productToken)
         return parser.parse(bytes)
-    }
-
-    /// The sitemaps of the file at `url`, resolved against it, each once; what is no http or https URL is
-    /// left out.
-    public func sitemapURLs(of url: WebURL) -> [WebURL] {
-        var seen: Set<String> = []
-        return sitemaps.compactMap { text in
-            // Nobody is told of a line that names nothing to fetch: robots.txt is full of such.
-            guard let sitemap = try? WebURL(text, base: url).withoutCredentials.canonicalized(),
-                seen.insert(sitemap.href).inserted
-            else { return nil }
-            return sitemap
-        }
     }
 
     /// Whether `requestTarget` (path and query, as sent) may be fetched.

@@ -234,7 +234,7 @@ final class APIServer: Sendable {
     private func headers(of answer: APIAnswer, _ fault: APIFault?) -> HTTPFields {
         var headers = answer.headers
         if answer.status != 204 { headers[.contentType] = answer.type }
-        headers[.cacheControl] = "no-store"
+        headers[.cacheControl] = headers[.cacheControl] ?? "no-store"
         headers[.date] = Self.date()
         headers[.xContentTypeOptions] = "nosniff"
         if answer.type.hasPrefix("text/html") { headers[.contentSecurityPolicy] = DashboardPage.policy }

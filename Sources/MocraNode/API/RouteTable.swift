@@ -15,7 +15,8 @@ struct RouteTable: Sendable {
             SuspensionRoutes(node: node), FrontierRoutes(node: node), SettingsRoutes(node: node),
             DebugRoutes(node: node), ClusterRoutes(node: node), ShardRoutes(node: node),
             CacheRoutes(node: node), ObservationRoutes(node: node), AccountRoutes(node: node),
-            RegionRoutes(node: node), RetryRoutes(node: node), ItemRoutes(node: node),
+            RegionRoutes(node: node), IdentityRoutes(node: node), RetryRoutes(node: node),
+            ItemRoutes(node: node),
             StreamRoutes(node: node),
         ]
         if node.office.setup.configuration.api.scrape { groups.append(ScrapeRoutes(node: node)) }

@@ -115,6 +115,9 @@ final class DirectScrapes: Sendable {
     ///
     /// - Parameter refusal: The status that has made it wait.
     private static func cause(of summary: RunSummary, timeoutMs: Int, _ refusal: String?) -> APIFault {
+        if let reserved = summary.warnings.first(where: { $0.code == CrawlWarning.usageReservedCode }) {
+            return APIFault(403, reserved.code, reserved.example)
+        }
         let timeout = "the timeout of \(timeoutMs) ms has passed"
         if summary.outcome == .cancelled, let refusal {
             return APIFault(408, "SCRAPE_TIMEOUT", "\(timeout): \(refusal)")

@@ -10,7 +10,10 @@ struct ScrapeRoutes: RouteGroup {
     private static let unusable = (422, "A URL, selector, pattern, header or action is invalid.")
     private static let disabled = (409, "The account or the module is disabled.")
     private static let fetchFaults = [
-        (403, "The key lacks permission, or robots.txt or the address policy forbids the URL."),
+        (
+            403,
+            "The key lacks permission, or robots.txt, a usage preference or the address policy forbids it."
+        ),
         (408, "The page or the request's body did not arrive in time."), disabled,
         (422, "An option is invalid, or the page is unreachable, too large or unreadable."),
     ]

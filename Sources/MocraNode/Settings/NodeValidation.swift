@@ -124,6 +124,7 @@ package enum NodeValidation {
         try NodeLog.check(configuration.logger)
         if let warning = try APIKeys(configuration.api).warning { warnings.append(warning) }
         warnings += try APICertificate(configuration.api)?.expiryWarnings ?? []
+        warnings += try checkIdentity(configuration)
         try checkListeners(configuration)
         warnings += try NodeTraces.check(configuration.telemetry)
         guard
@@ -135,6 +136,18 @@ package enum NodeValidation {
         } catch {
             throw NodeError(error)
         }
+    }
+
+    /// Returns warnings.
+    static func checkIdentity(_ configuration: EngineConfiguration) throws(NodeError) -> [String] {
+        guard let file = configuration.identity.file.map(IdentityFile.init) else { return [] }
+        do throws(IdentityError) {
+            _ = try RequestSigner.open(configuration.identity)
+            try file.checkIsOutside(configuration.node.dataDirectory)
+        } catch {
+            throw .configuration("identity.file: \(error)")
+        }
+        return [file.exposureWarning].compactMap(\.self)
     }
 
     private static func routesWithoutItems(_ setup: NodeSetup) -> [String] {

@@ -7,7 +7,11 @@ import Synchronization
 /// minimum rate still apply.
 /// Any other body is collected within the usual limits.
 final class BodySaver: Sendable {
+    /// Whether a response with these headers and first bytes may go to a file before any stage has seen it.
+    typealias Rule = @Sendable ([HeaderField], [UInt8]) -> Bool
+
     private let saving: FileSaving
+    private let mayStream: Rule?
     /// Whether the start of a saved body stays in memory even if it is not text, as an archive needs.
     private let keepsBodies: Bool
     /// The defaults for a request without limits of its own.
@@ -32,9 +36,10 @@ final class BodySaver: Sendable {
 
     init(
         _ saving: FileSaving, keepsBodies: Bool, _ limits: FetchConfiguration, fileBytesMax: Int?,
-        isOvertime: @escaping @Sendable () -> Bool, fail: @escaping @Sendable (SinkError) -> Void
+        mayStream: Rule?, isOvertime: @escaping @Sendable () -> Bool,
+        fail: @escaping @Sendable (SinkError) -> Void
     ) {
-        (self.fileBytesMax, self.isOvertime) = (fileBytesMax, isOvertime)
+        (self.fileBytesMax, self.mayStream, self.isOvertime) = (fileBytesMax, mayStream, isOvertime)
         (self.saving, self.keepsBodies, self.fail) = (saving, keepsBodies, fail)
         (timeoutMs, bodyBytesMax) = (limits.timeoutMs, limits.maxResponseSizeBytes)
     }
@@ -90,8 +95,9 @@ final class BodySaver: Sendable {
         while answer.body.count < FileSaving.headBytes, try await Self.read(&stream, into: &answer.body) {}
         let headers = answer.headers
         let header = { (name: String) in headers.first { $0.name.lowercased() == name }?.value }
-        if let writer = saving.writer(
-            for: request.url, status: stream.status, head: answer.body, header: header)
+        if mayStream?(headers, answer.body) != false,
+            let writer = saving.writer(
+                for: request.url, status: stream.status, head: answer.body, header: header)
         {
             progress.isFile.store(true, ordering: .relaxed)
             let keptBytes = keepsBodies || type?.isText != false ? limit : 0

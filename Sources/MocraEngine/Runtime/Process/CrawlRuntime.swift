@@ -7,6 +7,7 @@ package final class CrawlRuntime: Sendable {
     package let store: SharedStore
     package let loops = LoopPool()
     let robots = RobotsCache()
+    let usageFiles = UsageFileCache()
     let outages: OutageWatch = OutageWatch()
     let ticker = RunTicker()
     let leases: LeaseFile
@@ -57,6 +58,7 @@ package final class CrawlRuntime: Sendable {
     /// Makes later runs read certificates and fetch robots.txt files again.
     package func reload() async {
         robots.removeAll()
+        usageFiles.removeAll()
         await loops.retireAll()
     }
 

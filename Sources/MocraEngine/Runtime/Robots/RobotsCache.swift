@@ -16,16 +16,19 @@ final class RobotsCache: Sendable {
         /// Includes the user agent, and with it the product token.
         private let settings: LoopPool.Settings
         private let proxyPool: Int?
+        private let isSigned: Bool
 
-        init(_ settings: LoopPool.Settings, proxyPool: ProxyPool?) {
-            self.settings = settings
+        init(_ settings: LoopPool.Settings, proxyPool: ProxyPool?, isSigned: Bool = false) {
+            (self.settings, self.isSigned) = (settings, isSigned)
             self.proxyPool = proxyPool?.id
         }
 
         var userAgent: String { settings.fetch.userAgent }
 
         static func == (left: Scope, right: Scope) -> Bool {
-            left === right || (left.proxyPool == right.proxyPool && left.settings == right.settings)
+            left === right
+                || (left.proxyPool == right.proxyPool && left.isSigned == right.isSigned
+                    && left.settings == right.settings)
         }
 
         func hash(into hasher: inout Hasher) {

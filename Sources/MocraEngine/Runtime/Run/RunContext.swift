@@ -135,8 +135,10 @@ final class RunContext: Sendable {
             return RobotsCache.Client(
                 cache: RobotsCache(bytesMax: 8 << 20), scope: .init(settings, proxyPool: nil))
         }
+        let isSigned = plan.configuration.identity.applies(to: options.history.account)
         let client = RobotsCache.Client(
-            cache: cache, scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil)))
+            cache: cache,
+            scope: .init(loops.settings, proxyPool: plan.fetchRouter.proxies(of: nil), isSigned: isSigned))
         options.lifeCycle.inheritedRobots?.add(to: client)
         return client
     }

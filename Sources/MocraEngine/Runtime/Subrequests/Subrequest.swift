@@ -15,6 +15,10 @@ struct Subrequest: Sendable {
     let page: Request
     let module: Int
     var kind: Kind
+    /// False for the files in which a site states its rules.
+    var obeysRobots: Bool = true
+    /// The host of a page that has yet to be fetched, and lends its slot meanwhile.
+    var heldHost: Substring?
 
     init(_ request: FetchRequest, for page: Request?, of module: Int, _ kind: Kind) {
         var routing = Request(request.url)

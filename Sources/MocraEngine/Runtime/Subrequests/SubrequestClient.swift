@@ -28,13 +28,18 @@ final class SubrequestClient {
         -> OwnedAnswer
     {
         guard !lane.isClosing else { throw .cancellation }
+        if let host = subrequest.heldHost {
+            lane.subrequests.use(-1, of: host)
+            lane.pump()
+        }
+        defer { if let host = subrequest.heldHost { lane.subrequests.use(1, of: host) } }
         return try await fetchIfAllowed(subrequest, on: lane.owner(of: subrequest.request.url))
     }
 
     private static func fetchIfAllowed(_ subrequest: Subrequest, on lane: isolated CrawlLane)
         async throws(FetchError) -> OwnedAnswer
     {
-        guard lane.context.politeness.obeysRobots(subrequest.module) else {
+        guard subrequest.obeysRobots, lane.context.politeness.obeysRobots(subrequest.module) else {
             return try await send(subrequest, on: lane)
         }
         switch try await lane.subrequests.robots.outcome(for: subrequest, on: lane) {

@@ -1,10 +1,11 @@
 /// Streams the bodies that a step saves to their files, and converts the documents that it reads.
 final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
     private let context: RunContext
+    private let usage: UsageGate?
 
-    init?(_ context: RunContext) {
+    init?(_ context: RunContext, _ usage: UsageGate?) {
         guard context.hasStep(where: { $0.saving != nil || $0.readsPDFs }) else { return nil }
-        self.context = context
+        (self.context, self.usage) = (context, usage)
     }
 
     func addStages(to pipeline: Pipeline) {
@@ -22,6 +23,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
             saving, keepsBodies: rules.readsSavedBodies || context.plan.recordsResponses,
             context.limits.fetch,
             fileBytesMax: context.plan.configuration.download.maxFileSizeBytes,
+            mayStream: usage?.streamingRule(for: attempt),
             isOvertime: { coordinator.stopCause == .maxTime }, fail: { coordinator.end(.failed(.sink($0))) })
         return .next
     }

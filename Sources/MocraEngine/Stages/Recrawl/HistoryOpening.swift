@@ -116,7 +116,8 @@ struct HistoryOpening {
             (module.robots ?? configuration.politeness.robots).rawValue, "\(context.plan.recordsResponses)",
             "\(module.changes?.writesUnchanged == true)",
         ]
-        return HistoryKeys.hash(parts.joined(separator: "\0")).low
+        let purposes = module.purposes(under: configuration.usage).map(\.rawValue)
+        return HistoryKeys.hash((parts + purposes).joined(separator: "\0")).low
     }
 
     private func scope(of module: CompiledModule) -> UInt64 {

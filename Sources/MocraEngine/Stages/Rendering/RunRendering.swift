@@ -28,6 +28,7 @@ final class RunRendering: Feature {
     /// Whether the configuration or a step asks for rendering. Requests still can.
     let isExpected: Bool
     let userAgent: String
+    private let usage: UsageGate?
     let advisor = Mutex(RenderAdvisor())
     private let code = Mutex(
         LRUCache<CodeKey, (answer: OwnedAnswer, freshUntil: WallClockInstant)>(bytesMax: 64 << 20))
@@ -35,7 +36,7 @@ final class RunRendering: Feature {
     private let contacts = Mutex(LRUCache<String, Set<String>>(bytesMax: 4 << 20))
 
     /// Nil if no page can ask for a browser. Fails a run that is known to need one and has none.
-    init?(_ context: RunContext) throws(EngineError) {
+    init?(_ context: RunContext, _ usage: UsageGate?) throws(EngineError) {
         let (download, modules) = (context.plan.configuration.download, context.modules)
         let isExpected =
             download.render != .never
@@ -46,7 +47,7 @@ final class RunRendering: Feature {
             throw Self.failure(reason)
         }
         (self.context, self.renderer, self.isExpected) = (context, renderer, isExpected)
-        (mode, userAgent) = (download.render, download.effectiveUserAgent)
+        (mode, userAgent, self.usage) = (download.render, download.effectiveUserAgent, usage)
     }
 
     func addStages(to pipeline: Pipeline) {
@@ -75,8 +76,14 @@ final class RunRendering: Feature {
         let key = kind == .code ? CodeKey(request, module: module, session: page.request.session) : nil
         if let key, let answer = cachedCode(key) { return answer }
         let requestedAt = WallClockInstant.now()
-        let answer = try await services.fetch(
-            Subrequest(request, for: page.request, of: module, kind == .navigation ? .navigation : .resource))
+        let subrequest = Subrequest(
+            request, for: page.request, of: module, kind == .navigation ? .navigation : .resource)
+        let answer =
+            if let usage {
+                try await usage.fetch(subrequest, isCode: kind == .code, services)
+            } else {
+                try await services.fetch(subrequest)
+            }
         if let key { cache(answer, for: key, requestedAt: requestedAt) }
         return answer
     }

@@ -9,9 +9,11 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     private let modules: [CompiledModule]
     private let userAgent: String
     private let acceptEncoding: String
+    private let usage: UsageGate?
 
-    init?(_ context: RunContext) {
+    init?(_ context: RunContext, _ usage: UsageGate?) {
         guard context.plan.recordsResponses else { return nil }
+        self.usage = usage
         let configuration = context.plan.configuration
         (sinks, modules) = (context.plan.sinks.compactMap { $0 as? any ArchiveSink }, context.modules)
         userAgent = configuration.download.effectiveUserAgent
@@ -28,6 +30,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard usage?.permitsArchiving(attempt) != false else { return .next }
         var facts = facts(of: attempt)
         (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
@@ -43,6 +46,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
         .Write]
     {
+        if let usage, !usage.permitsArchiving(download, from: request.url, attempt) { return [] }
         var page = download.archived()
         page.date = .now()
         // Facts without a turn keep a replay from taking it for the page.

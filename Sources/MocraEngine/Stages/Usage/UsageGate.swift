@@ -1,0 +1,294 @@
+import MocraFastPath
+import Synchronization
+
+/// Finds out whether publishers reserve a run's pages against its purposes. The stages that store content ask
+/// it first, and `UsageOutput` keeps reserved pages from their steps.
+final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
+    /// What is known about a page during one attempt.
+    struct Note: Sendable {
+        /// The files as they were before the fetch.
+        var files: Result<OriginUsage, UsageFiles.Failure>
+        /// Set once there is a response.
+        var preferences: UsagePreferences?
+        /// The page was put back after its files were read, and keeps them for its next turn.
+        var awaitsTurn: Bool = false
+    }
+
+    /// A page waits this long in its lease for its host's next turn, and is put back otherwise.
+    private static let turnMsMax: Int = 5_000
+
+    let context: RunContext
+    /// By module.
+    let purposes: [[UsagePurpose]]
+    /// For the responses that belong to no module.
+    private let allPurposes: [UsagePurpose]
+    private let files: UsageFiles
+    /// By lane.
+    private let notes: Mutex<[PageNotes<Note>]>
+
+    init?(_ context: RunContext, _ options: RunOptions) {
+        let usage = context.plan.configuration.usage
+        guard !usage.purposes.isEmpty || context.modules.contains(where: { !$0.purposes.isEmpty }) else {
+            return nil
+        }
+        let purposes = context.modules.map { $0.purposes(under: usage) }
+        (self.context, self.purposes) = (context, purposes)
+        allPurposes = UsagePurpose.allCases.filter(purposes.joined().contains)
+        files = UsageFiles(context, cache: options.runtime?.usageFiles ?? UsageFileCache())
+        notes = Mutex(Array(repeating: PageNotes(), count: context.limits.laneCount))
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.beforeFetch.append(self)
+        pipeline.decision.append(self)
+        pipeline.sideResponse.append(self)
+    }
+
+    subscript(attempt: Attempt) -> Note? {
+        get { notes.withLock { $0[attempt.services.laneIndex][attempt.id] } }
+        set { notes.withLock { $0[attempt.services.laneIndex][attempt.id] = newValue } }
+    }
+
+    // MARK: Before the fetch
+
+    func prepare(_ attempt: Attempt) -> StageResult {
+        let purposes = purposes[attempt.module]
+        guard !purposes.isEmpty else { return .next }
+        if self[attempt]?.awaitsTurn == true {
+            self[attempt]?.awaitsTurn = false
+            return .next
+        }
+        guard let usage = files.cached(for: attempt.page.request.url, purposes) else { return .wait }
+        self[attempt] = Note(files: .success(usage))
+        return reasonNotToFetch(attempt, usage) == nil ? .next : .wait
+    }
+
+    func wait(before attempt: Attempt) async -> Verdict? {
+        let url = attempt.page.request.url
+        var requester = UsageFiles.Requester(
+            services: attempt.services, page: attempt.page.request, module: attempt.module, heldHost: url.host
+        )
+        let result: Result<OriginUsage, UsageFiles.Failure>
+        do throws(UsageFiles.Failure) {
+            result = .success(try await files.load(for: url, purposes[attempt.module], &requester))
+        } catch {
+            result = .failure(error)
+        }
+        let hasUsedTurn = requester.hasUsedTurn
+        attempt.host.update {
+            if hasUsedTurn { $0.politeness.noteRequest(at: .now()) } else { $0.politeness.returnTurn() }
+        }
+        self[attempt] = Note(files: result)
+        switch result {
+        case .success(let usage):
+            if let reason = reasonNotToFetch(attempt, usage) {
+                return await withhold(attempt, reason: reason)
+            }
+        case .failure(let failure):
+            if failure.cause.kind == .cancelled { return .putBack() }
+            // The page's own fetch tells best why a host is unreachable, and waits for the end of an outage.
+            if failure.isOriginUp || !attempt.page.request.isSafe { return verdict(after: failure, attempt) }
+        }
+        return await awaitTurn(attempt)
+    }
+
+    /// A page that robots.txt reserves is fetched only for links that may lead to other pages.
+    private func reasonNotToFetch(_ attempt: Attempt, _ usage: OriginUsage) -> String? {
+        let request = attempt.page.request
+        // A login waits for the responses to these.
+        guard !request.has(.login), !request.has(.loginProbe), !listsURLs(attempt),
+            let reason = reason(usage.robotsPreferences(for: request.url), purposes[attempt.module]),
+            !followsLinks(of: attempt, usage)
+        else { return nil }
+        return reason
+    }
+
+    /// Waits in the lease, because a page that is put back has used its share of `frontier.max_pages`.
+    private func awaitTurn(_ attempt: Attempt) async -> Verdict? {
+        let now = LoopInstant.now()
+        let turn = attempt.host.update { host -> LoopInstant? in
+            let turn = host.politeness.delayEnd(after: now)
+            guard !host.politeness.isBlocked(at: now), now.milliseconds(to: turn) <= Self.turnMsMax else {
+                return nil
+            }
+            host.politeness.noteRequest(at: turn)
+            return turn
+        }
+        guard let turn else {
+            self[attempt]?.awaitsTurn = true
+            return .putBack()
+        }
+        guard turn > now else { return nil }
+        let wait = Duration.nanoseconds(turn.nanoseconds - now.nanoseconds)
+        guard (try? await Task.sleep(for: wait)) != nil else { return .putBack() }
+        return await attempt.services.dismissesWaitingPages() ? .putBack() : nil
+    }
+
+    /// Retries a page whose preferences are unknown, and then fails it.
+    private func verdict(after failure: UsageFiles.Failure, _ attempt: Attempt) -> Verdict {
+        let (retries, kind) = (attempt.entry.retries, failure.cause.kind)
+        let message = "usage preferences are unknown: \(failure.url.href): \(failure.cause.message)"
+        guard retries < attempt.page.request.maxRetries ?? context.classifier.errors.policy.requestMaxRetries
+        else {
+            attempt.gaps.add(.usageUnknown(failure.url, reason: failure.cause.message))
+            return .deadLetter(kind, message)
+        }
+        (attempt.record.error, attempt.record.message) = (kind, message)
+        return .retry(afterMs: 1_000 << min(retries, 6), cause: .target)
+    }
+
+    // MARK: The response
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let note = self[attempt] else { return .next }
+        let usage: OriginUsage
+        switch note.files {
+        case .success(let known): usage = known
+        case .failure(let failure): return .end(verdict(after: failure, attempt))
+        }
+        if response.status == 206, response.isHTML, purposes[attempt.module].contains(where: \.isMining) {
+            return .end(.deadLetter(.protocol, "usage preferences are unknown for a part of an HTML page"))
+        }
+        let preferences = usage.preferences(for: response.url, response.download)
+        self[attempt]?.preferences = preferences
+        guard reason(preferences, purposes[attempt.module]) != nil else { return .next }
+        // A browser would send further requests, and may save a screenshot.
+        if attempt.decision == .parse { attempt.page.request.render = RenderOptions(.never) }
+        return attempt.decision != .parse && response.bodyBytes > 0 ? .wait : .next
+    }
+
+    /// A reserved redirect or error takes its usual course, without its body.
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        var answer = response.download.owned()
+        answer.body = []
+        response = Response(answer, pending: attempt.page, replacing: response)
+        return nil
+    }
+
+    func received(_ download: borrowing Download, for request: FetchRequest, _ attempt: Attempt?) -> [Attempt
+        .Write]
+    {
+        if attempt == nil { files.observe(download, for: request) }
+        return []
+    }
+
+    // MARK: Withholding
+
+    /// Names the purpose and quotes the rule. Nil if nothing is reserved.
+    func reason(_ preferences: UsagePreferences, _ purposes: [UsagePurpose]) -> String? {
+        preferences.reservation(against: purposes).map { purpose, statement in
+            "\(LogRow.reservedPrefix)\(purpose.rawValue) by \(statement.quotation)"
+        }
+    }
+
+    /// Whether the page's step only looks for URLs in robots.txt and sitemaps.
+    func listsURLs(_ attempt: Attempt) -> Bool {
+        let type = context.modules[attempt.module].nodes[attempt.page.nodeIndex].type
+        return type == ObjectIdentifier(SiteRobots.self) || type == ObjectIdentifier(SiteSitemap.self)
+    }
+
+    /// Only a site crawl can follow a reserved page's links without showing the page to a step.
+    func followsLinks(of attempt: Attempt, _ usage: OriginUsage) -> Bool {
+        let module = context.modules[attempt.module]
+        return module.nodes[attempt.page.nodeIndex].type == ObjectIdentifier(SitePage.self) && !module.isList
+            && !purposes[attempt.module].contains {
+                usage.robots.reservesEverything(for: $0) || usage.tdmRep.reservesEverything(for: $0)
+            }
+    }
+
+    /// Ends a reserved page. An input of a list, or an item that waits for a file, gets the reason as an error.
+    func withhold(_ attempt: Attempt, reason: String) async -> Verdict {
+        attempt.gaps.add(.usageReserved(attempt.url, reason: reason))
+        (attempt.record.message, attempt.next, self[attempt]) = (reason, nil, nil)
+        guard attempt.rules?.reach.carriesWork == true else { return .commit }
+        let (page, module) = (attempt.entry.payload, context.modules[attempt.module])
+        let node = module.nodes[page.nodeIndex]
+        let parseContext = ParseContext(
+            run: context.run, module: module.name, node: node.key, depth: attempt.entry.depth,
+            parent: page.parent,
+            redirectChain: page.redirectChain, at: .now(), fetchMs: attempt.record.fetchMs,
+            moduleCache: context.cache)
+        do {
+            // Both steps are built in, so they need no deadline.
+            attempt.output = try await node.handleFailure(
+                FetchFailure(kind: .robots, message: reason, isRetryable: false), page.request, parseContext)
+        } catch {
+            return .deadLetter(.parse, "\(error)")
+        }
+        for warning in attempt.output.takeWarnings() { attempt.gaps.add(warning) }
+        return .commit
+    }
+
+    // MARK: Questions of other stages
+
+    /// Whether a page's response, which the decision phase has seen, may be archived.
+    func permitsArchiving(_ attempt: Attempt) -> Bool {
+        self[attempt]?.preferences?.reservation(against: purposes[attempt.module]) == nil
+    }
+
+    /// The same for a side response. It is refused if its origin's files are unknown.
+    func permitsArchiving(_ download: borrowing Download, from url: WebURL, _ attempt: Attempt?) -> Bool {
+        // These files are the evidence of what a publisher has declared.
+        let isFile = [UsageFiles.File.robots, .tdmRep].contains { url.requestTarget == $0.path }
+        if isFile, download.status >= 300 || !download.isHTML { return true }
+        let purposes = attempt.map { self.purposes[$0.module] } ?? allPurposes
+        if purposes.isEmpty { return true }
+        // A failure means that the files are unknown.
+        let noted = attempt.flatMap { try? self[$0]?.files.get() }
+        guard let usage = noted ?? files.cached(for: url, purposes) else { return false }
+        return usage.preferences(for: url, download).reservation(against: purposes) == nil
+    }
+
+    /// Decides from a response's headers whether its body may stream to a file. Nil if any may.
+    func streamingRule(for attempt: Attempt) -> BodySaver.Rule? {
+        guard let note = self[attempt] else { return nil }
+        let (url, purposes) = (attempt.page.request.url, purposes[attempt.module])
+        return { headers, head in
+            // HTML can reserve itself, so its step saves it once the gate has read it.
+            let type = CacheRules.value("content-type", headers).flatMap(ContentType.parse)
+            let isHTML = unsafe type?.isHTML ?? ContentType.sniffsAsHTML(head.span.bytes)
+            guard case .success(let usage) = note.files, !isHTML || !purposes.contains(where: \.isMining)
+            else { return false }
+            return usage.preferences(for: url, headers: headers).reservation(against: purposes) == nil
+        }
+    }
+
+    /// Sends a browser's request, and refuses content that is reserved, since it would become part of the
+    /// page. Scripts and style sheets are not content.
+    func fetch(_ subrequest: Subrequest, isCode: Bool, _ services: StageServices) async throws(FetchError)
+        -> OwnedAnswer
+    {
+        let (url, purposes) = (subrequest.request.url, purposes[subrequest.module])
+        // An archive needs the files to judge code too.
+        guard !purposes.isEmpty, !isCode || context.plan.recordsResponses else {
+            return try await services.fetch(subrequest)
+        }
+        var requester = UsageFiles.Requester(
+            services: services, page: subrequest.page, module: subrequest.module)
+        var usage = OriginUsage()
+        do throws(UsageFiles.Failure) {
+            usage = try await files.load(for: url, purposes, &requester)
+        } catch {
+            if error.cause.kind == .cancelled { throw .cancellation }
+            guard isCode else {
+                throw Subrequest.refusal("its usage preferences are unknown: \(error.cause.message)")
+            }
+        }
+        if isCode { return try await services.fetch(subrequest) }
+        if let reason = reason(usage.robotsPreferences(for: url), purposes) {
+            throw Subrequest.refusal("it is \(reason)")
+        }
+        let answer = try await services.fetch(subrequest)
+        guard let reason = reason(usage.preferences(for: url, Download(answer)), purposes) else {
+            return answer
+        }
+        throw Subrequest.refusal("it is \(reason)")
+    }
+}
+
+extension CompiledModule {
+    /// Its own purposes with the configured ones, which it cannot lift.
+    func purposes(under usage: UsageConfiguration) -> [UsagePurpose] {
+        UsagePurpose.allCases.filter { purposes.contains($0) || usage.purposes.contains($0) }
+    }
+}

@@ -1,0 +1,110 @@
+import MocraFastPath
+
+/// Keeps reserved documents from their steps, and records in other items which preferences applied.
+final class UsageOutput: Feature, ResponseStage, VerdictStage {
+    /// In the `meta` of the request for an item's file: the record of the item's page.
+    private static let recordKey: String = "usage_record"
+    private static let statementsMax: Int = 16
+
+    private let gate: UsageGate
+
+    init?(_ gate: UsageGate?) {
+        guard let gate else { return nil }
+        self.gate = gate
+    }
+
+    func addStages(to pipeline: Pipeline) {
+        pipeline.document.append(self)
+        pipeline.verdict.append(self)
+    }
+
+    func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        guard let note = gate[attempt], case .success(let usage) = note.files,
+            var preferences = note.preferences
+        else { return .next }
+        if attempt.isBodyReplaced, attempt.decision == .parse {
+            // A script may have added a meta element. One that removes it lifts nothing.
+            preferences = usage.preferences(for: response.url, response.download)
+            if preferences.reservation(against: gate.purposes[attempt.module]) != nil {
+                gate[attempt]?.preferences = preferences
+            }
+        }
+        if let malformed = preferences.statements.first(where: \.isMalformed) {
+            attempt.gaps.add(.usageMalformed(attempt.url, malformed.quotation))
+        }
+        guard preferences.reservation(against: gate.purposes[attempt.module]) != nil else { return .next }
+        return gate.listsURLs(attempt) && !response.isHTML ? .next : .wait
+    }
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let note = gate[attempt], case .success(let usage) = note.files,
+            let reason = note.preferences.flatMap({ gate.reason($0, gate.purposes[attempt.module]) })
+        else { preconditionFailure("a page without a reservation is withheld") }
+        if gate.followsLinks(of: attempt, usage), attempt.isInScope {
+            attempt.output.followLinks(of: response)
+            if gate.context.sessions.cookies?.isUsed[attempt.module] != true {
+                gate.context.urlRules.review.removeSessionIDs(&attempt.output, of: response)
+            }
+        }
+        return await gate.withhold(attempt, reason: reason)
+    }
+
+    func review(_ verdict: Verdict, _ attempt: Attempt) -> Verdict {
+        let note = gate[attempt]
+        if note?.awaitsTurn == false { gate[attempt] = nil }
+        guard case .commit = verdict, !attempt.output.items.isEmpty || attempt.output.hasRequests else {
+            return verdict
+        }
+        let inherited = attempt.rules?.reach == .itemFile ? attempt.page.request.meta[Self.recordKey] : nil
+        guard
+            let record = inherited
+                ?? note?.preferences.map({ Self.record($0, gate.purposes[attempt.module]) })
+        else { return verdict }
+        if attempt.output.listedRequests.contains(where: { $0.node == DeclaredFiles.key }) {
+            var requests = attempt.output.listedRequests
+            for index in requests.indices where requests[index].node == DeclaredFiles.key {
+                requests[index].meta[Self.recordKey] = record
+            }
+            attempt.output = attempt.output.replacing(requests: requests, keepsLinks: true)
+        }
+        if !attempt.output.items.isEmpty {
+            attempt.output.replaceItems(with: Self.adding(record, to: attempt.output.items))
+        }
+        return verdict
+    }
+
+    private static func record(_ preferences: UsagePreferences, _ purposes: [UsagePurpose]) -> String {
+        var writer = JSONWriter()
+        writer.beginObject()
+        writer.field("purposes", purposes.map(\.rawValue))
+        writer.key("signals")
+        writer.beginArray()
+        for statement in preferences.statements.prefix(statementsMax) {
+            writer.beginObject()
+            writer.field("signal", statement.signal.rawValue)
+            writer.field("source", statement.source.rawValue)
+            if !statement.path.isEmpty { writer.field("path", statement.path) }
+            writer.field("value", statement.value)
+            if let policy = statement.policy { writer.field("policy", policy) }
+            writer.endObject()
+        }
+        writer.endArray()
+        writer.endObject()
+        return String(decoding: writer.bytes, as: UTF8.self)
+    }
+
+    /// An item that is not an object stays as it is.
+    private static func adding(_ record: String, to items: ItemBatch) -> ItemBatch {
+        var lines: [UInt8] = []
+        for line in items.splitLines {
+            if line.last == UInt8(ascii: "}") {
+                lines += line.dropLast()
+                lines += "\(line.count > 2 ? "," : "")\"\(UsageConfiguration.itemField)\":\(record)}".utf8
+            } else {
+                lines += line
+            }
+            lines.append(UInt8(ascii: "\n"))
+        }
+        return ItemBatch(lines: lines, count: items.count)
+    }
+}
