@@ -176,6 +176,9 @@ let package = Package(
         .target(
             name: "MocraBackup", dependencies: ["MocraEngine", "CLibArchive"], swiftSettings: swiftSettings),
 
+        // Spiders whose callbacks run in worker processes.
+        .target(name: "MocraWorkers", dependencies: ["MocraEngine"], swiftSettings: swiftSettings),
+
         // Kafka and NATS, as task queues, sinks and journals.
         .target(
             name: "MocraBrokers", dependencies: ["MocraConfiguration", "CRdKafka", "CNats"],
@@ -229,7 +232,7 @@ let package = Package(
         .target(
             name: "MocraCrawlCommand",
             dependencies: [
-                "MocraEngine", "MocraBrokers", "MocraDemoSite",
+                "MocraEngine", "MocraBrokers", "MocraDemoSite", "MocraWorkers",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
@@ -237,7 +240,7 @@ let package = Package(
             name: "mocra",
             dependencies: [
                 "MocraCrawlCommand", "MocraBackup", "MocraBrowser", "MocraConnectors", "MocraNode",
-                "MocraCluster", "MocraRaft",
+                "MocraCluster", "MocraRaft", "MocraWorkers",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: swiftSettings),
@@ -302,7 +305,7 @@ let package = Package(
             swiftSettings: swiftSettings),
         .testTarget(
             name: "MocraEngineTests",
-            dependencies: ["MocraEngine", "MocraBackup", "TestSupport", "StoreChild"],
+            dependencies: ["MocraEngine", "MocraBackup", "MocraWorkers", "TestSupport", "StoreChild"],
             exclude: ["support"],
             swiftSettings: swiftSettings),
         .testTarget(name: "MocraRaftTests", dependencies: ["MocraRaft"], swiftSettings: swiftSettings),

@@ -22,6 +22,7 @@ package struct CrawlCommand: AsyncParsableCommand {
             Example: mocra crawl https://example.org/ --save files --save-type pdf,image
             Example: mocra crawl https://example.org/ --check-links
             Example: mocra crawl --module books.toml -o books.csv
+            Example: mocra crawl --spider shop.py -o products.parquet
             Example: mocra crawl --resume .mocra/docs.example.org
             Example: mocra crawl --from urls.txt -o - | jq -r .title
             Example: mocra crawl --from domains.csv --list -o homepages.jsonl
@@ -35,6 +36,7 @@ package struct CrawlCommand: AsyncParsableCommand {
     @Argument(help: ArgumentHelp("Seed URLs.", valueName: "url"))
     var urls: [String] = []
     @OptionGroup(title: "Seeds and modules") var seeds: SeedOptions
+    @OptionGroup(title: "Python spiders") var spiderOptions: SpiderOptions
     @OptionGroup(title: "Scope and limits") var scope: ScopeOptions
     @OptionGroup(title: "Output") var items: ItemOptions
     @OptionGroup(title: "Content") var contentOptions: ContentOptions
@@ -55,6 +57,9 @@ package struct CrawlCommand: AsyncParsableCommand {
         try LocalPath.check([
             "--state": storage.state, "--resume": storage.resume, "--cache": cacheOptions.cache,
         ])
+        guard seeds.module == nil || spiderOptions.spider == nil else {
+            throw ValidationError("--module and --spider both define the crawl: use only one")
+        }
         guard !storage.retryFailed || storage.resume != nil && !storage.fresh && schedule.every == nil else {
             throw ValidationError("--retry-failed requires --resume DIR, without --fresh or --every")
         }
@@ -155,7 +160,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         (plan.changes, plan.upsert) = (changeOptions.plan, items.upsert ? true : nil)
         plan.proxies = network.proxy.isEmpty ? nil : network.proxy
         (plan.isList, plan.saveMaxSize) = (seeds.list ? true : nil, fileOptions.saveMaxSize)
-        plan.module = seeds.module
+        (plan.module, plan.spider) = (seeds.module ?? spiderOptions.spider, spiderOptions.plan)
         plan.render = network.render
         plan.config = settings.config
         return plan
@@ -168,7 +173,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         var plan = try requestedPlan(named)
         // A crawl that goes on knows what it is.
         let goesOn = !storage.fresh && storage.resume.map { CrawlState.exists($0) } ?? false
-        if let config = settings.config, seeds.module == nil, named.isEmpty, !goesOn,
+        if let config = settings.config, plan.module == nil, named.isEmpty, !goesOn,
             try CrawlPlan.checkedLayers(config).hasModules
         {
             plan.module = config

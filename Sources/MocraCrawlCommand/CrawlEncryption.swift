@@ -19,7 +19,7 @@ extension CrawlPlan {
     ///
     /// - Parameter path: Nil for a crawl without state.
     func prepareEncryption(of path: String?) throws {
-        var layers = ConfigurationLayers(file: config ?? module)
+        var layers = ConfigurationLayers(file: settingsFile)
         try layers.set(set?.filter { $0.hasPrefix("encryption.") } ?? [])
         let settings = layers.configuration.encryption
         guard let path else { return DataDirectory.prepareStateless(settings) }

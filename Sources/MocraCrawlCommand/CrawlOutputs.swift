@@ -44,7 +44,7 @@ package struct CrawlOutputs {
         try checkServers()
         guard hasTable else { return }
         let modules = try plan.declaredModules()
-        columns = fields.map { .only($0) } ?? CSVColumns(declared: [modules?.flatMap(\.itemFields) ?? known])
+        columns = fields.map { .only($0) } ?? CSVColumns(declared: modules?.map(\.itemFields) ?? [known])
         fieldTypes =
             modules?.flatMap(\.fieldTypes)
             ?? (plan.isList == true ? ListModule.fieldTypes : SiteModule.fieldTypes)

@@ -32,22 +32,25 @@ extension CrawlPlan {
 
     /// The file and the environment, with the `--set` flags for `[downloaders]`.
     func downloaderLayers() throws -> ConfigurationLayers {
-        var layers = try Self.checkedLayers(config ?? module)
+        var layers = try Self.checkedLayers(settingsFile)
         try layers.set((set ?? []).filter(Self.isDownloaderSetting))
         return layers
     }
 
     /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
     func settings() throws -> EngineConfiguration {
-        let layers = try Self.checkedLayers(config ?? module)
+        let layers = try Self.checkedLayers(settingsFile)
         guard layers.proxy == nil else {
             throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
         }
+        var configuration: EngineConfiguration
         do throws(FileFaults) {
-            return try layers.finish()
+            configuration = try layers.finish()
         } catch {
             throw Ending(Ending.wrongUse, error.description)
         }
+        try applySpiderSettings(to: &configuration, layers)
+        return configuration
     }
 }
 

@@ -4,6 +4,7 @@ internal import Foundation
 internal import Glibc
 package import MocraEngine
 internal import MocraFastPath
+internal import MocraWorkers
 
 /// What a crawl was asked for, as its state directory keeps it.
 ///
@@ -61,6 +62,8 @@ package struct CrawlPlan: Codable, Equatable {
     var proxies: [String]?
     /// The file with the modules to run; nil for a site.
     var module: String?
+    /// Set if `module` is a Python file.
+    var spider: SpiderCommand?
     /// The file with the settings; nil: that of `module`, if any.
     var config: String?
     package var content: ContentPlan?
@@ -90,7 +93,7 @@ package struct CrawlPlan: Codable, Equatable {
         plan.rotate = rotate ?? earlier.rotate
         plan.outputSecret = outputSecret ?? earlier.outputSecret
         plan.outputArray = outputArray ?? earlier.outputArray
-        plan.module = module ?? earlier.module
+        (plan.module, plan.spider) = (module ?? earlier.module, spider(over: earlier))
         plan.config = config ?? earlier.config
         plan.depth = depth ?? earlier.depth
         plan.maxPages = maxPages ?? earlier.maxPages

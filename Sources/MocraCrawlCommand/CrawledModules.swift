@@ -59,7 +59,7 @@ extension CrawlCommand {
             ("--cookies", plan.cookies != nil),
         ]
         if let (flag, _) = given.first(where: \.1) {
-            throw Ending(Ending.wrongUse, "the --module file defines the crawl: omit \(flag)")
+            throw Ending(Ending.wrongUse, "the \(plan.moduleFlag) file defines the crawl: omit \(flag)")
         }
         if let module = try plan.declaredModules()?.first(where: \.needsTasks) {
             throw Ending(
@@ -135,16 +135,19 @@ extension CrawlPlan {
     /// The modules that the plan's file has; nil for the crawl of a site.
     package func declaredModules() throws -> [DeclaredModule]? {
         guard let module else { return nil }
-        let modules: [DeclaredModule]
-        do throws(FileFaults) {
-            let file = try ConfigurationFile(path: module)
-            modules = try DeclaredModule.read(file, filesDirectory: files?.directory).filter(\.isEnabled)
-        } catch {
-            throw Ending(Ending.wrongUse, error.description)
-        }
+        let modules = try spiderModules() ?? enabledModules(in: module)
         guard !modules.isEmpty else { throw Ending(Ending.wrongUse, "\(module): no module is enabled") }
         guard let changes else { return modules }
         return try modules.map { $0.tracking(try changes.tracking(over: $0.changes)) }
+    }
+
+    private func enabledModules(in path: String) throws -> [DeclaredModule] {
+        do throws(FileFaults) {
+            let file = try ConfigurationFile(path: path)
+            return try DeclaredModule.read(file, filesDirectory: files?.directory).filter(\.isEnabled)
+        } catch {
+            throw Ending(Ending.wrongUse, error.description)
+        }
     }
 
     /// When the modules are to run, as their file says.

@@ -3,6 +3,7 @@ internal import Foundation
 internal import Glibc
 package import MocraEngine
 package import MocraFastPath
+internal import MocraWorkers
 
 extension CrawlPlan {
     /// Within a state directory.
@@ -51,6 +52,10 @@ extension CrawlPlan {
 
     /// The fields that the options add to items. Refuses options that cannot be combined.
     func featureFields() throws -> [String] {
+        guard spider == nil || content == nil && files == nil else {
+            throw Ending(
+                Ending.wrongUse, "the --spider file defines the items: omit the content and file options")
+        }
         if module != nil {
             guard content == nil else {
                 throw Ending(

@@ -277,8 +277,11 @@ extension DeadLetterCommand {
 extension DeadLetter {
     /// One line: id, kind, attempts, URL, why.
     func line() -> String {
-        "\(id)  \(kind)  \(message.attempts)×  \(subject)  \(message.text)"
+        "\(id)  \(kind)  \(message.attempts)×  \(subject)  \(summary)"
     }
+
+    /// The first line of the error. A traceback may follow it.
+    private var summary: Substring { message.text.prefix { $0 != "\n" } }
 
     /// What failed.
     private var subject: String {
@@ -295,14 +298,15 @@ extension DeadLetter {
         var lines = [
             "\(id)", "  url       \(subject)",
             "  module    \(carrier.module)\(version), step \(carrier.node)",
-            "  error     \(kind) (\(message.reason)): \(message.text)",
+            "  error     \(kind) (\(message.reason)): \(summary)",
         ]
+        lines += message.text.split(separator: "\n").dropFirst().map { "            \($0)" }
         if !message.parent.isEmpty { lines.append("  found on  \(message.parent)") }
         if !message.nodeID.isEmpty { lines.append("  machine   \(message.nodeID)") }
         for attempt in message.history {
             let moment = WallClockInstant(milliseconds: Int64(clamping: attempt.time))
             let status = attempt.status > 0 ? "status \(attempt.status)" : "no response"
-            lines.append("  \(moment)  \(status) \(attempt.error) \(attempt.text)")
+            lines.append("  \(moment)  \(status) \(attempt.error) \(attempt.text.prefix { $0 != "\n" })")
         }
         for cause in message.causes { lines.append("  caused by \(cause)") }
         return lines.map { HumanText.printable($0, charactersMax: 4_000) }.joined(separator: "\n")

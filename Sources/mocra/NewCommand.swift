@@ -6,16 +6,19 @@ internal import MocraCrawlCommand
 struct NewCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "new",
-        abstract: "Create a Swift package with a spider and its test.",
+        abstract: "Create a Swift package or a Python project with a spider and its test.",
         discussion: """
             The package depends on mocra by git URL or through a local checkout. To write a module without \
             Swift, see `mocra crawl --module`.
 
+            Example: mocra new titles --python
             Example: mocra new titles --mocra https://git.example.org/mocra.git
             """)
 
     @Argument(help: ArgumentHelp("Package name: a-z, 0-9 and _, starting with a letter.", valueName: "name"))
     var name: String
+    @Flag(help: "Create a Python project instead of a Swift package.")
+    var python = false
     @OptionGroup var dependency: PackageDependencyOptions
 
     func run() throws {
@@ -27,19 +30,15 @@ struct NewCommand: ParsableCommand {
                 Ending.wrongUse,
                 "invalid name \(name.debugDescription): use a-z, 0-9 and _, starting with a letter")
         }
-        guard !Self.taken.contains(name) else {
+        guard python || !Self.taken.contains(name) else {
             throw Ending(Ending.wrongUse, "\(name) is a reserved word: choose another name")
         }
         guard !FileManager.default.fileExists(atPath: name) else {
             throw Ending(Ending.wrongUse, "\(name) already exists: choose another name")
         }
-        let files = [
-            "Package.swift": manifest, "Sources/\(name)/Spider.swift": spider,
-            "Sources/\(name)/Main.swift": program, "Tests/\(name)Tests/SpiderTests.swift": test,
-            ".gitignore": ".build/\n*.jsonl\n", "Tests/pages/README.md": pages,
-        ]
+        let project = python ? PythonProject(name: name) : nil
         do {
-            for (path, text) in files {
+            for (path, text) in project?.files ?? files {
                 let file = URL(fileURLWithPath: "\(name)/\(path)")
                 try FileManager.default.createDirectory(
                     at: file.deletingLastPathComponent(), withIntermediateDirectories: true)
@@ -48,6 +47,7 @@ struct NewCommand: ParsableCommand {
         } catch {
             throw Ending(Ending.failed, "\(name): \(error.localizedDescription)")
         }
+        if let project { return print("created \(name): \(project.nextSteps)") }
         let checkout = dependency.mocra.hasPrefix("/") ? dependency.mocra : "\(name)/\(dependency.mocra)"
         if !dependency.isURL, !FileManager.default.fileExists(atPath: checkout + "/Package.swift") {
             Terminal.printError(
@@ -67,6 +67,14 @@ struct NewCommand: ParsableCommand {
     ]
 
     // MARK: Texts
+
+    private var files: [String: String] {
+        [
+            "Package.swift": manifest, "Sources/\(name)/Spider.swift": spider,
+            "Sources/\(name)/Main.swift": program, "Tests/\(name)Tests/SpiderTests.swift": test,
+            ".gitignore": ".build/\n*.jsonl\n", "Tests/pages/README.md": pages,
+        ]
+    }
 
     private var type: String {
         name.split(separator: "_").map { $0.prefix(1).uppercased() + $0.dropFirst() }.joined() + "Spider"

@@ -2,6 +2,7 @@ internal import Foundation
 internal import MocraCrawlCommand
 internal import MocraEngine
 internal import MocraNode
+internal import MocraWorkers
 
 /// A configuration file with the environment and flags, as `mocra run` and `mocra config check` read it.
 struct NodeFile {
@@ -9,9 +10,12 @@ struct NodeFile {
     private(set) var modules: [DeclaredModule] = []
 
     /// Prints the warnings about seed lists.
-    init(_ file: String, flags: [(key: String, value: String?, flag: String)] = [], set: [String])
-        throws(Ending)
-    {
+    ///
+    /// - Parameter runsCode: Whether the spiders that the file names are loaded, which runs their code.
+    init(
+        _ file: String, flags: [(key: String, value: String?, flag: String)] = [], set: [String],
+        runsCode: Bool = false
+    ) throws(Ending) {
         layers = ConfigurationLayers(file: file)
         do throws(ConfigurationError) {
             // What every program with OpenTelemetry heeds, where the file does not say.
@@ -35,8 +39,11 @@ struct NodeFile {
             throw Ending(Ending.wrongUse, error.description)
         }
         try layers.set(set)
+        let spiders = SpiderKeys(file: file, runsCode: runsCode) { Terminal.printError("warning: \($0)") }
         do throws(FileFaults) {
-            if layers.hasModules { modules = try DeclaredModule.read(path: file) }
+            if layers.hasModules {
+                modules = try DeclaredModule.read(try ConfigurationFile(path: file), codeLoader: spiders.load)
+            }
         } catch {
             throw Ending(Ending.wrongUse, error.description)
         }

@@ -120,7 +120,7 @@ struct RunCommand: AsyncParsableCommand {
             ("api.bind", bind, "--bind"), ("raft.peers", peers, "--peers"),
             ("logger.level", logLevel, "--log-level"),
         ]
-        let node = try NodeFile(file, flags: flags, set: set)
+        let node = try NodeFile(file, flags: flags, set: set, runsCode: true)
         return (node.layers, node.enabledModules)
     }
 

@@ -20,7 +20,8 @@ enum ArrowChecks {
     private static let aboveCluster = ["Sources/MocraNode", "Sources/mocra", "Sources/mocra-bench"]
     private static let commands = ["Sources/mocra", "Sources/mocra-mini"]
     private static let aboveEngine =
-        ["Sources/MocraCluster", "Sources/MocraBackup", "Sources/MocraCrawlCommand"] + aboveCluster
+        ["Sources/MocraCluster", "Sources/MocraBackup", "Sources/MocraCrawlCommand", "Sources/MocraWorkers"]
+        + aboveCluster
     private static let besideEngine = [
         "Sources/MocraBrokers", "Sources/MocraBrowser", "Sources/MocraConnectors",
     ]
@@ -117,6 +118,8 @@ enum ArrowChecks {
         ImportRule(module: "CMocraParquet", within: ["Sources"], only: ["Sources/MocraConnectors/Parquet"]),
         ImportRule(module: "CMocraClients", within: ["Sources"], only: ["Sources/MocraConnectors/Servers"]),
         ImportRule(module: "MocraBackup", within: ["Sources"], only: aboveCluster),
+        ImportRule(
+            module: "MocraWorkers", within: ["Sources"], only: commands + ["Sources/MocraCrawlCommand"]),
         ImportRule(module: "MocraCrawlCommand", within: ["Sources"], only: commands),
         ImportRule(module: "MocraDemoSite", within: ["Sources"], only: ["Sources/MocraCrawlCommand"]),
         ImportRule(

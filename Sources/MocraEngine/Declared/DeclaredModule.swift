@@ -45,13 +45,15 @@ public struct DeclaredModule: Sendable {
         try read(try ConfigurationFile(path: path))
     }
 
-    /// - Parameter filesDirectory: Overrides the modules' `files_dir`.
+    /// - Parameters:
+    ///   - filesDirectory: Overrides the modules' `files_dir`.
+    ///   - codeLoader: Only for the operator's own file. Without it, a module that names code is an error.
     package static func read(
-        _ file: ConfigurationFile, filesDirectory: String? = nil
+        _ file: ConfigurationFile, filesDirectory: String? = nil, codeLoader: CodeLoader? = nil
     ) throws(FileFaults) -> [DeclaredModule] {
         let faults = FaultList(file: file.name)
         var reader = DeclaredModuleReader(file, faults)
-        reader.filesDirectory = filesDirectory
+        (reader.filesDirectory, reader.codeLoader) = (filesDirectory, codeLoader)
         let modules = reader.modules()
         try faults.finish()
         return modules
@@ -86,9 +88,10 @@ public struct DeclaredModule: Sendable {
             ?? true
     }
 
-    /// As `ownFields`, with those that a list or tracking changes adds.
-    package var itemFields: [String] {
-        (isList ? ListStep.fieldNames : []) + ownFields + (changes == nil ? [] : ChangeItem.fieldNames)
+    /// As `ownFields`, with those that a list or tracking changes adds. Nil if they are not known.
+    package var itemFields: [String]? {
+        guard !isExternal else { return nil }
+        return (isList ? ListStep.fieldNames : []) + ownFields + (changes == nil ? [] : ChangeItem.fieldNames)
             + (parts.options.stream == nil ? [] : StreamTask.itemFields)
     }
 
@@ -117,8 +120,8 @@ public struct DeclaredModule: Sendable {
         let starts = nodes.first?.starts.map { $0.urls.count + $0.sitemaps.count } ?? 0
         let times = cron.map { ", at \($0)" } ?? ""
         let stream = parts.options.stream.map { ", a stream of tasks of up to \($0.maxPages) pages" } ?? ""
-        let head =
-            "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): seeds \(starts)\(stream)"
+        let origin = parts.workflow.nodes[0].external.map { "spider \($0.source)" } ?? "seeds \(starts)"
+        let head = "\(name), version \(version)\(isEnabled ? "" : ", disabled")\(times): \(origin)\(stream)"
         return ([head] + lines).joined(separator: "\n")
     }
 

@@ -10,6 +10,7 @@ struct DeclaredModuleReader {
     private let secrets: DeclaredSecrets
     /// Overrides each module's `files_dir`.
     var filesDirectory: String?
+    var codeLoader: CodeLoader?
 
     init(_ file: ConfigurationFile, _ faults: FaultList) {
         self.file = file
@@ -41,6 +42,7 @@ struct DeclaredModuleReader {
 
     private func module(_ value: FileValue, _ path: String) -> DeclaredModule? {
         guard var table = TableReader(value, path, faults) else { return nil }
+        if Self.namesCode(value) { return externalModule(value, &table, path) }
         let name = table.text("name")
         let version = table.count("version", 1...Int(Int32.max)) ?? 1
         let isEnabled = table.flag("enabled") ?? true
@@ -201,7 +203,7 @@ struct DeclaredModuleReader {
         return namespaces
     }
 
-    private static func cron(_ table: inout TableReader) -> String? {
+    static func cron(_ table: inout TableReader) -> String? {
         guard let value = table.value("cron") else { return nil }
         guard let text = value.string else {
             table.fault(
@@ -216,7 +218,7 @@ struct DeclaredModuleReader {
         return text
     }
 
-    private func options(_ value: FileValue, _ path: String) -> (ModuleOptions, [HostPattern]) {
+    func options(_ value: FileValue, _ path: String) -> (ModuleOptions, [HostPattern]) {
         var options = ModuleOptions()
         guard var table = TableReader(value, path, faults) else { return (options, []) }
         options.rateLimit = table.read("rate_limit", "a number above 0") { kind in

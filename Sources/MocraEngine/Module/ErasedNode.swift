@@ -14,6 +14,8 @@ struct ErasedNode: Sendable {
     let lapsMax: Int
     var rules: StepRules?
     var rendering: StepRendering?
+    /// Set if the node's code runs in other processes.
+    var external: (any ExternalNode)?
     var sinks: [String]?
     var itemKey: [String]?
     /// Nil for a node that each input starts.
@@ -50,6 +52,7 @@ struct ErasedNode: Sendable {
             try await node.generate(try Self.input(input, of: N.self), context)
         }
         if let node = node as? any StreamingNode { stream = Self.stream(node) }
+        external = node as? any ExternalNode
         parse = { response, context in try await node.parse(response, context) }
         handleStatus = { response, context in try await node.handleStatus(response, context) }
         handleFailure = { failure, request, context in

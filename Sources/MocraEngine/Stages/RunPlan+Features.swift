@@ -12,6 +12,7 @@ extension RunPlan {
             PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context),
+            ExternalSteps(context),
             try RunRendering(context),
             Traps(context),
             FileStage(context),

@@ -78,7 +78,9 @@ extension RunSummary {
         lines.append("ledger   \(ledger), duplicates \(ledger.duplicates)")
         for notice in notices {
             let place = notice.url.isEmpty ? "" : "\(HumanText.printable(notice.url)): "
-            lines.append("note     \(place)\(notice.kind): \(HumanText.printable(notice.message))")
+            // A dead letter has the traceback that may follow.
+            let message = notice.message.split(separator: "\nTraceback ").first ?? ""
+            lines.append("note     \(place)\(notice.kind): \(HumanText.printable(String(message)))")
         }
         if progress.noticesLeftOut > 0 {
             lines.append(

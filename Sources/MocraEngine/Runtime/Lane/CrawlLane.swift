@@ -377,7 +377,9 @@ import MocraFastPath
 
     /// Marks a page as inside module code, until `endCall` or `CommitPath.clearMark`.
     func mark(_ id: RequestID) async -> Int? {
-        guard let place = frontier.entry(id).subject.payload.place else { return nil }
+        guard let place = frontier.entry(id).subject.payload.place,
+            context.modules[frontier.entry(id).subject.payload.moduleIndex].external == nil
+        else { return nil }
         return await commitPath.mark(.request(place.key), deaths: place.deaths, on: self)
     }
 
@@ -393,7 +395,7 @@ import MocraFastPath
     var isAborted: Bool { isClosing && policy.isResumable }
 
     private func abandonHungCalls() {
-        for (worker, call) in deadlines.takeExpired() {
+        for (worker, call) in deadlines.takeExpired(context.modules) {
             var module: Int?
             if case .page(let page, _, let turn?) = call, !isClosing {
                 turn.leaveThread()

@@ -13,6 +13,15 @@ enum ModuleCall: Sendable {
         case .page(_, let mark, _), .stage(_, let mark, _), .input(_, let mark): mark
         }
     }
+
+    /// Whether it is a call of an `ExternalNode`, which has its own deadline.
+    fileprivate func isExternal(in modules: [CompiledModule]) -> Bool {
+        switch self {
+        case .page(let attempt, _, _): modules[attempt.module].external != nil
+        case .input(let input, _): modules[input.moduleIndex].external != nil
+        case .stage: false
+        }
+    }
 }
 
 /// Times the module calls of a lane's workers with one alarm, so that a hung module is noticed.
@@ -47,12 +56,16 @@ struct ModuleDeadlines {
     mutating func end() -> ModuleCall? { calls.ended(worker: LaneWorker.number) }
 
     /// Removes the calls that have missed their deadline.
-    mutating func takeExpired() -> [(worker: Int, call: ModuleCall)] {
+    mutating func takeExpired(_ modules: [CompiledModule]) -> [(worker: Int, call: ModuleCall)] {
         alarm.fired()
         pulse.expect(at: nil)
         let now = LoopInstant.now()
         var expired: [(worker: Int, call: ModuleCall)] = []
         for (worker, call) in calls.writeOff(at: now) {
+            if !isClosing, call.isExternal(in: modules) {
+                calls.began(call, worker: worker, lostAt: now.advanced(byMs: timeoutMs))
+                continue
+            }
             // The time that a page waited for a parser thread does not count.
             if case .page(_, _, let turn?) = call, !isClosing {
                 let deadline = (turn.begunAt ?? now).advanced(byMs: timeoutMs)

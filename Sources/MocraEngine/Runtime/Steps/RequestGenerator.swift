@@ -227,7 +227,7 @@ final class RequestGenerator {
     /// The calling worker hands an input to its module.
     private func beginCall(_ input: StepInput, on lane: isolated CrawlLane) async {
         var slot: Int?
-        if let task = input.task {
+        if let task = input.task, context.modules[input.moduleIndex].external == nil {
             slot = await lane.commitPath.mark(.task(task.sequence), deaths: input.deaths, on: lane)
         }
         lane.deadlines.begin(.input(input, mark: slot))

@@ -35,14 +35,7 @@ final class PageHookStage: Feature, ResponseStage, SideResponseStage {
         if case .retry = attempt.decision {
             hooks.refused(response.url, response.status, response.retryAfterMs)
         }
-        guard attempt.decision == .parse, let target = PageRefresh.target(of: response) else { return .next }
-        let chain = response.redirectChain
-        if target == response.url { return .next }
-        if chain.contains(target) || chain.count >= redirectsMax {
-            attempt.gaps.add(.redirectLoop(target))
-        } else {
-            attempt.decision = .redirect(target)
-        }
+        if attempt.decision == .parse { PageRefresh.follow(response, attempt, redirectsMax: redirectsMax) }
         return .next
     }
 

@@ -8,6 +8,17 @@ enum PageRefresh {
     private static let notice: (seconds: Int, textBytes: Int) = (10, 400)
     private static let elements = HTMLSelector(literal: "meta[http-equiv=refresh i]")
 
+    /// Turns the attempt into a redirect if its page refreshes to another one. For the decision phase.
+    static func follow(_ response: borrowing Response, _ attempt: Attempt, redirectsMax: Int) {
+        guard let target = target(of: response), target != response.url else { return }
+        let chain = response.redirectChain
+        if chain.contains(target) || chain.count >= redirectsMax {
+            attempt.gaps.add(.redirectLoop(target))
+        } else {
+            attempt.decision = .redirect(target)
+        }
+    }
+
     static func target(of response: borrowing Response) -> WebURL? {
         guard response.bodyBytes <= bodyBytesMax, response.isHTML || response.bodyBytes == 0 else {
             return nil

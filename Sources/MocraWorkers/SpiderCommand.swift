@@ -1,0 +1,82 @@
+import FoundationEssentials
+import Glibc
+import MocraEngine
+
+/// A spider as the operator names it: on the command line, or in a node's own file.
+package struct SpiderCommand: Sendable, Hashable, Codable {
+    package static let workersMax: Int = 256
+
+    /// The variables that a worker always gets. Any other may hold one of mocra's secrets.
+    private static let inherited: Set<String> = [
+        "HOME", "LANG", "LANGUAGE", "LD_LIBRARY_PATH", "PATH", "PYTHONDONTWRITEBYTECODE", "PYTHONHOME",
+        "PYTHONPATH", "PYTHONUSERBASE", "TMPDIR", "TZ", "VIRTUAL_ENV",
+    ]
+
+    /// An absolute path.
+    package private(set) var file: String
+    /// Nil if the file has only one spider.
+    package var name: String?
+    package var arguments: [String: String] = [:]
+    package var workers: Int?
+    /// The names of further environment variables to pass on.
+    package var variables: [String] = []
+    /// An absolute path, or a name to look up in `PATH`. Nil for the default.
+    package private(set) var python: String?
+
+    /// - Parameter base: The file to which paths are relative. Nil for the working directory.
+    package init(file: String, python: String?, relativeTo base: String? = nil) {
+        // Symbolic links stay, because a virtual environment's Python is one.
+        func absolute(_ path: String) -> String {
+            URL(fileURLWithPath: path, relativeTo: base.map { URL(fileURLWithPath: $0) }).path
+        }
+        self.file = absolute(file)
+        self.python = python.map { $0.contains("/") ? absolute($0) : $0 }
+    }
+
+    /// This command, completed by the one with which a crawl began.
+    package func merged(over earlier: SpiderCommand) -> SpiderCommand {
+        var command = self
+        (command.name, command.python) = (name ?? earlier.name, python ?? earlier.python)
+        command.workers = workers ?? earlier.workers
+        command.arguments.merge(earlier.arguments) { own, _ in own }
+        command.variables += earlier.variables.filter { !variables.contains($0) }
+        return command
+    }
+
+    var workerCount: Int { min(max(workers ?? 1, 1), Self.workersMax) }
+
+    /// The path of the interpreter. The launcher of the wheel sets `MOCRA_PYTHON`.
+    func interpreter() throws(WorkerError) -> String {
+        let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
+        let name =
+            python ?? environment["MOCRA_PYTHON"] ?? environment["VIRTUAL_ENV"].map { $0 + "/bin/python" }
+            ?? "python3"
+        let directories = (environment["PATH"] ?? "/usr/bin").split(separator: ":")
+        let paths = name.contains("/") ? [name] : directories.map { "\($0)/\(name)" }
+        guard let path = paths.first(where: { unsafe access($0, X_OK) == 0 }) else {
+            throw WorkerError(
+                "\(name) is missing or not executable: name a Python that has mocra-crawler with --python,"
+                    + " or with python in a node's file")
+        }
+        return path
+    }
+
+    func environment() throws(WorkerError) -> [String] {
+        let all = ProcessInfo.processInfo.environment
+        if let missing = variables.first(where: { all[$0] == nil }) {
+            throw WorkerError("the environment variable \(missing), which the spider should get, is not set")
+        }
+        let passed = all.filter { name, _ in
+            Self.inherited.contains(name) || name.hasPrefix("LC_") || variables.contains(name)
+        }
+        // Without the safe path, a file in the working directory could replace a module of the library.
+        return passed.map { "\($0)=\($1)" } + ["PYTHONSAFEPATH=1", "PYTHONUNBUFFERED=1"]
+    }
+}
+
+/// Why a spider could not be loaded, or a call failed. After the first line, it may have a traceback.
+package struct WorkerError: Error, CustomStringConvertible {
+    package let description: String
+
+    init(_ description: String) { self.description = description }
+}

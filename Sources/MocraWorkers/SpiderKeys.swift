@@ -1,0 +1,50 @@
+package import MocraEngine
+
+/// Reads the keys with which a node's own file names a spider.
+package struct SpiderKeys {
+    private let file: String
+    private let runsCode: Bool
+    private let warn: (String) -> Void
+
+    /// - Parameter runsCode: False only checks the keys, and gives modules that must not be run.
+    package init(file: String, runsCode: Bool, warn: @escaping (String) -> Void) {
+        (self.file, self.runsCode, self.warn) = (file, runsCode, warn)
+    }
+
+    /// A `CodeLoader`.
+    package func load(_ table: inout TableReader, name: String, isEnabled: Bool) -> ExternalCode? {
+        let (path, python) = (table.text("spider"), table.text("python"))
+        var command = SpiderCommand(file: path ?? "", python: python, relativeTo: file)
+        (command.name, command.workers) = (name, table.count("workers", 1...SpiderCommand.workersMax))
+        for value in table.list("env") {
+            guard let variable = value.string else {
+                table.fault("env", value, "found \(value.found), accepted: names of environment variables")
+                continue
+            }
+            command.variables.append(variable)
+        }
+        if let value = table.value("args"), var arguments = table.table("args", value) {
+            for entry in arguments.all() {
+                command.arguments[entry.key] = entry.value.typed
+                guard entry.value.typed == nil else { continue }
+                arguments.fault(entry.key, entry.value, "found \(entry.value.found), accepted: a string")
+            }
+        }
+        guard path != nil else { return nil }
+        do throws(WorkerError) {
+            if isEnabled { try LoadedSpider.checkFile(of: command) }
+            guard runsCode, isEnabled else { return ExternalCode(name: name, step: SpiderStep(command)) }
+            let spider = try LoadedSpider(command)
+            for warning in spider.warnings { warn("spider \(name): \(warning)") }
+            for (key, value) in spider.settings {
+                warn(
+                    "spider \(name) asks for \(key) = \(value), which a node takes only from its own settings"
+                )
+            }
+            return spider.code
+        } catch {
+            table.fault("spider", error.description)
+            return nil
+        }
+    }
+}

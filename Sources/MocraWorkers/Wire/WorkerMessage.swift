@@ -1,0 +1,140 @@
+#if canImport(MocraFastPath)
+import MocraFastPath
+#endif
+
+/// A message from a worker. `docs/worker-protocol.md` describes the fields.
+enum WorkerMessage: Sendable, Equatable {
+    static let version: Int = 1
+
+    case describe(SpiderDescription)
+    /// A part of a call's output.
+    case output(call: Int, WorkerOutput)
+    /// The rest of it.
+    case done(call: Int, WorkerOutput)
+    /// Without a call, the worker could not load its spider.
+    case error(call: Int?, message: String)
+
+    init(_ value: MessagePackValue) throws(ProtocolError) {
+        let fields = try Fields(value)
+        let call = try fields.integer("id")
+        switch try fields.required("type", fields.text("type")) {
+        case "describe": self = .describe(try SpiderDescription(fields))
+        case "output": self = .output(call: try fields.required("id", call), try WorkerOutput(fields))
+        case "done": self = .done(call: try fields.required("id", call), try WorkerOutput(fields))
+        case "error":
+            self = .error(call: call, message: try fields.required("message", fields.text("message")))
+        case let type: throw ProtocolError("unknown message type \(type.prefix(40).debugDescription)")
+        }
+    }
+}
+
+struct SpiderDescription: Sendable, Equatable {
+    var name: String
+    var digest: String
+    var hosts: [String]
+    var seeds: [String]
+    var headers: [NamedText]
+    var usesCookies: Bool
+    var itemKey: [String]
+    var settings: [NamedText]
+    var warnings: [String]
+
+    init(_ fields: Fields) throws(ProtocolError) {
+        let version = try fields.required("version", fields.integer("version"))
+        guard version == WorkerMessage.version else {
+            throw ProtocolError(
+                "it speaks version \(version) of the protocol, and mocra version \(WorkerMessage.version):"
+                    + " install matching versions of mocra and mocra-crawler")
+        }
+        name = try fields.required("name", fields.text("name"))
+        digest = try fields.text("digest") ?? ""
+        hosts = try fields.texts("hosts")
+        seeds = try fields.texts("seeds")
+        headers = try fields.namedTexts("headers")
+        usesCookies = try fields.flag("cookies") ?? true
+        itemKey = try fields.texts("item_key")
+        settings = try fields.namedTexts("settings")
+        warnings = try fields.texts("warnings")
+    }
+}
+
+struct WorkerOutput: Sendable, Equatable {
+    struct Warning: Sendable, Equatable {
+        var code: String
+        var subject: String
+        var cause: String
+        var remedy: String
+    }
+
+    /// Each is the text of a JSON object.
+    var items: [String] = []
+    var requests: [WorkerRequest] = []
+    var warnings: [Warning] = []
+    var stopsRun: Bool = false
+    /// In the reply to `start`: how many seed requests the worker has produced so far.
+    var position: Int = 0
+    var hasMore: Bool = false
+
+    init() {}
+
+    init(_ fields: Fields) throws(ProtocolError) {
+        items = try fields.texts("items")
+        for request in try fields.maps("requests") { requests.append(try WorkerRequest(request)) }
+        for warning in try fields.maps("warnings") {
+            warnings.append(
+                Warning(
+                    code: try warning.required("code", warning.text("code")),
+                    subject: try warning.text("subject") ?? "", cause: try warning.text("cause") ?? "",
+                    remedy: try warning.text("remedy") ?? ""))
+        }
+        stopsRun = try fields.flag("stop") ?? false
+        position = try fields.integer("position") ?? 0
+        hasMore = try fields.flag("more") ?? false
+        guard position >= 0 else { throw ProtocolError("position is negative") }
+    }
+
+    mutating func append(_ later: WorkerOutput) {
+        items += later.items
+        requests += later.requests
+        warnings += later.warnings
+        (stopsRun, position, hasMore) = (stopsRun || later.stopsRun, later.position, later.hasMore)
+    }
+}
+
+struct WorkerRequest: Sendable, Equatable {
+    /// It may be relative to `base`, or without that to the response's URL.
+    var url: String
+    var base: String?
+    var method: String?
+    var headers: [NamedText]
+    var cookies: [NamedText]
+    var body: [UInt8]?
+    var callback: String?
+    var errback: String?
+    /// Opaque text, which the worker gets back with the response.
+    var context: String?
+    var priority: Int
+    var dontFilter: Bool
+    var timeoutMs: Int?
+    var maxRetries: Int?
+    var session: String?
+    var render: String?
+
+    init(_ fields: Fields) throws(ProtocolError) {
+        url = try fields.required("url", fields.text("url"))
+        base = try fields.text("base")
+        method = try fields.text("method")
+        headers = try fields.namedTexts("headers")
+        cookies = try fields.namedTexts("cookies")
+        body = try fields.bytes("body")
+        callback = try fields.text("callback")
+        errback = try fields.text("errback")
+        context = try fields.text("context")
+        priority = try fields.integer("priority") ?? 0
+        dontFilter = try fields.flag("dont_filter") ?? false
+        timeoutMs = try fields.integer("timeout_ms")
+        maxRetries = try fields.integer("max_retries")
+        session = try fields.text("session")
+        render = try fields.text("render")
+    }
+}

@@ -1,0 +1,94 @@
+import MocraEngine
+import MocraFastPath
+
+/// Where `Request.meta` keeps a worker's fields. Every released version stores `meta`, so they need no
+/// command version.
+enum MetaKey {
+    static let callback: String = "callback"
+    static let errback: String = "errback"
+    static let context: String = "context"
+    /// As in a `Cookie` header.
+    static let cookies: String = "cookies"
+    /// The position of a seed that must not be deduplicated.
+    static let seed: String = "seed"
+}
+
+extension WorkerRequest {
+    /// Nil if the URL is not a valid http or https URL, which happens with links of any site.
+    ///
+    /// Errors: for any other invalid field, which is a bug in the spider.
+    func request(on page: WebURL?) throws(WorkerError) -> Request? {
+        let base = base.flatMap { try? WebURL($0, base: page) } ?? page
+        guard let url = try? WebURL(url, base: base) else { return nil }
+        var request = Request(url)
+        (request.priority, request.dontFilter) = (priority, dontFilter)
+        if let method {
+            guard (1...32).contains(method.utf8.count), method.utf8.allSatisfy({ 65...90 ~= $0 || $0 == 45 })
+            else { throw invalid("method") }
+            request.method = method
+        }
+        if !headers.isEmpty { request.headers = try headers.headerFields() }
+        if let body { request.body = body }
+        if let timeoutMs {
+            guard (1...86_400_000).contains(timeoutMs) else { throw invalid("timeout") }
+            request.timeoutMs = timeoutMs
+        }
+        if let maxRetries {
+            guard (0...1_000).contains(maxRetries) else { throw invalid("retry limit") }
+            request.maxRetries = maxRetries
+        }
+        if let session { request.session = session }
+        if let render {
+            guard let mode = RenderMode(rawValue: render) else { throw invalid("render mode") }
+            request.render = RenderOptions(mode)
+        }
+        var meta: [String: String] = [:]
+        (meta[MetaKey.callback], meta[MetaKey.errback], meta[MetaKey.context]) = (callback, errback, context)
+        if !cookies.isEmpty { meta[MetaKey.cookies] = try cookieLine(host: String(url.host)) }
+        if !meta.isEmpty { request.meta = meta }
+        return request
+    }
+
+    private func cookieLine(host: String) throws(WorkerError) -> String {
+        for cookie in cookies {
+            let isValid =
+                !cookie.name.isEmpty && !cookie.name.contains("=")
+                && !(cookie.name + cookie.value).contains(";")
+                && Cookie(cookie.name, cookie.value, domain: host).fault == nil
+            guard isValid else { throw invalid("cookie \(cookie.name.prefix(40).debugDescription)") }
+        }
+        return cookies.map { "\($0.name)=\($0.value)" }.joined(separator: ";")
+    }
+
+    private func invalid(_ field: String) -> WorkerError {
+        WorkerError("the request for \(Redaction.text(String(url.prefix(200)))) has an invalid \(field)")
+    }
+}
+
+extension Request {
+    /// The cookies that `WorkerRequest.request` has stored.
+    var givenCookies: [Cookie] {
+        guard let line = meta[MetaKey.cookies] else { return [] }
+        let cookies = line.split(separator: ";").map { pair in
+            let name = pair.prefix { $0 != "=" }
+            return Cookie(
+                String(name), String(pair.dropFirst(name.count + 1)), domain: String(url.host),
+                isSecure: url.isSecure)
+        }
+        // A dead letter can be edited before it is imported.
+        return cookies.filter { $0.fault == nil }
+    }
+}
+
+extension [NamedText] {
+    func headerFields() throws(WorkerError) -> [HeaderField] {
+        try map { field throws(WorkerError) in
+            guard !field.name.contains(":") else { throw WorkerError("a header name contains a colon") }
+            do throws(FetchError) {
+                return try HeaderField(line: "\(field.name):\(field.value)")
+            } catch {
+                throw WorkerError(error.message)
+            }
+        }
+    }
+}
