@@ -12,7 +12,6 @@ extension RunPlan {
             PageHookStage(context),
             LinkCheckStage(context),
             RunArchive(context),
-            ExternalSteps(context),
             try RunRendering(context),
             Traps(context),
             FileStage(context),
@@ -20,6 +19,8 @@ extension RunPlan {
             GapReportStage(context),
             try await Recrawl.open(context, options, configuration),
             try await TaskStream.open(context, options),
+            // It replaces the response with a copy, so it follows those that need the received bytes.
+            ExternalSteps(context),
         ]
         return all.compactMap(\.self)
     }

@@ -1,0 +1,129 @@
+"""What a broken spider or worker costs: failures.py MOCRA [--only REGEX]."""
+
+import signal
+
+from support import (
+    FLAGS,
+    WALK,
+    crawl,
+    is_running,
+    main,
+    mocra,
+    numbers,
+    parsed,
+    start,
+    tree,
+    wait_until,
+    write_spider,
+)
+
+NO_RETRY = ["--set", "crawler.request_max_retries=0"]
+SHORT_DEADLINE = ["--set", "crawler.module_locker_ttl=2"]
+
+
+def failing_spider(lab, url, statement):
+    """Runs `statement` on page 9, which has no links."""
+    parse = f"""
+def parse(self, response):
+    yield from self.walk(response)
+    if response.url.endswith("/9"):
+        {statement}
+"""
+    return write_spider(lab, WALK + parse, url)
+
+
+def test_an_exception_is_a_dead_letter_until_the_spider_is_fixed(lab):
+    url, output = tree(lab, 15).url, lab.directory / "items.jsonl"
+    crawl(lab, failing_spider(lab, url, "{}['price']"), "-o", output, *NO_RETRY, code=3)
+    assert numbers(parsed(output.read_text())) == [n for n in range(15) if n != 9]
+    (line,) = [line for line in mocra(lab, "dlq").output.splitlines() if "/9" in line]
+    assert line.endswith("KeyError: 'price' (spider.py:15)"), line
+    shown = mocra(lab, "dlq", "show", line.split()[0]).output
+    assert "Traceback" in shown and "{}['price']\n" in shown and "_session.py" not in shown, shown
+
+    failing_spider(lab, url, "pass")
+    mocra(lab, "dlq", "requeue", "--all")
+    mocra(lab, "crawl", "--resume", ".mocra/test")
+    assert numbers(parsed(output.read_text())) == list(range(15))
+    assert "200" in mocra(lab, "why", f"{url}/9").output
+
+
+def test_a_crash_a_hang_or_garbage_costs_one_page(lab):
+    url = tree(lab, 15).url
+    for statement, message in [
+        ("os.kill(os.getpid(), signal.SIGKILL)", "was killed by signal 9"),
+        ("time.sleep(600)", "did not return within 2"),
+        ("os.write(4, b'\\xff' * 8)", "broke the protocol"),
+        ("yield {'link': response.follow('/')}", "an item cannot hold a Request"),
+        ("yield response.follow('/', headers={'A': 'b\\r\\nC: d'})", "control characters"),
+    ]:
+        spider = failing_spider(lab, url, statement)
+        run = crawl(lab, spider, "--concurrency", 8, "--fresh", *NO_RETRY, *SHORT_DEADLINE, code=3)
+        assert numbers(run.items) == [n for n in range(15) if n != 9], run.log
+        assert message in run.log and "dead 1," in run.log, run.log
+
+
+def test_waiting_for_a_slow_worker_is_no_timeout(lab):
+    server = tree(lab, 200)
+    body = """
+def start(self):
+    return (Request(f"{self.site}/{n}") for n in range(200))
+def parse(self, response):
+    if not os.path.exists("go"):
+        open("seen", "a").write("x")
+        time.sleep(0.5)
+    yield {"n": int(response.url.rpartition("/")[2])}
+"""
+    arguments = ["--spider", write_spider(lab, body), "-a", f"site={server.url}", "--concurrency", 4]
+    process = start(lab, "crawl", *arguments, *FLAGS, *NO_RETRY, *SHORT_DEADLINE)
+    seen = lab.directory / "seen"
+    # The pages behind these have waited longer than the deadline.
+    wait_until("six callbacks", lambda: seen.exists() and len(seen.read_text()) >= 6)
+    assert len(server.seen) <= len(seen.read_text()) + 32 + 4, "there is no backpressure"
+    (lab.directory / "go").touch()
+    output, log = process.communicate(timeout=120)
+    assert numbers(parsed(output)) == list(range(200)) and len(server.seen) == 200, log
+
+
+def test_seeds_continue_in_a_new_worker(lab):
+    server = tree(lab, 0)
+    body = """
+def start(self):
+    for n in (0, 0, 1):
+        yield Request(f"{self.site}/{n}", dont_filter=True)
+    time.sleep(0.6)
+    yield Request(f"{self.site}/2", dont_filter=True)
+    if self.crash == "always" or not os.path.exists("crashed"):
+        open("crashed", "w").close()
+        os._exit(7)
+    yield Request(f"{self.site}/3")
+def parse(self, response):
+    yield {"n": int(response.url.rpartition("/")[2])}
+"""
+    run = crawl(lab, write_spider(lab, body), "-a", f"site={server.url}", "-a", "crash=once")
+    assert numbers(run.items) == [0, 0, 1, 2, 3], run.log
+
+
+def test_no_worker_outlives_mocra(lab):
+    body = """
+def parse(self, response):
+    import subprocess
+    child = subprocess.Popen(["sleep", "600"])
+    open("pids.new", "w").write(f"{os.getpid()} {child.pid}")
+    os.rename("pids.new", "pids")
+    time.sleep(int(self.seconds))
+"""
+    spider, path = write_spider(lab, body, tree(lab, 1).url), lab.directory / "pids"
+    for seconds in (600, 0):
+        process = start(lab, "crawl", "--spider", spider, "-a", f"seconds={seconds}", *FLAGS, "--no-state")
+        wait_until("the callback", path.exists)
+        if seconds:
+            process.send_signal(signal.SIGKILL)
+        process.wait(60)
+        pids = path.read_text().split()
+        wait_until("the worker's end", lambda pids=pids: not any(map(is_running, pids)), timeout=10)
+        path.unlink()
+
+
+if __name__ == "__main__":
+    main([test for name, test in list(globals().items()) if name.startswith("test_")])

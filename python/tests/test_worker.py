@@ -1,0 +1,162 @@
+import contextlib
+import re
+import socket
+import sys
+import threading
+import tomllib
+from pathlib import Path
+
+import pytest
+from mocra_crawler import CloseSpider, DownloadTimeoutError, Request, Spider
+from mocra_crawler._frames import Channel
+from mocra_crawler._loader import load
+from mocra_crawler._session import serve
+from mocra_crawler.errors import SpiderError
+
+URL = "https://shop.example/"
+
+
+class Shop(Spider):
+    name = "shop"
+    allowed_domains = ["shop.example", "127.0.0.1"]
+    counts = {"pages": 0}
+
+    async def start(self):
+        async for request in super().start():
+            yield request
+
+    def parse(self, response):
+        yield from ({"n": n} for n in range(int(response.body)))
+
+    def count(self, response):
+        self.counts["pages"] += 1
+
+    def stop(self, response):
+        yield Request(URL, meta=response.meta | {"cookiejar": 1, "dont_retry": True})
+        raise CloseSpider
+
+    def failed(self, failure):
+        return {"is_timeout": failure.type is DownloadTimeoutError}
+
+
+@contextlib.contextmanager
+def worker(spider):
+    ours, theirs = socket.socketpair()
+    arguments = (Channel(theirs.fileno(), theirs.fileno()), {"version": 1}, lambda _: (spider, "", []))
+    thread = threading.Thread(target=serve, args=arguments)
+    thread.start()
+    with theirs:
+        with ours:
+            channel = Channel(ours.fileno(), ours.fileno())
+            yield channel, channel.receive()
+        thread.join()
+
+
+def ask(channel, body=b"", **request):
+    fields = {"status": 200, "headers": [], "body": body, "request": {"url": URL, **request}}
+    channel.send({"type": "response", "id": 1, **fields})
+    replies = [channel.receive()]
+    while replies[-1]["type"] == "output":
+        replies.append(channel.receive())
+    return replies
+
+
+def test_the_description():
+    settings = {"DOWNLOAD_DELAY": 0.25, "DEPTH_LIMIT": 0, "COOKIES_ENABLED": False, "FEEDS": {}}
+    with worker(Shop(start_urls=[URL + "a", URL + "b"], custom_settings=settings)) as (_, description):
+        assert description["hosts"] == ["shop.example", "*.shop.example", "127.0.0.1"]
+        assert description["seeds"] == [URL] and description["settings"] == ["politeness.delay_ms", "250"]
+        assert not description["cookies"] and "FEEDS" in description["warnings"][0]
+    with worker(Shop(custom_settings={"ITEM_PIPELINES": {"a.B": 1}})) as (_, refusal):
+        assert refusal["type"] == "error" and "ITEM_PIPELINES" in refusal["message"]
+
+
+def test_seeds_come_in_batches():
+    with worker(Shop(start_urls=[f"{URL}{n}" for n in range(2_500)])) as (channel, _):
+        urls, reply = [], {"more": True, "type": "done"}
+        while reply["type"] == "output" or reply["more"]:
+            if reply["type"] == "done":
+                channel.send({"type": "start", "id": 1, "first": not urls})
+            reply = channel.receive()
+            urls += [request["url"] for request in reply["requests"]]
+        assert urls == [f"{URL}{n}" for n in range(2_500)] and reply["position"] == 2_500
+
+
+def test_large_output_comes_in_chunks():
+    with worker(Shop()) as (channel, _):
+        replies = ask(channel, b"5000")
+        assert len(replies) > 1
+        assert [item for reply in replies for item in reply["items"]] == [
+            f'{{"n":{n}}}' for n in range(5_000)
+        ]
+
+
+def test_errors_leave_the_worker_running():
+    with worker(Shop()) as (channel, _):
+        (reply,) = ask(channel, b"many")
+        assert re.match(r"ValueError: .* \(test_worker.py:\d+\)\nTraceback", reply["message"])
+        for name in ("gone", "__init__", "from_crawler", "name"):
+            assert "does not have" in ask(channel, callback=name)[0]["message"]
+        assert ask(channel, b"1")[0]["items"] == ['{"n":0}']
+
+
+def test_a_change_of_self_is_reported_once():
+    with worker(Shop()) as (channel, _):
+        assert "warnings" not in ask(channel, b"1")[0]
+        assert [warning["subject"] for warning in ask(channel, callback="count")[0]["warnings"]] == [
+            "self.counts"
+        ]
+        assert "warnings" not in ask(channel, callback="count")[0]
+
+
+def test_stopping_and_failures():
+    with worker(Shop()) as (channel, _):
+        (reply,) = ask(channel, callback="stop", depth=3)
+        (request,) = reply["requests"]
+        assert reply["stop"] and (request["session"], request["max_retries"]) == ("jar 1", 0)
+        assert "depth" not in request["context"]
+        failure = {"kind": "timeout_idle", "message": "", "request": {"url": URL, "errback": "failed"}}
+        channel.send({"type": "failure", "id": 2, **failure})
+        assert channel.receive()["items"] == ['{"is_timeout":true}']
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "path", list(sys.path))
+    before = set(sys.modules)
+
+    def write(files):
+        for name in set(sys.modules) - before:
+            if str(tmp_path) in (getattr(sys.modules[name], "__file__", None) or ""):
+                del sys.modules[name]
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).write_text(text)
+        return tmp_path / next(iter(files))
+
+    yield write
+    write({"end": ""})
+
+
+TWO = "from mocra_crawler import Spider\nclass A(Spider): name = 'a'\nclass B(A): name = 'b'\n"
+
+
+def test_choosing_a_spider(project):
+    # Its name is that of a module of the standard library.
+    path = project({"json.py": TWO})
+    assert load(path, "b")[0].__name__ == "B" and hasattr(sys.modules["json"], "loads")
+    for name, message in ((None, "--spider-name"), ("c", "it has a, b")):
+        with pytest.raises(SpiderError, match=message):
+            load(path, name)
+
+
+def test_the_digest_covers_the_spider_s_own_modules(project):
+    files = {"shops/one.py": "from .base import A\nclass C(A): name = 'c'", "shops/__init__.py": ""}
+    digests = [load(project(files | {"shops/base.py": TWO + end}), None)[1] for end in ("", "", "x = 1")]
+    assert digests[0] == digests[1] != digests[2]
+
+
+def test_the_version_is_mocra_s():
+    root = Path(__file__).resolve().parents[2]
+    version = tomllib.loads((root / "python/pyproject.toml").read_text())["project"]["version"]
+    assert f'"{version}"' in (root / "Sources/MocraFastPath/Release.swift").read_text()
