@@ -23,6 +23,8 @@ package enum CommandVersion {
     package static let isolation: UInt8 = 4
     /// Introduced task streams, with their calls and their notes between shards.
     package static let streams: UInt8 = 4
+    /// Introduced routes after `#` as part of a request's identity, for runs that are submitted from then on.
+    package static let routes: UInt8 = 4
     /// The newest version that this build understands.
     package static let supported: UInt8 = 4
 
