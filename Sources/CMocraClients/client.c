@@ -84,6 +84,16 @@ mocra_client_status mocra_client_send(mocra_client *client, const void *bytes, m
     return drivers[client->kind]->send(client, (client_batch){bytes, items, count});
 }
 
+mocra_client_status mocra_client_select(mocra_client *client, const char *text, const char *after,
+                                        int count) {
+    client->rows_size = 0;
+    return drivers[client->kind]->select(client, text, after, count);
+}
+
+const char *mocra_client_rows(const mocra_client *client) {
+    return client->rows_size > 0 ? client->rows : "";
+}
+
 const char *mocra_client_reason(const mocra_client *client) {
     return client->reason;
 }
@@ -109,6 +119,7 @@ void mocra_client_free(mocra_client *client) {
     mocra_client_close(client);
     for (size_t option = 0; option < COUNT(client->options); option++) free(client->options[option]);
     pthread_mutex_destroy(&client->mutex);
+    free(client->rows);
     free(client);
 }
 
@@ -120,6 +131,13 @@ mocra_client_status mocra_driver_fail(mocra_client *client, mocra_client_status 
     vsnprintf(client->reason, sizeof client->reason, format, arguments);
     va_end(arguments);
     return client->status = status;
+}
+
+void mocra_driver_add_row(mocra_client *client, const char *id, const char *item) {
+    size_t size = strlen(id) + strlen(item) + 2;
+    client->rows = mocra_driver_resize(client->rows, client->rows_size + size + 1);
+    snprintf(client->rows + client->rows_size, size + 1, "%s\x1f%s\x1e", id, item);
+    client->rows_size += size;
 }
 
 mocra_client_status mocra_driver_watch(mocra_client *client, int socket) {

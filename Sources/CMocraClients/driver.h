@@ -44,6 +44,8 @@ typedef struct client_driver {
     // Optional.
     mocra_client_status (*check)(mocra_client *client);
     mocra_client_status (*send)(mocra_client *client, client_batch batch);
+    // Only for tables. Calls mocra_driver_add_row for each row.
+    mocra_client_status (*select)(mocra_client *client, const char *text, const char *after, int count);
     // Also runs after `open` has failed.
     void (*close)(mocra_client *client);
 } client_driver;
@@ -55,6 +57,9 @@ struct mocra_client {
     bool uses_tls;
     int timeout_ms;
     void *state;
+    // The result of the last select.
+    char *rows;
+    size_t rows_size;
     // The first failure.
     mocra_client_status status;
     char reason[512];
@@ -80,6 +85,8 @@ static inline const char *client_item_json(client_batch batch, size_t index) {
 __attribute__((format(printf, 3, 4))) mocra_client_status mocra_driver_fail(mocra_client *client,
                                                                             mocra_client_status status,
                                                                             const char *format, ...);
+
+void mocra_driver_add_row(mocra_client *client, const char *id, const char *item);
 
 // Lets mocra_client_interrupt shut this socket down.
 mocra_client_status mocra_driver_watch(mocra_client *client, int socket);

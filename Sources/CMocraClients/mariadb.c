@@ -13,7 +13,7 @@
     X(mysql_get_socket) X(mysql_get_ssl_cipher) X(mysql_query) X(mysql_store_result) X(mysql_fetch_row) \
     X(mysql_free_result) X(mysql_errno) X(mysql_sqlstate) X(mysql_error) X(mysql_stmt_init) \
     X(mysql_stmt_prepare) X(mysql_stmt_bind_param) X(mysql_stmt_execute) X(mysql_stmt_close) \
-    X(mysql_stmt_errno) X(mysql_stmt_sqlstate) X(mysql_stmt_error)
+    X(mysql_stmt_errno) X(mysql_stmt_sqlstate) X(mysql_stmt_error) X(mysql_real_escape_string)
 // clang-format on
 
 // The protocol allows 65,535 parameters in a statement.
@@ -280,6 +280,30 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
     return CLIENT_OK;
 }
 
+// The caller frees the result.
+static char *escape(const connection *self, const char *text) {
+    char *escaped = mocra_driver_resize(NULL, 2 * strlen(text) + 1);
+    library.mysql_real_escape_string(self->server, escaped, text, strlen(text));
+    return escaped;
+}
+
+static mocra_client_status select_rows(mocra_client *client, const char *text, const char *after, int count) {
+    const connection *self = client->state;
+    char *id = escape(self, after), *part = escape(self, text), *clauses;
+    if (asprintf(&clauses, "WHERE id > '%s' AND INSTR(item, '%s') ORDER BY id LIMIT %d", id, part, count) < 0)
+        abort();
+    bool succeeded = run_on_table(self, "SELECT id, item FROM", clauses);
+    free(id);
+    free(part);
+    free(clauses);
+    MYSQL_RES *result = succeeded ? library.mysql_store_result(self->server) : NULL;
+    if (!result) return fail(client);
+    for (MYSQL_ROW row; (row = library.mysql_fetch_row(result));)
+        mocra_driver_add_row(client, row[0], row[1]);
+    library.mysql_free_result(result);
+    return CLIENT_OK;
+}
+
 static void close_connection(mocra_client *client) {
     const connection *self = client->state;
     if (self->insert) library.mysql_stmt_close(self->insert);
@@ -297,5 +321,6 @@ const client_driver mocra_driver_mariadb = {
     .open = open_connection,
     .check = check_connection,
     .send = send_batch,
+    .select = select_rows,
     .close = close_connection,
 };

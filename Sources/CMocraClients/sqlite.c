@@ -111,6 +111,24 @@ static mocra_client_status send_batch(mocra_client *client, client_batch batch) 
     return CLIENT_OK;
 }
 
+static int add_row(void *client, int count, char **values, char **names) {
+    (void)count;
+    (void)names;
+    mocra_driver_add_row(client, values[0], values[1]);
+    return 0;
+}
+
+static mocra_client_status select_rows(mocra_client *client, const char *text, const char *after, int count) {
+    const connection *self = client->state;
+    char *query = library.sqlite3_mprintf(
+        "SELECT id, item FROM \"%w\" WHERE id > %Q AND instr(item, %Q) ORDER BY id LIMIT %d",
+        CLIENT_OPTION(client, target), after, text, count);
+    if (!query) abort();
+    int code = library.sqlite3_exec(self->database, query, add_row, client, NULL);
+    library.sqlite3_free(query);
+    return code == SQLITE_OK ? CLIENT_OK : fail(client, code);
+}
+
 static void close_database(mocra_client *client) {
     const connection *self = client->state;
     library.sqlite3_finalize(self->insert);
@@ -125,5 +143,6 @@ const client_driver mocra_driver_sqlite = {
     .state_size = sizeof(connection),
     .open = open_database,
     .send = send_batch,
+    .select = select_rows,
     .close = close_database,
 };

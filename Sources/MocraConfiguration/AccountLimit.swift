@@ -15,6 +15,10 @@ public struct AccountLimit: Sendable, Equatable {
     public var pagesMax: Int?
     /// Maximum size of an item as JSON, in bytes. A larger item fails its page like an error in the module.
     public var itemBytesMax: Int?
+    /// Maximum bytes of each matching account's keys, values and locks in the shared cache.
+    package var cacheBytesMax: Int?
+    /// Maximum response bytes of each matching account's retained runs.
+    package var retainedBytesMax: Int?
 
     /// Creates an entry without limits.
     public init(match: String) { self.match = match }
@@ -44,6 +48,8 @@ extension AccountLimit {
         }
         pagesMax = table.count("max_pages", 1...1_000_000_000_000)
         itemBytesMax = table.bytes("item_bytes_max", 1...(1 << 30), "1 byte to 1 GiB, such as \"64KiB\"")
+        cacheBytesMax = table.bytes("cache_bytes_max", 1...(64 << 20), "1 byte to 64 MiB, such as \"4MiB\"")
+        retainedBytesMax = table.bytes("retained_bytes_max", 1...(1 << 60), "a size, such as \"20GB\"")
         if match.isEmpty {
             table.fault("match", "missing; use an account name or a pattern such as \"free-*\"")
         }

@@ -19,6 +19,8 @@ struct ChangeOptions: ParsableArguments {
     var writeUnchanged = false
     @Flag(help: "With --changes, write the removals and changes that look like a failure of the site.")
     var confirmRemovals = false
+    @Flag(help: "With --upsert, take over the rows that a lost state directory wrote for the same crawl.")
+    var adoptRows = false
     @Option(
         help: ArgumentHelp(
             "Do not compare the elements that match this CSS selector. Repeatable. Implies --changes.",

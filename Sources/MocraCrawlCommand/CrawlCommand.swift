@@ -107,6 +107,7 @@ package struct CrawlCommand: AsyncParsableCommand {
         let hasSeeds = !named.isEmpty || seeds.sitemap || plan.seedFiles != nil
         var options = RunOptions(maxTimeMs: try maxTimeMs(), startsAgain: goesOn && hasSeeds)
         options.history.confirmsRemovals = changeOptions.confirmRemovals
+        options.history.adoptsRows = changeOptions.adoptRows
         do {
             let configuration = try engineConfiguration(plan, state)
             let seedFiles = try plan.openSeedFiles(adding: &list, in: state?.path)
@@ -426,6 +427,9 @@ package struct CrawlCommand: AsyncParsableCommand {
         try plan.checkChanges()
         if changeOptions.confirmRemovals || plan.upsert == true, try !plan.tracksChanges() {
             throw Ending(Ending.wrongUse, "--upsert and --confirm-removals require --changes or --revisit")
+        }
+        if changeOptions.adoptRows, plan.upsert != true {
+            throw Ending(Ending.wrongUse, "--adopt-rows requires --upsert")
         }
         _ = try maxTimeMs()
     }

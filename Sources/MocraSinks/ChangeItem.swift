@@ -8,7 +8,10 @@ package struct ChangeItem: Sendable {
 
     /// The members that `line` adds, in order.
     package static let fieldNames: [String] = ["change", "previous", "_mocra_key", "_mocra_id"]
-    private static let reservedNames: [ArraySlice<UInt8>] = fieldNames.map { quoted($0) }
+    /// The member that says where an item was found. It comes first, and only upsert tables receive it.
+    package static let sourceName: String = "_mocra_source"
+    private static let sourcePrefix: [UInt8] = Array("{\"\(sourceName)\":".utf8)
+    private static let reservedNames: [ArraySlice<UInt8>] = (fieldNames + [sourceName]).map { quoted($0) }
 
     /// Names keep their quotes.
     private var members: [(name: ArraySlice<UInt8>, value: ArraySlice<UInt8>)] = []
@@ -26,6 +29,38 @@ package struct ChangeItem: Sendable {
         } catch {
             members = [(Self.quoted("value"), line[...])]
         }
+    }
+
+    /// The item in a row of an upsert table, without the members that `line` has added.
+    package static func original(of row: [UInt8]) -> [UInt8] {
+        var bytes: [UInt8] = [UInt8(ascii: "{")]
+        var reader = JSONLineMembers(row.span)
+        while let member = try? reader.next() {
+            let name = row[member.name]
+            if !reservedNames.contains(name) { append(name, row[member.value], to: &bytes) }
+        }
+        if bytes.count > 1 { bytes.removeLast() }
+        return bytes + [UInt8(ascii: "}")]
+    }
+
+    /// Change items without their sources.
+    package static func droppingSources(of items: ItemBatch) -> ItemBatch {
+        let lines = items.splitLines
+        guard lines.contains(where: { $0.starts(with: sourcePrefix) }) else { return items }
+        var bytes: [UInt8] = []
+        for line in lines {
+            var reader = JSONLineMembers(line.span)
+            var end = 0
+            if line.starts(with: sourcePrefix), let first = try? reader.next() {
+                end = first.value.upperBound
+            }
+            bytes.append(UInt8(ascii: "{"))
+            bytes += line.dropFirst(end + 1)
+            bytes.append(UInt8(ascii: "\n"))
+        }
+        var batch = ItemBatch(lines: bytes, count: items.count)
+        batch.source = items.source
+        return batch
     }
 
     /// A member's name, as `key` and `digest` take it.
@@ -56,8 +91,11 @@ package struct ChangeItem: Sendable {
 
     /// The item as a change, with its line feed. `previous` lists the earlier values of the members that
     /// differ.
-    package func line(_ kind: Kind, id: ChangeID, previous: ChangeItem? = nil) -> [UInt8] {
+    package func line(_ kind: Kind, id: ChangeID, previous: ChangeItem? = nil, source: [UInt8]? = nil)
+        -> [UInt8]
+    {
         var bytes: [UInt8] = [UInt8(ascii: "{")]
+        if let source { bytes = Self.sourcePrefix + source + [UInt8(ascii: ",")] }
         for (name, value) in members { Self.append(name, value, to: &bytes) }
         bytes += "\"change\":\"\(kind)\",".utf8
         if let previous {
@@ -99,6 +137,11 @@ package struct ChangeID: Sendable {
     package init(key: URLFingerprint, createdMs: Int64, revision: Int, isRemoval: Bool) {
         let digits = RunIdentifier(high: key.high, low: key.low).description
         text = "\(digits).\(String(createdMs, radix: 36)).\(revision)" + (isRemoval ? Self.removalSuffix : "")
+    }
+
+    /// The time in an id. Nil if it is not that of a change.
+    package static func createdMs(of text: String) -> Int64? {
+        text.split(separator: ".").dropFirst().first.flatMap { Int64($0, radix: 36) }
     }
 
     /// The id of any other item is its own key.

@@ -1,7 +1,7 @@
 // Connections to databases and message brokers. Each client library is loaded when it is first needed.
 //
-// Open, check, send and close block without a time limit. Call them from one thread, and enforce deadlines
-// from another with mocra_client_interrupt.
+// Open, check, send, select and close block without a time limit. Call them from one thread, and enforce
+// deadlines from another with mocra_client_interrupt.
 #ifndef MOCRA_CLIENTS_H
 #define MOCRA_CLIENTS_H
 
@@ -66,6 +66,13 @@ mocra_client_status mocra_client_check(mocra_client *_Nonnull client);
 // Returns when the server has acknowledged every item, or has failed.
 mocra_client_status mocra_client_send(mocra_client *_Nonnull client, const void *_Nonnull bytes,
                                       mocra_client_item *_Nonnull items, size_t count);
+
+// For a table: reads up to `count` rows whose item contains `text`, in the order of their ids from `after`.
+mocra_client_status mocra_client_select(mocra_client *_Nonnull client, const char *_Nonnull text,
+                                        const char *_Nonnull after, int count);
+
+// The rows of the last select. Each is its id, the byte 0x1F, its item and the byte 0x1E.
+const char *_Nonnull mocra_client_rows(const mocra_client *_Nonnull client);
 
 // Why the last call failed. It may quote the server.
 const char *_Nonnull mocra_client_reason(const mocra_client *_Nonnull client);

@@ -45,6 +45,10 @@ extension ControlClient: ListableCacheBackend {
         return replica.cacheKeys(withPrefix: prefix)
     }
 
+    package func usage(of operation: CacheOperation) -> AccountCacheUsage {
+        replica.cacheUsage(of: operation)
+    }
+
     package func perform(_ operation: CacheOperation) async throws(SharedCacheError) -> CacheResult {
         do throws(ClusterError) {
             if operation.isRead {

@@ -58,6 +58,10 @@ package final class ControlReplica: ReplicatedState {
         state.withLock { $0.cache.keys(withPrefix: prefix) }
     }
 
+    func cacheUsage(of operation: CacheOperation) -> AccountCacheUsage {
+        state.withLock { $0.cache.usage(of: operation) }
+    }
+
     package func apply(_ command: [UInt8], index: UInt64) throws(ClusterError) -> [UInt8] {
         let entry = try ControlCodec.entry(from: command)
         switch entry.kind {

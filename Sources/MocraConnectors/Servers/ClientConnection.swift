@@ -12,6 +12,8 @@ final class ClientConnection: Sendable {
         var reason: String = ""
         /// Whether each item of the batch was acknowledged. Empty if that is unknown.
         var stored: [Bool] = []
+        /// The result of `select`.
+        var rows: [TableRow] = []
     }
 
     /// The C client. Apart from `interrupt`, it is used only on the connection's thread.
@@ -57,6 +59,12 @@ final class ClientConnection: Sendable {
             }
             var result = outcome(unsafe mocra_client_send(handle, bytes, &entries, items.count))
             result.stored = entries.map(\.is_stored)
+            return result
+        }
+
+        func select(containing text: String, after id: String) -> Outcome {
+            var result = outcome(unsafe mocra_client_select(handle, text, id, Int32(TableRow.chunkMax)))
+            result.rows = TableRow.rows(in: unsafe String(cString: mocra_client_rows(handle)))
             return result
         }
 
@@ -123,6 +131,10 @@ final class ClientConnection: Sendable {
 
     func send(_ items: [OutgoingItem]) async -> Outcome {
         await run(limitMs: options.timeoutMs) { [client] in client.send(items) }
+    }
+
+    func select(containing text: String, after id: String) async -> Outcome {
+        await run(limitMs: options.timeoutMs) { [client] in client.select(containing: text, after: id) }
     }
 
     /// Waits briefly even in a cancelled task, so that SQLite can merge its log before the process exits.

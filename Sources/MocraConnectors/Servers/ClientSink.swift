@@ -34,6 +34,14 @@ final class ClientSink: ServerSink, UpsertingSink {
         return hasTable
     }
 
+    var upserts: Bool { receiver.upserts.load(ordering: .relaxed) }
+
+    func rows(containing text: String, after id: String) async throws(TableReadError) -> [TableRow] {
+        let outcome = await receiver.use { await $0.select(containing: text, after: id) }
+        guard outcome.status == .ok else { throw TableReadError(receiver.place, reason: outcome.reason) }
+        return outcome.rows
+    }
+
     func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
 
     /// Returns when the server has acknowledged every item. It cannot be rewound.
@@ -56,6 +64,7 @@ private actor ClientReceiver: ItemReceiver {
     private var options: ClientOptions
     private var connection: ClientConnection?
     private var usedAt: ContinuousClock.Instant = .now
+    private var isInUse: Bool = false
     private var hasDelivered: Bool = false
     /// The acknowledged items of a batch that failed in part. The sender repeats the whole batch.
     private var stored: Set<String> = []
@@ -67,15 +76,15 @@ private actor ClientReceiver: ItemReceiver {
     }
 
     func take(_ items: [OutgoingItem]) async -> ItemReceipt {
-        options.upserts = upserts.load(ordering: .relaxed)
+        let isUpsert = upserts.load(ordering: .relaxed)
         var unsent = stored.isEmpty ? items : items.filter { !stored.contains($0.identity) }
-        if options.upserts { unsent = items.currentRows }
-        let outcome = unsent.isEmpty ? ClientConnection.Outcome(status: .ok) : await send(unsent)
+        if isUpsert { unsent = items.currentRows }
+        var outcome = ClientConnection.Outcome(status: .ok)
+        if !unsent.isEmpty { outcome = await use { [unsent] in await $0.send(unsent) } }
         if outcome.status != .ok {
-            for (item, isStored) in zip(unsent, outcome.stored) where isStored && !options.upserts {
+            for (item, isStored) in zip(unsent, outcome.stored) where isStored && !isUpsert {
                 stored.insert(item.identity)
             }
-            await close()
         }
         switch outcome.status {
         case .ok:
@@ -94,14 +103,28 @@ private actor ClientReceiver: ItemReceiver {
         await old?.close()
     }
 
-    private func send(_ items: [OutgoingItem]) async -> ClientConnection.Outcome {
+    /// Makes one call at a time on an open connection, and closes the connection if the call fails.
+    func use(_ call: @Sendable (ClientConnection) async -> ClientConnection.Outcome) async
+        -> ClientConnection.Outcome
+    {
+        // Only a recrawl that reads its table ever competes with the sender.
+        while isInUse {
+            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else {
+                return ClientConnection.Outcome(status: .unavailable, reason: "no response")
+            }
+        }
+        isInUse = true
         if address.kind != .sqlite, usedAt.duration(to: .now) > Self.idleMax { await close() }
-        defer { usedAt = .now }
-        if let connection { return await connection.send(items) }
-        let new = ClientConnection(address, options)
-        connection = new
-        let opening = await new.open()
-        guard opening.status == .ok else { return opening }
-        return await new.send(items)
+        defer { (isInUse, usedAt) = (false, .now) }
+        options.upserts = upserts.load(ordering: .relaxed)
+        let current = connection ?? ClientConnection(address, options)
+        var outcome = ClientConnection.Outcome(status: .ok)
+        if connection == nil {
+            connection = current
+            outcome = await current.open()
+        }
+        if outcome.status == .ok { outcome = await call(current) }
+        if outcome.status != .ok { await close() }
+        return outcome
     }
 }

@@ -32,6 +32,8 @@ package struct CacheMachine: Sendable {
     /// The counter of the last fencing token.
     private(set) var grants: UInt64 = 0
     private(set) var usedBytes = 0
+    /// The accounts' shares of `usedBytes`, by the prefix of their keys.
+    private(set) var accountBytes: [Key: Int] = [:]
     /// May hold the deadlines of entries that were since replaced or deleted.
     private var deadlines = MinHeap<Deadline>()
 
@@ -162,7 +164,7 @@ package struct CacheMachine: Sendable {
 
     private mutating func store(_ entry: Entry, at key: Key) {
         let old = entries.updateValue(entry, forKey: key)
-        usedBytes += Self.size(key, entry) - Self.size(key, old)
+        count(Self.size(key, entry) - Self.size(key, old), at: key)
         guard entry.expiresAtMs != .max, entry.expiresAtMs != old?.expiresAtMs else { return }
         deadlines.insert(Deadline(atMs: entry.expiresAtMs, key: key))
         // Without this, rewriting one key with a long lifetime would grow the heap without bound.
@@ -175,11 +177,18 @@ package struct CacheMachine: Sendable {
 
     private mutating func remove(_ key: Key) -> Bool {
         let old = entries.removeValue(forKey: key)
-        usedBytes -= Self.size(key, old)
+        count(-Self.size(key, old), at: key)
         return old != nil
     }
 
-    private static func size(_ key: Key, _ entry: Entry?) -> Int {
+    private mutating func count(_ growth: Int, at key: Key) {
+        usedBytes += growth
+        guard growth != 0, let account = Self.account(of: key) else { return }
+        let total = accountBytes[account, default: 0] + growth
+        accountBytes[account] = total == 0 ? nil : total
+    }
+
+    static func size(_ key: Key, _ entry: Entry?) -> Int {
         entry.map { key.count + $0.value.stored.count + entryOverheadBytes } ?? 0
     }
 

@@ -47,6 +47,12 @@ final class LocalCache: ListableCacheBackend {
         return state.withLock { $0.machine?.keys(withPrefix: prefix) ?? [] }
     }
 
+    func usage(of operation: CacheOperation) async -> AccountCacheUsage {
+        // The operation itself reports a store that cannot be opened.
+        _ = await openIfNeeded()?.value
+        return state.withLock { $0.machine?.usage(of: operation) ?? AccountCacheUsage() }
+    }
+
     func close() async {
         let opening = state.withLock { state in
             state.failure = .unavailable("it is closed")

@@ -1,17 +1,48 @@
 import MocraFastPath
+import Synchronization
 
 /// A backend whose keys can be listed.
 package protocol ListableCacheBackend: CacheBackend {
     /// The keys of the values, not the locks, that begin with `prefix`.
     func keys(withPrefix prefix: String) async throws(SharedCacheError) -> [String]
+
+    /// As `CacheMachine.usage`, from this node's copy.
+    func usage(of operation: CacheOperation) async -> AccountCacheUsage
+}
+
+/// What an operation's account has in the cache.
+package struct AccountCacheUsage: Sendable {
+    var bytes: Int = 0
+    /// The part of it that the operation would replace.
+    var entryBytes: Int = 0
+}
+
+/// The bytes of the writes in flight on this node, by the prefix of their account.
+final class CacheReservations: Sendable {
+    private let bytes = Mutex<[String: Int]>([:])
+
+    /// Returns the account's new total.
+    @discardableResult
+    func add(_ count: Int, for prefix: String) -> Int {
+        bytes.withLock { bytes in
+            let total = bytes[prefix, default: 0] + count
+            bytes[prefix] = total == 0 ? nil : total
+            return total
+        }
+    }
 }
 
 extension SharedCache {
     private static let deletionsInFlightMax: Int = 64
 
     /// A view with keys and locks of the account's own. The empty account has the cache itself.
-    package func scoped(to account: String) -> SharedCache {
-        account.isEmpty ? self : SharedCache(AccountCacheBackend(backend, account: account), configuration)
+    package func scoped(to account: String, limits: [AccountLimit] = []) -> SharedCache {
+        guard !account.isEmpty else { return self }
+        var view = AccountCacheBackend(backend, account: account)
+        if let most = limits.first(where: { $0.matches(account) })?.cacheBytesMax {
+            view.limit = (most, reservations)
+        }
+        return SharedCache(view, configuration)
     }
 
     /// Deletes an account's values. Its locks expire by themselves.
@@ -38,11 +69,30 @@ extension CacheMachine {
             String(decoding: $0.dropFirst(), as: UTF8.self)
         }
     }
+
+    /// It includes expired entries until a write frees them.
+    package func usage(of operation: CacheOperation) -> AccountCacheUsage {
+        let key = Self.key(of: operation)
+        return AccountCacheUsage(
+            bytes: Self.account(of: key).flatMap { accountBytes[$0] } ?? 0,
+            entryBytes: Self.size(key, entries[key]))
+    }
+
+    /// Nil for a key outside the accounts' views.
+    static func account(of key: Key) -> Key? {
+        guard key.count > AccountCacheBackend.prefixBytes, key[1] == 1 else { return nil }
+        return Array(key[1...AccountCacheBackend.prefixBytes])
+    }
 }
 
 /// Puts the hash of an account before each key.
 private struct AccountCacheBackend: CacheBackend {
+    static let prefixBytes: Int = 1 + digest("").utf8.count
+    /// What a counter or a lock's token can take.
+    private static let numberBytesMax: Int = 20
+
     let prefix: String
+    var limit: (bytesMax: Int, reservations: CacheReservations)?
     private let base: any CacheBackend
 
     init(_ base: any CacheBackend, account: String) {
@@ -67,7 +117,32 @@ private struct AccountCacheBackend: CacheBackend {
             case .renew(_, let token, let ttlMs): .renew(name: key, token: token, ttlMs: ttlMs)
             case .release(_, let token): .release(name: key, token: token)
             }
+        guard let limit, let backend = base as? any ListableCacheBackend, let size = Self.size(of: scoped)
+        else {
+            return try await base.perform(scoped)
+        }
+        let reserved = limit.reservations.add(size, for: prefix)
+        defer { limit.reservations.add(-size, for: prefix) }
+        func fits(_ usage: AccountCacheUsage) -> Bool {
+            size <= usage.entryBytes || usage.bytes - usage.entryBytes + reserved <= limit.bytesMax
+        }
+        if !fits(await backend.usage(of: scoped)) {
+            // No entry has this key, but any write frees the entries that have expired.
+            _ = try await base.perform(.delete(key: prefix))
+            guard fits(await backend.usage(of: scoped)) else { return .full }
+        }
         return try await base.perform(scoped)
+    }
+
+    /// The size of the entry that an operation may add. Nil if it adds none.
+    private static func size(of operation: CacheOperation) -> Int? {
+        let valueBytes: Int? =
+            switch operation {
+            case .set(_, let value, _), .compareAndSet(_, _, let value, _): value.stored.count
+            case .increment, .lock: numberBytesMax
+            case .get, .delete, .renew, .release: nil
+            }
+        return valueBytes.map { CacheMachine.key(of: operation).count + $0 + CacheMachine.entryOverheadBytes }
     }
 
     private static func digest(_ text: String) -> String {

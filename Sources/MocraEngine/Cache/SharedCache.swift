@@ -34,6 +34,7 @@ public final class SharedCache: Sendable {
 
     let backend: any CacheBackend
     let configuration: CacheConfiguration
+    let reservations = CacheReservations()
     private let l1: Mutex<L1Cache?>
 
     package init(_ backend: any CacheBackend, _ configuration: CacheConfiguration) {

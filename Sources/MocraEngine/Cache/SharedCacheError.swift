@@ -6,7 +6,7 @@ public enum SharedCacheError: Error, Sendable, Equatable, CustomStringConvertibl
     case valueTooLarge(key: String, bytes: Int)
     /// A lifetime is not positive, or is longer than ten years.
     case invalidLifetime(Duration)
-    /// The write would exceed `SharedCache.totalBytesMax`.
+    /// The write would exceed `SharedCache.totalBytesMax`, or its account's share.
     case full(key: String)
     /// `increment` found a value that is not a decimal integer.
     case notAnInteger(key: String)
@@ -28,7 +28,8 @@ public enum SharedCacheError: Error, Sendable, Equatable, CustomStringConvertibl
             "a lifetime in the cache must be positive and at most ten years, found \(lifetime)"
         case .full(let key):
             "cannot write \(key.debugDescription), because the shared cache is full"
-                + " (\(SharedCache.totalBytesMax >> 20) MiB): delete keys or use shorter lifetimes"
+                + " (\(SharedCache.totalBytesMax >> 20) MiB, or the account's cache_bytes_max): delete keys"
+                + " or use shorter lifetimes"
         case .notAnInteger(let key):
             "cannot increment the cache key \(key.debugDescription): its value is not a decimal integer"
         case .overflow(let key):

@@ -148,6 +148,11 @@ final class Outbox: Sendable {
     /// Whether all sinks write files in the data directory, which a restore takes back in time too.
     var writesOnlyInside: Bool { names.allSatisfy { $0.contains(":./") || $0.contains(":~/") } }
 
+    /// The sinks that keep one row per key. A shard has none, since it only has shares of sinks.
+    var upsertTables: [any UpsertingSink] {
+        sinks.compactMap { $0 as? any UpsertingSink }.filter { $0.upserts }
+    }
+
     // MARK: What lanes and the writer do
 
     /// Items of row `sequence`, whose commit is durable. In the order of the commits; never waits.
@@ -374,6 +379,7 @@ final class Outbox: Sendable {
         let sink = sinks[index]
         let mayRepeat =
             !(sink is NoSink) && state.withLock { $0.position.sinks[names[index]]?.position == nil }
+        let takesSources = (sink as? any UpsertingSink)?.upserts == true
         var last: UInt64 = 0
         var uncommitted = 0
         var committedAt = committedAt
@@ -391,7 +397,10 @@ final class Outbox: Sendable {
                 }
                 return committedAt
             }
-            for entry in entries {
+            for var entry in entries {
+                if !takesSources, entry.items.source?.page == ItemBatch.Source.changes {
+                    entry.items = ChangeItem.droppingSources(of: entry.items)
+                }
                 do throws(SinkError) {
                     if !entry.items.isEmpty {
                         try await sink.write(mayRepeat ? identified(entry) : entry.items)

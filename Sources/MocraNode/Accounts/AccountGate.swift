@@ -2,7 +2,8 @@ import MocraEngine
 import MocraFastPath
 import Synchronization
 
-/// Dispatches the runs of API callers and broker tasks within `limits.max_accounts` and `max_queued`.
+/// Dispatches the runs of API callers and broker tasks within `limits.max_accounts`, `max_queued` and
+/// `retained_bytes_max`.
 ///
 /// The limits are exact on one node. In a cluster, each node counts the runs in its replica and its own
 /// dispatches in flight, so simultaneous dispatches through different nodes can exceed them.
@@ -35,10 +36,14 @@ final class AccountGate: Sendable {
         return await office.acceptedRun(order.scopedKey, id: order.id?.description)
     }
 
-    /// Errors: `APIFault` 429 at a limit, and those of `RunDispatcher.dispatch`.
+    /// Errors: `APIFault` 429 or 403 at a limit, and those of `RunDispatcher.dispatch`.
     func dispatch(_ requested: RunOrder) async throws -> RunRecord {
         let limits = office.setup.configuration.limits
-        let queuedMax = limits.accounts.first { $0.matches(requested.account) }?.queuedMax
+        let limit = limits.accounts.first { $0.matches(requested.account) }
+        if let most = limit?.retainedBytesMax, !requested.isStream, await knownRun(requested) == nil {
+            try await checkRetainedBytes(of: requested.account, most: most)
+        }
+        let queuedMax = limit?.queuedMax
         let accountsMax = requested.account.isEmpty ? nil : limits.maxAccounts
         guard queuedMax != nil || accountsMax != nil else { return try await dispatcher.dispatch(requested) }
         if let known = await knownRun(requested) { return known }
@@ -53,6 +58,17 @@ final class AccountGate: Sendable {
             }
         }
         return try await dispatcher.dispatch(order)
+    }
+
+    /// Not a 429, since the runs may take weeks to expire. A broker task would hold up the queue that long.
+    private func checkRetainedBytes(of account: String, most: Int) async throws(APIFault) {
+        let bytes = Usage(await runIndex.runs(in: AccountScope(names: [account]))).bytes
+        guard bytes >= most else { return }
+        throw APIFault(
+            403, "account_storage",
+            "the account's runs have \(bytes) bytes, and its limit is \(most)"
+                + " (limits.accounts, retained_bytes_max)",
+            hint: "wait until runs expire (store.retention.runs), or raise the limit")
     }
 
     private func reserve(_ id: String, for account: String, queuedMax: Int?, accountsMax: Int?) async throws {

@@ -117,7 +117,7 @@ final class EngineFactory: Sendable {
         // A job's `delay` comes from its caller, so it must not slow other runs down.
         if record.scrapeJob != nil { options.sharedDelayMs = configuration(of: record).politeness.delayMs }
         options.paces = paces
-        options.cache = sharedCache.scoped(to: record.account)
+        options.cache = sharedCache.scoped(to: record.account, limits: setup.configuration.limits.accounts)
         options.task = record.task
         if record.isStream == true {
             let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
@@ -125,6 +125,7 @@ final class EngineFactory: Sendable {
         }
         options.history = HistoryOptions(
             account: record.account, confirmsRemovals: record.meta["confirm_removals"] == "true")
+        options.history.adoptsRows = record.meta["adopt_rows"] == "true"
         options.dataRoot = files.path
         options.hostOrders = orders
         options.trace = record.traceparent.flatMap { TraceContext(parent: $0) }
@@ -153,6 +154,9 @@ final class EngineFactory: Sendable {
         let account = setup.configuration.limits.accounts.first { $0.matches(record.account) }
         if let most = account?.pagesMax {
             configuration.frontier.maxPages = min(most, configuration.frontier.maxPages ?? .max)
+        }
+        if let most = account?.retainedBytesMax {
+            configuration.frontier.maxBytes = min(most, configuration.frontier.maxBytes ?? .max)
         }
         return configuration
     }

@@ -75,6 +75,12 @@ public final class PostgresSink: Sink, ServerSink, UpsertingSink {
         return true
     }
 
+    package var upserts: Bool { receiver.upserts.load(ordering: .relaxed) }
+
+    package func rows(containing text: String, after id: String) async throws(TableReadError) -> [TableRow] {
+        try await receiver.rows(containing: text, after: id)
+    }
+
     public func write(_ items: ItemBatch) async throws(SinkError) { try await sender.write(items) }
 
     /// Returns when the server has committed every item. The sink cannot rewind, and does not need to.
@@ -143,6 +149,22 @@ private actor PostgresReceiver: ItemReceiver {
             connection = nil
             if error.isOfConstraint || error.isOfData { return .unfit(error.message) }
             return error.isPassing ? .failed(error.message) : .refused(error.message)
+        }
+    }
+
+    func rows(containing text: String, after id: String) throws(TableReadError) -> [TableRow] {
+        do throws(PostgresFailure) {
+            try connect()
+            let rows: String? = try connection?.run(
+                """
+                SELECT string_agg(id || chr(31) || item::text, chr(30) ORDER BY id) FROM (
+                    SELECT id, item FROM \(table) WHERE id > $1 AND strpos(item::text, $2) > 0
+                    ORDER BY id LIMIT \(TableRow.chunkMax)) AS chunk
+                """, [id, text])
+            return TableRow.rows(in: rows ?? "")
+        } catch {
+            connection = nil
+            throw TableReadError(place, reason: error.message)
         }
     }
 

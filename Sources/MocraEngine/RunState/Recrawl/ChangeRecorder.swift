@@ -44,6 +44,7 @@ struct ChangeRecorder {
             page: stored ?? PageRow(url: url.href, step: step),
             items: ItemRecorder(pass: pass, rows: rows, page: visit.id, url: url, step: itemStep, now: now))
         if let request = visit.request { (recorder.page.request, recorder.page.step) = (request, step) }
+        recorder.items.request = recorder.page.request
         try recorder.apply()
         rows.put(key, recorder.page)
         return recorder.items.result

@@ -40,6 +40,8 @@ package struct HistoryOptions: Sendable {
     package var account = ""
     /// Whether a mass removal is emitted instead of withheld.
     package var confirmsRemovals = false
+    /// Whether the crawl takes over the rows that other directories have written for it in upsert tables.
+    package var adoptsRows = false
     /// Whether a run without a store emits all items, instead of being refused.
     var isOptional = false
     /// When a node that may have lost the files with this shard's changes was last replaced.

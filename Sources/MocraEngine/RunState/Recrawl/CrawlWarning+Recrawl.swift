@@ -41,9 +41,9 @@ extension CrawlWarning {
         CrawlWarning(
             code: "history_restored", subject: module,
             cause: "the history comes from a backup, so "
-                + (repeatsItems ? "all items are written again" : "changes are those since the backup")
-                + ", and items that appeared and disappeared since then get no removal",
-            remedy: "to drop such items from a copy, empty it and run one pass with write_unchanged")
+                + (repeatsItems ? "all items are written again" : "changes are those since the backup"),
+            remedy: "items that appeared and disappeared since then get a removal only if an upsert table"
+                + " records their source: otherwise empty your copy, and run one pass with write_unchanged")
     }
 
     static func removalsWithheld(_ count: Int, host: String, example: String) -> CrawlWarning {

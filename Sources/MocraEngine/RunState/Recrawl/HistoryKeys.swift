@@ -10,13 +10,22 @@ import MocraFastPath
 /// prefix | 3                                               RestoreRow
 /// prefix | 4 | host key | kind | id (16 bytes)             SketchRow
 /// prefix | 5 | host key | kind | id (16 bytes)             HeldChange
+/// prefix | 6 | host key | kind | id (16 bytes)             OrphanRow
+/// prefix | 7                                               TableSearchRow
 /// ```
 struct HistoryKeys: Sendable {
     enum Kind: UInt8 {
-        case page, trail, item, sketch, held
+        case page, trail, item, sketch, held, orphan
 
         /// Version 0.2 reads section 2, and knows only the first three kinds.
-        fileprivate var section: UInt8 { self == .sketch ? 4 : self == .held ? 5 : 2 }
+        fileprivate var section: UInt8 {
+            switch self {
+            case .page, .trail, .item: 2
+            case .sketch: 4
+            case .held: 5
+            case .orphan: 6
+            }
+        }
     }
 
     /// A page or an item.
@@ -64,6 +73,7 @@ struct HistoryKeys: Sendable {
     var header: [UInt8] { prefix + [0] }
     var schedule: [UInt8] { prefix + [1] }
     var restore: [UInt8] { prefix + [3] }
+    var tableSearch: [UInt8] { prefix + [7] }
 
     func section(of kind: Kind) -> [UInt8] { prefix + [kind.section] }
 

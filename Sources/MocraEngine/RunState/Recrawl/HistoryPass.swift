@@ -25,6 +25,8 @@ struct HistoryPass: Sendable {
     let confirmsRemovals: Bool
     /// `RestoreRow.openedAt`, or 0.
     let restoredAt: Int64
+    /// Nil if the run has no upsert table.
+    let writer: TableWriter?
     /// Set for a continuous run.
     let revisits: RevisitMachine?
     /// Separates the keys of accounts and modules.
@@ -37,9 +39,9 @@ struct HistoryPass: Sendable {
 
     init(
         _ module: CompiledModule, account: String, _ reader: HistoryReader, _ header: HistoryHeader,
-        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64
+        scope: UInt64, isPartial: Bool, confirmsRemovals: Bool, restoredAt: Int64, writer: TableWriter? = nil
     ) {
-        self.restoredAt = restoredAt
+        (self.restoredAt, self.writer) = (restoredAt, writer)
         (self.module, self.reader, self.header) = (module, reader, header)
         (self.scope, self.isPartial, self.confirmsRemovals) = (scope, isPartial, confirmsRemovals)
         revisits = module.changes?.revisit.map(RevisitMachine.init)

@@ -40,6 +40,10 @@ struct HistoryReader: Sendable {
         try host(after: previous, .held)
     }
 
+    func hostWithOrphans(after previous: UInt64?) throws(StoreError) -> UInt64? {
+        try host(after: previous, .orphan)
+    }
+
     /// - Parameter kind: The last kind of its section.
     private func host(after previous: UInt64?, _ kind: HistoryKeys.Kind) throws(StoreError) -> UInt64? {
         let section = keys.section(of: kind)

@@ -9,10 +9,14 @@ struct ItemRecorder {
     /// The step whose sinks take the items.
     let step: String
     let now: Int64
+    /// The page's `PageRow.request`.
+    var request: [UInt8] = []
     var result = HistoryResult()
     var hasChanged: Bool = false
     /// Whether another page has had a different item with the same key.
     var hasConflict: Bool = false
+    /// Made for the first item that is emitted.
+    var source: ItemSource?
 
     func key(of hash: URLFingerprint) -> [UInt8] {
         pass.keys.row(.item, HistoryKeys.ID(host: page.host, hash: hash))
@@ -46,13 +50,12 @@ struct ItemRecorder {
             item.beginRevision(pass)
             (item.sentAt, hasChanged) = (now, true)
             item.json = listsPages ? Self.json(url: url.href) : found.line
-            result.emit(
-                item.kind, found.members.line(item.kind, id: item.id(key: found.key), previous: previous))
+            try emit(item.kind, found, item, previous: previous)
         } else if pass.isUndelivered(item.sentAt) {
             item.sentAt = now
-            result.emit(item.kind, found.members.line(item.kind, id: item.id(key: found.key)))
+            try emit(item.kind, found, item)
         } else if pass.module.changes?.writesUnchanged == true {
-            result.emit(.unchanged, found.members.line(.unchanged, id: item.id(key: found.key)))
+            try emit(.unchanged, found, item)
         } else {
             result.counts.unchanged += 1
         }
@@ -65,7 +68,17 @@ struct ItemRecorder {
         (item.page, item.host, item.scope) = (page.hash, String(url.host), pass.scope)
     }
 
-    private static func json(url: String) -> [UInt8] {
+    private mutating func emit(
+        _ kind: ChangeItem.Kind, _ found: PageVisit.Item, _ item: ItemRow, previous: ChangeItem? = nil
+    ) throws(StoreError) {
+        if source == nil { source = try ItemSource(of: page, url: url, request: request, step: step, pass) }
+        let line = found.members.line(
+            kind, id: item.id(key: found.key), previous: previous,
+            source: source?.json(isKeyed: found.isKeyed))
+        result.emit(kind, line)
+    }
+
+    static func json(url: String) -> [UInt8] {
         var writer = JSONWriter()
         writer.beginObject()
         writer.field("url", url)

@@ -41,8 +41,11 @@ struct RemovalMachine: Sendable {
     private(set) var example = ""
     private var lastContent: (id: HistoryKeys.ID, at: Int64)?
     private var latestGoneSince: Int64 = 0
-    private var oldestListReading = Int64.max
+    private(set) var oldestListReading = Int64.max
 
+    /// In a continuous run, when the host last served a page.
+    var lastContentAt: Int64 { lastContent?.at ?? 0 }
+    var hasReadLists: Bool { isComplete && failures == 0 && unread == 0 }
     private var isContinuous: Bool { pass.revisits != nil }
 
     init(_ pass: HistoryPass, at now: Int64, isComplete: Bool, confirms: Bool) {
@@ -120,8 +123,6 @@ struct RemovalMachine: Sendable {
         return pass.module.listsPages || isComplete || now - page.triedAt > HistoryPass.horizonMs
             ? .forget : .keep
     }
-
-    private var hasReadLists: Bool { isComplete && failures == 0 && unread == 0 }
 
     private func isMissing(_ item: ItemRow, page: PageRow?) -> Bool {
         if isContinuous { return page?.readAt ?? 0 > item.seenAt }

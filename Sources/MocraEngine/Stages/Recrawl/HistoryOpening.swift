@@ -1,3 +1,4 @@
+import FoundationEssentials
 import MocraFastPath
 
 /// Begins or resumes a run's passes over the history of its modules.
@@ -68,7 +69,8 @@ struct HistoryOpening {
         (header.isOpen, header.definition) = (true, definition)
         var changes = StoreBatch()
         var restore: RestoreRow? = try reader.row(keys.restore)
-        if let id = try incarnation()?.id, id != restore?.incarnation {
+        let incarnation = try incarnation()
+        if let id = incarnation?.id, id != restore?.incarnation {
             let row = beginIncarnation(id, &header, of: module, isResumed: isResumed, isEmpty: lastStamp == 0)
             changes.put(HistoryKeys.table, keys.restore, row.bytes)
             restore = row
@@ -86,7 +88,29 @@ struct HistoryOpening {
         return HistoryPass(
             module, account: account, reader, header, scope: scope(of: module),
             isPartial: own?.wasOvertaken == true || module.taskStep != nil,
-            confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0)
+            confirmsRemovals: options.history.confirmsRemovals, restoredAt: restore?.openedAt ?? 0,
+            writer: tableWriter(of: module, restoredAtMs: incarnation?.restoredAtMs ?? 0))
+    }
+
+    private func tableWriter(of module: CompiledModule, restoredAtMs: Int64) -> TableWriter? {
+        guard !durable.outbox.upsertTables.isEmpty, configuration.channel.backend == .rocksdb else {
+            return nil
+        }
+        // RocksDB's random id of the store is in the backups of every release. It need not be decrypted.
+        let path = Self.database(of: durable).path + "/IDENTITY"
+        guard let file = FileManager.default.contents(atPath: path), !file.isEmpty else { return nil }
+        let store = [UInt8](file)
+        // A credential changes with the session, and its hash must not be in a table.
+        let headers: [String] = module.headers.map {
+            Redirects.isBoundToOrigin($0.name.lowercased()) ? $0.name : "\($0.name): \($0.value)"
+        }
+        let parts: [String] =
+            [options.history.account, module.name, "\(scope(of: module))"] + headers.sorted()
+        let crawl = Array(parts.joined(separator: "\0").utf8)
+        return TableWriter(
+            crawl: String(ContentHash(of: crawl.span).description.suffix(32)),
+            store: String(ContentHash(of: store.span).description.suffix(16)), restoredAtMs: restoredAtMs,
+            adoptsRows: options.history.adoptsRows)
     }
 
     /// Nil unless the history may come from a backup. A shard's history is in its journal.

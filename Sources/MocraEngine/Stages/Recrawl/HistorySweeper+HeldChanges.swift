@@ -69,7 +69,7 @@ extension HistorySweeper {
         }
         var items = ItemRecorder(
             pass: pass, rows: rows, page: id, url: url, step: change.step, now: pass.now,
-            result: exchange(&result, with: HistoryResult()))
+            request: page.request, result: exchange(&result, with: HistoryResult()))
         try items.record(change.item)
         result = items.result
         (page.isHeld, page.isFailing, page.sentAt, page.changedAt) = (false, false, items.now, items.now)

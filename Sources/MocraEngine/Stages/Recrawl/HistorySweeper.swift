@@ -33,6 +33,7 @@ struct HistorySweeper: Sendable {
             }
         }
         _ = try await queue(pages, again: false)
+        try await OrphanSweeper(self)?.find()
     }
 
     /// Queues the pages that are within the run's scope and limits. Returns how many were not queued already.
@@ -66,6 +67,7 @@ struct HistorySweeper: Sendable {
             try await sweep(
                 host, try await survey(host, isComplete: isComplete, confirms: confirms), &warnings)
         }
+        try await OrphanSweeper(self)?.remove(isComplete: isComplete, confirms: confirms, &warnings)
         recrawl.setWarnings(warnings.sorted, module: module, of: .remove)
     }
 
@@ -182,7 +184,7 @@ struct HistorySweeper: Sendable {
         }
     }
 
-    private func survey(_ host: UInt64, isComplete: Bool, confirms: Bool = false) async throws
+    func survey(_ host: UInt64, isComplete: Bool, confirms: Bool = false) async throws
         -> RemovalMachine
     {
         var machine = RemovalMachine(pass, at: pass.now, isComplete: isComplete, confirms: confirms)

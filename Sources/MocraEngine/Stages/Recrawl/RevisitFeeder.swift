@@ -48,6 +48,7 @@ struct RevisitFeeder: Sendable {
             try await Task.sleep(for: .milliseconds(waitMs))
             let startedAt = LoopInstant.now()
             try await sweeper.releaseHeldChanges(heldUntil: pass.now - machine.minMs)
+            try await OrphanSweeper(sweeper)?.find()
             try await sweeper.remove(isComplete: true, confirms: exchange(&confirms, with: false))
             // A large history gets at most 2 % of a core.
             waitMs = max(machine.minMs, 50 * Int64(startedAt.milliseconds(to: .now())))

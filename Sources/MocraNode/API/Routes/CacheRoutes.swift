@@ -97,7 +97,8 @@ struct CacheRoutes: RouteGroup {
     ) -> @Sendable (APICall) async throws -> APIAnswer {
         { call in
             let cache = office.sharedCache.scoped(
-                to: try node.account(call.query["account"], for: call.caller))
+                to: try node.account(call.query["account"], for: call.caller),
+                limits: office.setup.configuration.limits.accounts)
             do {
                 return try await handle(cache, call.place["key"] ?? "", call.body)
             } catch let error as SharedCacheError {
