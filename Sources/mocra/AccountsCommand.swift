@@ -55,7 +55,8 @@ struct AccountsCommand: AsyncParsableCommand {
             if node.json { return answer.printRaw() }
             Terminal.printError(
                 "mocra: erased \(answer["runs"].count) runs and \(answer["task_dead_letters"].count)"
-                    + " dead letters of tasks")
+                    + " dead letters of tasks\nmocra: not erased: backups, logs, settings, and saved files and output"
+                    + " outside the runs' directories")
         }
     }
 }

@@ -108,7 +108,7 @@ struct OrphanMachine: Sendable {
         let goesWithPage = !orphan.isKeyed && page.goneSince > 0
         guard goesWithPage || !pass.module.listsPages && pages.hasReadLists else { return .unverified }
         guard page.readAt > orphan.missedAt, isCorroborated(orphan, page, goesWithPage) else { return .wait }
-        let isSure = reading == .sure && (goesWithPage || !hasDoubts)
+        let isSure = reading == .sure && (pass.module.listsPages || !hasDoubts)
         if orphan.missedAt == 0 { return .miss(isSure: isSure) }
         if pages.confirms || isSure && orphan.isMissSure { return .remove }
         return isSure ? .miss(isSure: true) : .withhold
@@ -144,6 +144,15 @@ extension CrawlWarning {
                 + " one has not found on the site; they stay",
             remedy: "if that directory is gone, crawl again with --adopt-rows (on a node: dispatch with"
                 + " meta.adopt_rows = \"true\")")
+    }
+
+    static func orphanWithheld(host: String, example: String) -> CrawlWarning {
+        CrawlWarning(
+            code: removalsWithheldCode, subject: host, example: example,
+            cause:
+                "items that only a lost history knew are missing, but a seed or a page is empty or gone, so"
+                + " the site may be broken; none of them was removed",
+            remedy: removalsWithheld(1, host: host, example: example).remedy)
     }
 
     static func rowsUnverified(_ count: Int, host: String, key: String) -> CrawlWarning {

@@ -179,7 +179,9 @@ struct OrphanSweeper: Sendable {
                 let verdict = isCurrent ? machine.verdict(orphan, page: page) : nil
                 if verdict == .unverified {
                     warnings.add(.rowsUnverified(1, host: orphan.host, key: Self.key(of: id)))
-                } else if verdict == .withhold || verdict == .remove && isWithheld {
+                } else if verdict == .withhold {
+                    warnings.add(.orphanWithheld(host: orphan.host, example: page?.url ?? ""))
+                } else if verdict == .remove, isWithheld {
                     warnings.add(.removalsWithheld(1, host: orphan.host, example: page?.url ?? ""))
                 } else if verdict != .wait {
                     edits[orphan.step, default: []].append((id, verdict))
