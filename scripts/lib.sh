@@ -190,7 +190,7 @@ browser_tests() {
 encryption_tests() { process_test Encryption/encryption.py; }
 backup_tests() { process_test Encryption/backups.py; }
 recrawl_tests() { process_test Recrawl/recrawls.py && process_test Recrawl/readings.py; }
-restore_tests() { process_test Restores/restores.py; }
+restore_tests() { process_test Restores/restores.py && process_test Restores/tables.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 sink_tests() {

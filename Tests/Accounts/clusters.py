@@ -169,6 +169,24 @@ def test_eviction_and_erasure_of_sharded_runs(lab: Lab) -> None:
     assert node.call("DELETE", "/accounts/zeta")["runs"] == 1 and not (runs / kept).exists()
 
 
+def test_cache_capacity_and_disk_space(lab: Lab) -> None:
+    config = merged(base_config(lab), sharing.QUOTAS, {"cache": {"backend": "raft_rocksdb"}})
+    (node,) = lab.cluster(1, config).nodes
+    wait_until("the new command version", lambda: node.status()["command_version"] > 1)
+    sharing.check_storage_quota(lab, node)
+    sharing.check_cache_quota(node)
+
+
+def test_a_full_account_holds_up_no_broker_task(lab: Lab) -> None:
+    broker, origin = NATS(lab), lab.origin()
+    node = start(lab.node("node", merged(base_config(lab), broker.config, sharing.QUOTAS)))
+    node.wait_for_run(Client(node, "acme").dispatch("pages", origin.url(1, pages=50)), "limited")
+    broker.publish([task("pages", origin.url(1, name), account=name) for name in ("acme", "zeta")])
+    wait_until("the dead letter", lambda: node.get("/dlq/stats")["kinds"] == {"config": 1})
+    wait_until("the other account's run", lambda: node.runs("state=completed"))
+    assert not origin.requests("acme")
+
+
 def test_erasing_invalid_tasks(lab: Lab) -> None:
     broker = NATS(lab)
     node = start(lab.node("node", merged(base_config(lab), broker.config)))

@@ -14,6 +14,7 @@ from support import (  # isort: skip
     Config,
     Lab,
     Node,
+    Response,
     base_config,
     main,
     merged,
@@ -45,6 +46,50 @@ def test_run_queue(lab: Lab) -> None:
 
 def test_crawl_history(lab: Lab) -> None:
     sharing.check_history(lab, node_with(lab))
+
+
+def test_cache_capacity_and_disk_space(lab: Lab) -> None:
+    node = node_with(lab, sharing.QUOTAS)
+    sharing.check_storage_quota(lab, node)
+    sharing.check_cache_quota(node)
+
+
+def test_workers_and_connections(lab: Lab) -> None:
+    """An account's settings bound the pages that it has in flight, and so its share of CPU and memory."""
+    node, origin = node_with(lab, {"node": {"io_threads": 1}}), lab.origin()
+    node.call("PUT", "/config/accounts/acme", {"settings": {"download_config.pool_size": 2}})
+    for site in ("acme", "zeta"):
+        origin.hold(site)
+    runs = [
+        Client(node, name).dispatch("pages", *(origin.url(host, name, 2, 1) for host in hosts))
+        for name, hosts in (("acme", range(1, 7)), ("zeta", range(7, 13)))
+    ]
+    wait_until("zeta's requests", lambda: len(origin.requests("zeta")) == 6 and origin.requests("acme"))
+    origin.release("zeta")
+    node.wait_for_run(runs[1])
+    assert len(origin.requests("acme")) <= 2
+    origin.release("acme")
+    node.wait_for_run(runs[0])
+
+
+def test_task_streams(lab: Lab) -> None:
+    module = site_module("tasks", stream={"max_backlog": 2})
+    del module["start"]
+    node, origin = node_with(lab, {"modules": [module]}), lab.origin()
+    acme, zeta, result = Client(node, "acme"), Client(node, "zeta"), "/tasks/results/1?module=tasks"
+
+    def send(client: Client, site: str, *ids: int) -> Response:
+        tasks = [{"id": str(number), "url": origin.url(number, site, 1, 1)} for number in ids]
+        return client.request("POST", "/tasks/batch", {"module": "tasks", "tasks": tasks})
+
+    run = send(acme, "done", 1).body["run_id"]
+    wait_until("acme's result", lambda: acme.get(result)["state"] == "completed")
+    origin.hold("held")
+    assert [send(acme, "held", 2, 3).status, send(acme, "held", 4).status] == [202, 429]
+    assert send(zeta, "done", 1).status == 202
+    wait_until("zeta's result", lambda: zeta.get(result)["state"] == "completed")
+    assert node.call("DELETE", "/accounts/acme")["runs"] == 1 and not (node.data / "runs" / run).exists()
+    assert [client.request("GET", result).status for client in (acme, zeta)] == [404, 200]
 
 
 def test_circuit_breakers(lab: Lab) -> None:

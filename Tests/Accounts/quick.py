@@ -111,7 +111,8 @@ def test_erasing_an_account(lab: Lab) -> None:
     zeta.call("PUT", "/cache/cursor", {"value": "kept"})
     node.wait_for_run(kept)
     assert node.cli("accounts", "erase", "acme", check=False).returncode == 2
-    assert "erased 5 runs" in node.cli("accounts", "erase", "acme", "--yes").stderr
+    said = node.cli("accounts", "erase", "acme", "--yes").stderr
+    assert "erased 5 runs" in said and "not erased: backups" in said, said
     # The erasure is durable once the command has returned.
     node.kill()
     start(node)

@@ -1,11 +1,15 @@
 """Checks of shared resources that hold on a standalone node and in a cluster."""
 
+import base64
 import json
+import random
+from concurrent.futures import ThreadPoolExecutor
 
 from support import Client, Config, Lab, Node, base_config, refusal, site_module, wait_until
 
 TWO_SLOTS = {"crawler": {"task_concurrency": 2}}
 SHEDDING = {"limits": {"max_queue_depth": 2, "overflow_policy": "shed"}}
+QUOTAS = {"limits": {"accounts": [{"match": "*", "cache_bytes_max": "64KiB", "retained_bytes_max": 200}]}}
 
 
 def config(lab: Lab) -> Config:
@@ -67,6 +71,38 @@ def check_shedding(lab: Lab, node: Node) -> None:
     for module, run in zip(("narrow", "pages"), queued, strict=True):
         node.dispatch(module, seeds=[url], priority=1000)
         node.wait_for_run(run, "cancelled")
+
+
+def check_cache_quota(node: Node) -> None:
+    """With `QUOTAS`, each account has room for two of these values, also when it writes all at once."""
+    acme, zeta = Client(node, "acme"), Client(node, "zeta")
+    value = base64.b64encode(random.Random(1).randbytes(23_000)).decode()
+
+    def put(client: Client, key: int, seconds: int = 0) -> int:
+        return client.request("PUT", f"/cache/{key}", {"value": value, "ttl_secs": seconds}).status
+
+    with ThreadPoolExecutor(8) as pool:
+        assert list(pool.map(lambda key: put(acme, key), range(8))).count(200) <= 2
+    for key in range(8):
+        acme.call("DELETE", f"/cache/{key}")
+    assert [put(acme, key) for key in (0, 1, 2, 1)] == [200, 200, 507, 200]
+    assert [put(zeta, 0), put(zeta, 1, seconds=1)] == [200, 200]
+    wait_until("an expired value to make room", lambda: put(zeta, 2) == 200, timeout=20)
+    node.stop()
+    node.start()
+    wait_until("the limit after a restart", lambda: put(acme, 2) == 507, timeout=20)
+
+
+def check_storage_quota(lab: Lab, node: Node) -> None:
+    """With `QUOTAS`, one run stops at the limit, and the account can start no other."""
+    url, acme = lab.origin().url(1, pages=50), Client(node, "acme")
+    run = acme.dispatch("pages", url, idempotency_key="first")
+    assert node.wait_for_run(run, "limited")["figures"]["pages"] < 50
+    body = {"module": "pages", "seeds": [url]}
+    assert refusal(acme.request("POST", "/tasks/dispatch", body)) == (403, "account_storage")
+    assert refusal(acme.request("POST", "/v2/batch/scrape", {"urls": [url]}))[0] == 403
+    assert acme.dispatch("pages", url, idempotency_key="first") == run
+    node.wait_for_run(Client(node, "zeta").dispatch("pages", url), "limited")
 
 
 def check_history(lab: Lab, node: Node) -> None:

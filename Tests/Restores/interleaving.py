@@ -31,9 +31,8 @@ class Scenario:
         self.node = lab.node("node", {"modules": [keyed_module(self.shop)], "sinks": sinks})
         self.node.environment = environment(minio.endpoint)
         self.node.start()
-        # The products that the node's history is sure to have had, and the same for each backup by its name.
-        self.known: set[str] = set()
-        self.backups: dict[str, set[str]] = {}
+        self.backups: list[str] = []
+        self.was_wiped = False
         # The rows that the appending sinks have been seen to hold, by their file, object or table.
         self.delivered: Counter[tuple[str, str]] = Counter()
         self.contents: dict[str, Item] = {}
@@ -50,22 +49,20 @@ class Scenario:
     def run_pass(self) -> None:
         self.dispatch()
         self.finish()
-        self.known |= self.shop.products().keys()
 
     def back_up(self) -> None:
-        self.backups[backup_name(stream(self.lab, self.node.data, self.destination))] = set(self.known)
+        self.backups.append(backup_name(stream(self.lab, self.node.data, self.destination)))
 
     def restore(self) -> None:
-        name = self.rng.choice(list(self.backups))
+        name = self.rng.choice(self.backups)
         self.abandon()
         restore(self.lab, self.node, self.destination, "--at", name)
-        self.known = set(self.backups[name])
 
     def wipe(self) -> None:
         self.abandon()
         self.node.wipe()
         self.node.start()
-        self.known = set()
+        self.was_wiped = True
 
     def kill(self) -> None:
         self.node.kill()
@@ -93,7 +90,9 @@ class Scenario:
     # Helpers
 
     def dispatch(self) -> None:
-        self.node.dispatch("shop", meta={"confirm_removals": "true"})
+        # A wiped node cannot tell its own earlier rows from those of another node, unless it is told.
+        meta = {"confirm_removals": "true"} | ({"adopt_rows": "true"} if self.was_wiped else {})
+        self.node.dispatch("shop", meta=meta)
 
     def finish(self) -> None:
         wait_idle(self.node)
@@ -124,10 +123,9 @@ class Scenario:
         products, prices = self.shop.products(), current_prices(self.lab)
         assert products.items() <= prices.items(), f"after one pass: {products.items() - prices.items()}"
         self.run_pass()
-        # A history cannot remove an item that only a lost incarnation has seen.
         prices = current_prices(self.lab)
-        remaining = {url: price for url, price in prices.items() if url in self.known}
-        assert remaining == products, f"after two passes: {remaining.items() ^ products.items()}"
+        assert prices == products, f"after two passes: {prices.items() ^ products.items()}"
+        assert len(table(self.lab.directory / "current.sqlite")) == len(products), "a product has two rows"
 
 
 def scenario(seed: int) -> Callable[[Lab], None]:

@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
+import pyarrow.parquet
 from support import (
     backup_name,
     current_prices,
@@ -133,6 +134,38 @@ def test_a_restored_crawl_and_its_original_write_apart(lab: Lab) -> None:
     mocra(lab, "crawl", shop.seed, *FAST, "--state", "two", "-o", output, "--max-pages", "3", code=4)
     assert "output_restored" not in mocra(lab, "crawl", "--resume", "two", "--max-pages", "100")
     assert sorted(urls(output.read_bytes())) == sorted(shop.pages())
+
+
+def test_a_restored_stream_leaves_its_earlier_file_alone(lab: Lab) -> None:
+    shop, out, module = Shop(lab, 3), lab.directory / "out", site_module("pages", stream={})
+    del module["start"]
+    sink = {"type": "jsonl", "path": out / "{run}.jsonl"}
+    node = lab.node("node", {"modules": [module], "sinks": [sink]}).start()
+
+    def fetch(sku: int) -> None:
+        url = f"{shop.origin}/p/{sku}"
+        task = {"module": "pages", "tasks": [{"id": str(sku), "url": url}]}
+        wait_until("the intake", lambda: node.post("/tasks/batch", task))
+        wait_until("the item", lambda: out.exists() and url.encode() in b"".join(files(out).values()))
+
+    fetch(0)
+    stream(lab, node.data, lab.directory / "backups")
+    fetch(1)
+    written = files(out)
+    restore(lab, node, lab.directory / "backups")
+    fetch(2)
+    assert written.items() <= files(out).items()
+
+
+def test_a_second_crawl_leaves_the_parquet_file_of_a_running_one_alone(lab: Lab) -> None:
+    shop, command = Shop(lab, 8), ["crawl", *FAST, "-o", "items.parquet", "--state"]
+    with ThreadPoolExecutor() as pool, stalled(shop, after=6) as reached:
+        first = pool.submit(mocra, lab, *command, "first", shop.seed)
+        assert reached.wait(60)
+        assert "another" in mocra(lab, *command, "second", Shop(lab, 2).seed, code=1)
+    first.result()
+    rows = pyarrow.parquet.read_table(lab.directory / "items.parquet")
+    assert set(rows["url"].to_pylist()) == shop.pages()
 
 
 def check_second_writer(lab: Lab, name: str, *flags: str) -> None:
@@ -402,6 +435,8 @@ QUICK = [
     test_a_directory_expires_only_its_own_backups,
 ]
 SLOW = [
+    test_a_restored_stream_leaves_its_earlier_file_alone,
+    test_a_second_crawl_leaves_the_parquet_file_of_a_running_one_alone,
     test_a_restored_continuous_crawl_corrects_its_table,
     test_a_directory_expires_only_its_own_backups_in_s3,
     test_backups_without_an_identity_are_recognized_by_their_store,
