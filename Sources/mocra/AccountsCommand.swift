@@ -55,8 +55,9 @@ struct AccountsCommand: AsyncParsableCommand {
             if node.json { return answer.printRaw() }
             Terminal.printError(
                 "mocra: erased \(answer["runs"].count) runs and \(answer["task_dead_letters"].count)"
-                    + " dead letters of tasks\nmocra: not erased: backups, logs, settings, and saved files and output"
-                    + " outside the runs' directories")
+                    + " dead letters of tasks")
+            Terminal.printError(
+                "mocra: not erased: backups, logs, settings, and output outside the runs' directories")
         }
     }
 }
