@@ -180,7 +180,7 @@ def test_cache_capacity_and_disk_space(lab: Lab) -> None:
 def test_a_full_account_holds_up_no_broker_task(lab: Lab) -> None:
     broker, origin = NATS(lab), lab.origin()
     node = start(lab.node("node", merged(base_config(lab), broker.config, sharing.QUOTAS)))
-    node.wait_for_run(Client(node, "acme").dispatch("pages", origin.url(1, pages=50)), "limited")
+    sharing.fill_storage(node, origin.url(1, pages=50))
     broker.publish([task("pages", origin.url(1, name), account=name) for name in ("acme", "zeta")])
     wait_until("the dead letter", lambda: node.get("/dlq/stats")["kinds"] == {"config": 1})
     wait_until("the other account's run", lambda: node.runs("state=completed"))

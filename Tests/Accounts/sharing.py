@@ -93,11 +93,19 @@ def check_cache_quota(node: Node) -> None:
     wait_until("the limit after a restart", lambda: put(acme, 2) == 507, timeout=20)
 
 
+def fill_storage(node: Node, url: str) -> None:
+    """A run's own limit also counts the headers, so one run need not fill the account."""
+    acme = Client(node, "acme")
+    while sum(run["figures"]["bytes"] for run in acme.get("/runs")["runs"]) < 200:
+        node.wait_for_run(acme.dispatch("pages", url), "limited")
+
+
 def check_storage_quota(lab: Lab, node: Node) -> None:
-    """With `QUOTAS`, one run stops at the limit, and the account can start no other."""
+    """With `QUOTAS`, each run stops at the limit, and a full account can start no other."""
     url, acme = lab.origin().url(1, pages=50), Client(node, "acme")
     run = acme.dispatch("pages", url, idempotency_key="first")
     assert node.wait_for_run(run, "limited")["figures"]["pages"] < 50
+    fill_storage(node, url)
     body = {"module": "pages", "seeds": [url]}
     assert refusal(acme.request("POST", "/tasks/dispatch", body)) == (403, "account_storage")
     assert refusal(acme.request("POST", "/v2/batch/scrape", {"urls": [url]}))[0] == 403
