@@ -56,6 +56,8 @@ struct AccountsCommand: AsyncParsableCommand {
             Terminal.printError(
                 "mocra: erased \(answer["runs"].count) runs and \(answer["task_dead_letters"].count)"
                     + " dead letters of tasks")
+            Terminal.printError(
+                "mocra: not erased: backups, logs, settings, and output outside the runs' directories")
         }
     }
 }
