@@ -184,6 +184,8 @@ content_tests() {
         && process_test Content/documents.py && process_test Content/links.py
 }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
+identity_tests() { process_test Publishers/identity.py --only "^(?!test_browser|test_rotation)"; }
+usage_tests() { process_test Publishers/usage.py --only "^(?!test_browser)"; }
 browser_tests() {
     process_test Browser/quick.py && process_test Browser/guards.py --only test_without_the_namespace
 }
@@ -214,6 +216,7 @@ process_test_steps() {
     step "sharded crawls" side_by_side shard_tests module_tests
     step "lost brokers and journals" side_by_side fault_tests journal_tests
     step "content, files and link checks" side_by_side content_tests file_tests
+    step "signed requests and usage preferences" side_by_side identity_tests usage_tests
     step "outages and URL lists" side_by_side outage_tests list_tests
     step "sinks" side_by_side sink_tests format_tests
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests

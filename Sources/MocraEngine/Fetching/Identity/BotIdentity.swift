@@ -19,7 +19,7 @@ package struct BotIdentity: Sendable {
 
     package static let directoryPath = "/.well-known/http-message-signatures-directory"
     package static let directoryType = "application/http-message-signatures-directory+json"
-    /// How long a request's signature is valid. It outlasts its reuse, since a signed request may have to wait.
+    /// How long a request's signature is valid. It outlasts its reuse, since a signed request may wait.
     static let signatureSeconds: Int64 = 600
     /// How long a key stays published after its successor has taken over.
     private static let overlapSeconds: Int64 = 3_600
@@ -137,7 +137,7 @@ package struct BotIdentity: Sendable {
     }
 
     private static func origin(_ text: String) throws(IdentityError) -> WebURL {
-        // The message says what is accepted. A host can have a quotation mark, which would end the header's string.
+        // The message says what is accepted. A quotation mark in the host would end the header's string.
         guard let url = try? WebURL(text), url.isSecure, url.href == url.origin + "/",
             !url.host.contains("\"")
         else {

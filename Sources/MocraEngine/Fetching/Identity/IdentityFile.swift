@@ -44,7 +44,7 @@ package struct IdentityFile: Sendable {
         }
     }
 
-    /// Replaces the content atomically, and keeps the owner and the mode, so that a service can still read it.
+    /// Replaces the content atomically, and keeps its owner and mode, so that a service can still read it.
     package func replace(with identity: BotIdentity) throws(IdentityError) {
         let (target, old) = (FilePaths.resolved(path) ?? path, status)
         do throws(SmallFile.Failure) {

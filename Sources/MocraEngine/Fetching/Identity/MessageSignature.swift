@@ -18,8 +18,8 @@ struct MessageSignature: Sendable, Equatable {
         key: SigningKey
     ) {
         let parameters =
-            #";created=\#(seconds.lowerBound);keyid="\#(key.id)";alg="ed25519";expires=\#(seconds.upperBound)"#
-            + #";nonce="\#(Base64.encode(nonce))";tag="web-bot-auth""#
+            #";created=\#(seconds.lowerBound);keyid="\#(key.id)";alg="ed25519""#
+            + #";expires=\#(seconds.upperBound);nonce="\#(Base64.encode(nonce))";tag="web-bot-auth""#
         self.init(label: label, components, parameters: parameters, key)
     }
 

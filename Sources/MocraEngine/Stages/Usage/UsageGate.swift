@@ -196,7 +196,7 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
             }
     }
 
-    /// Ends a reserved page. An input of a list, or an item that waits for a file, gets the reason as an error.
+    /// Ends a reserved page. A list's input, or an item that waits for a file, gets the reason as an error.
     func withhold(_ attempt: Attempt, reason: String) async -> Verdict {
         attempt.gaps.add(.usageReserved(attempt.url, reason: reason))
         (attempt.record.message, attempt.next, self[attempt]) = (reason, nil, nil)
