@@ -1,4 +1,5 @@
-// Finds the places where two numbers would join, because only a style sheet or an icon keeps them apart.
+// Finds the places where two numbers or words would join, because only a style sheet or an icon keeps them
+// apart.
 #ifndef MOCRA_WRITE_JOINTS_H
 #define MOCRA_WRITE_JOINTS_H
 
@@ -7,6 +8,8 @@
 // What lies between the latest text and the current node. Starts as zeros.
 typedef struct write_joint {
     bool follows_digit;
+    // The text ends in two small letters.
+    bool follows_word;
     // The outermost element that has ended since, and the first that has started after it; 0 if none.
     uint32_t closed;
     uint32_t opened;
