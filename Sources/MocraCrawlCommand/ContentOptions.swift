@@ -8,7 +8,7 @@ package struct ContentOptions: ParsableArguments {
         help: ArgumentHelp(
             """
             Add each page's main content as text, markdown or html, with its metadata and a hash. PDFs need \
-            pdftotext.
+            pdftotext, and DOCX, ODT and EPUB files need pandoc.
             """, valueName: "format"))
     var content: String?
     @Flag(help: "Keep navigation, footers and the like in the content.")

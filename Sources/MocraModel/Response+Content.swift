@@ -18,7 +18,7 @@ extension Response {
     public func content(
         _ format: ContentFormat = .markdown, wholePage: Bool = false
     ) async throws(ContentError) -> PageContent {
-        await loadPDFText()
+        await convertDocument()
         return try loadedContent(format, wholePage: wholePage)
     }
 
@@ -29,7 +29,7 @@ extension Response {
     }
 
     /// Converts a PDF or office document for `loadedContent`, once. Does nothing for other responses.
-    package func loadPDFText() async {
+    package func convertDocument() async {
         guard facts.searched.withLock({ $0.converted == nil }) else { return }
         if let file = download.savedFile {
             let found = await DocumentFormat.of(fileAt: file.directory + "/" + file.path, size: file.size)
@@ -48,7 +48,7 @@ extension Response {
         facts.searched.withLock { $0.converted = converted }
     }
 
-    /// As `content`, after `loadPDFText`.
+    /// As `content`, after `convertDocument`.
     package func loadedContent(_ format: ContentFormat, wholePage: Bool) throws(ContentError) -> PageContent {
         if let converted = facts.searched.withLock({ $0.converted }) {
             return try converted.get().content(as: format, url: url)

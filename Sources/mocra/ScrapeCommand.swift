@@ -8,8 +8,9 @@ struct ScrapeCommand: AsyncParsableCommand {
         commandName: "scrape",
         abstract: "Print one page's main content as Markdown.",
         discussion: """
-            Follows redirects, and does not read robots.txt. A PDF needs pdftotext. Exits with code 1 if the \
-            page fails or has no content, and with 4 if it is incomplete.
+            Follows redirects, and does not read robots.txt. PDFs need pdftotext, and DOCX, ODT and EPUB \
+            files need pandoc. Exits with code 1 if the page fails or has no content, and with 4 if it is \
+            incomplete.
 
             Example: mocra scrape https://docs.example.org/page > page.md
             """)

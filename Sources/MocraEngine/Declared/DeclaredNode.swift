@@ -425,7 +425,7 @@ extension DeclaredNode {
         // ahead of the node's API and lease renewals.
         let parse: @Sendable (borrowing Response, ParseContext) async throws -> NodeOutput = {
             page, context in
-            if readsContent { await page.loadPDFText() }
+            if readsContent { await page.convertDocument() }
             return try self.parse(page, nodes, context)
         }
         let type = ObjectIdentifier(DeclaredNode.self)

@@ -32,7 +32,7 @@ final class FileStage: Feature, FetchStage, ResponseStage, VerdictStage {
 
     /// Documents may have to wait for each other, which is not the module's time.
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
-        await response.loadPDFText()
+        await response.convertDocument()
         return nil
     }
 
