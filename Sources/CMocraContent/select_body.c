@@ -23,7 +23,7 @@ static bool is_text_element(uint8_t element) {
     return element == MOCRA_HTML_P || element == MOCRA_HTML_LI || element == MOCRA_HTML_DT ||
            element == MOCRA_HTML_DD || element == MOCRA_HTML_PRE || element == MOCRA_HTML_BLOCKQUOTE ||
            element == MOCRA_HTML_CAPTION || element == MOCRA_HTML_TD || element == MOCRA_HTML_TH ||
-           element == MOCRA_HTML_SUMMARY || select_is_heading(element);
+           element == MOCRA_HTML_UL || element == MOCRA_HTML_SUMMARY || select_is_heading(element);
 }
 
 void mocra_select_measure(select_choice *choice) {
@@ -252,7 +252,7 @@ static bool belongs_to_body(const select_choice *choice, uint32_t index) {
         index - 1 != choice->layout->headline && block->link_size == 0)
         return true;
     return is_inside && (select_is_prose(block) || strengths[HINT_CODE] != 0 ||
-                         strengths[HINT_TECHNICAL] != 0 || choice->probabilities[index] > 0.05f);
+                         strengths[HINT_TECHNICAL] != 0 || choice->probabilities[index] > 0.3f);
 }
 
 void mocra_select_keep_body(select_choice *choice) {

@@ -24,8 +24,9 @@ static int blend_alike(select_choice *choice) {
     return 0;
 }
 
-// A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold is a
-// little higher, because the rules add the rest of a body.
+// A block raises the expected F1 if its probability exceeds half of the best expected F1. The threshold is
+// higher, because the rules add the rest of a body. It is lower for a few words, such as a name or a price,
+// whose absence would break up the text around them.
 static void choose_likely(select_choice *choice) {
     const select_outline *outline = choice->outline;
     float sizes[UINT8_MAX + 1] = {0}, masses[UINT8_MAX + 1] = {0}, page_mass = 0;
@@ -41,8 +42,11 @@ static void choose_likely(select_choice *choice) {
         mass += masses[bin];
         if (mass > half_best * (size + page_mass)) half_best = mass / (size + page_mass);
     }
-    for (uint32_t block = 0; block < outline->block_count; block++)
-        choice->chosen[block] = choice->probabilities[block] > 1.05f * half_best;
+    for (uint32_t block = 0; block < outline->block_count; block++) {
+        float allowance = 1.2f / (float)(outline->blocks[block].text.words + 6);
+        float threshold = 1.3f * half_best - (allowance < half_best ? allowance : half_best);
+        choice->chosen[block] = choice->probabilities[block] > threshold;
+    }
 }
 
 static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_main) {
@@ -58,7 +62,11 @@ static bool is_frame(const select_choice *choice, uint32_t index, bool is_in_mai
     if (choice->outline->is_manual) names &= ~(MOCRA_HINT(ADVERT) | MOCRA_HINT(SHARE));
     bool is_inside = is_in_main || strengths[HINT_ARTICLE] != 0;
     if (is_inside && mocra_select_is_authored(choice, index)) names = 0;
-    if (!is_in_main && (!choice->outline->is_manual || box->first_block == 0))
+    // A card or a post has a header of its own.
+    const select_box_layout *places = choice->layout->boxes;
+    bool is_in_card = places[places[box->parent].item].twins >= SELECT_CARDS_MIN &&
+                      box->first_block > choice->layout->headline;
+    if (!is_in_main && !is_in_card && (!choice->outline->is_manual || box->first_block == 0))
         names |= box->hints & (MOCRA_HINT(HEADER) | MOCRA_HINT(TOP));
     // A class name on a box with the headline or most of the prose describes the layout.
     bool is_wrapper = (select_box_has(box, choice->layout->headline) && totals->link_size < totals->size) ||

@@ -1,7 +1,21 @@
 // Completes a choice of blocks, so that the content reads as a document.
 #include "select_choice.h"
 
-enum { COPY_SIZE_MIN = 30, HEADLINE_DISTANCE_MAX = 30 };
+enum { COPY_SIZE_MIN = 30, LONG_COPY_SIZE_MIN = 60, HEADLINE_DISTANCE_MAX = 30, TITLE_BLOCKS_MAX = 8 };
+
+// A quotation of an earlier post, or a paragraph of a box that only repeats. A refrain stands beside its
+// original, and the entries of a reference and notices mean something in each place.
+static bool is_stray_copy(const select_choice *choice, const select_block *copy, const select_block *first) {
+    const select_box *boxes = choice->outline->boxes;
+    const uint8_t *strengths = select_strengths(choice->layout, copy->box);
+    uint32_t outer = boxes[copy->box].outer;
+    if (copy->text.size < LONG_COPY_SIZE_MIN || outer == boxes[first->box].outer) return false;
+    if (strengths[HINT_TABLE] + strengths[HINT_DEFINITIONS] + strengths[HINT_TECHNICAL] != 0) return false;
+    if (mocra_select_is_notice(choice, copy->container) || mocra_select_is_notice(choice, outer))
+        return false;
+    return strengths[HINT_QUOTE] != 0 ||
+           boxes[outer].totals.repeated_words > boxes[outer].totals.words * 0.7f;
+}
 
 // Pages repeat text in variants for other screens, in dialogs and in carousels.
 static bool is_variant(const select_choice *choice, uint32_t index) {
@@ -23,7 +37,7 @@ static bool is_variant(const select_choice *choice, uint32_t index) {
         return false;
     for (size_t at = 0; at < sizeof variants / sizeof *variants; at++)
         if (own[variants[at]] != other[variants[at]]) return true;
-    return false;
+    return is_stray_copy(choice, block, &choice->outline->blocks[first]);
 }
 
 // A list or table without a class name, between two chosen blocks of its parent, is the author's own.
@@ -67,20 +81,49 @@ static bool is_rendered(const mocra_html_tree *tree) {
 }
 
 // Some applications begin their main landmark after the headline and its description, as Swagger UI does. In
-// other pages, that place more often has the site's own header.
+// other pages, that place more often has the site's own header. A manual puts its summary into the title's
+// box.
 static void add_introduction(select_choice *choice) {
     const select_outline *outline = choice->outline;
-    if (choice->layout->headline == MOCRA_SELECT_NONE || !is_rendered(outline->tree)) return;
+    if (choice->layout->headline == MOCRA_SELECT_NONE) return;
     uint32_t headline = outline->blocks[choice->layout->headline].container;
     const select_box *heading = &outline->boxes[headline];
     // A headline that is a link names the site.
     if (heading->element != MOCRA_HTML_H1 || heading->totals.link_size > 0) return;
-    uint32_t index = choice->states[headline].is_frame ? 0 : find_introduction(choice, headline);
-    if (index == 0) return;
+    uint32_t index = is_rendered(outline->tree) ? find_introduction(choice, headline) : 0;
+    if (index == 0 && outline->is_manual && outline->boxes[heading->outer].totals.blocks <= TITLE_BLOCKS_MAX)
+        index = heading->outer;
+    if (index == 0 || choice->states[headline].is_frame) return;
     uint32_t block = heading->first_block + heading->totals.blocks;
     for (; select_box_has(&outline->boxes[index], block); block++) {
         const select_box_state *state = &choice->states[outline->blocks[block].box];
         choice->chosen[block] |= state->text_size > 0 && !state->is_frame && !state->is_concealed;
+    }
+}
+
+// Outside a body, a heading with only links under it goes if they do. A linked heading is itself an entry.
+static void drop_link_headings(select_choice *choice) {
+    const select_outline *outline = choice->outline;
+    uint32_t size = 0, link_size = 0;
+    // Whether nothing is chosen up to the next heading, and the tag of the next chosen heading.
+    bool is_empty = true;
+    uint8_t next = MOCRA_HTML_H1;
+    for (uint32_t index = outline->block_count; index-- > 0;) {
+        const select_block *block = &outline->blocks[index];
+        if (choice->layout->blocks[index].heading != index) {
+            size += block->text.size;
+            link_size += block->link_size;
+            is_empty &= !choice->chosen[index];
+            continue;
+        }
+        const select_box_state *state = &choice->states[block->box];
+        uint8_t element = outline->boxes[block->container].element;
+        bool is_own = state->is_in_body || state->is_in_document || index == choice->layout->headline;
+        if (is_empty && next <= element && link_size > size - size / 5 && block->link_size == 0 && !is_own)
+            choice->chosen[index] = false;
+        if (choice->chosen[index]) next = element;
+        size = link_size = 0;
+        is_empty = true;
     }
 }
 
@@ -98,6 +141,11 @@ static void add_headings(select_choice *choice) {
             choice->chosen[index] |=
                 is_headline || (next == index + 1 && select_box_has(&outline->boxes[container->outer], next));
         }
+        // Some pages set their title in a plain element.
+        if (index == choice->layout->headline && next == index + 1 && block->link_size == 0 &&
+            block->text.words == outline->title_words && !choice->states[block->box].is_frame &&
+            !choice->states[block->box].is_concealed)
+            choice->chosen[index] = true;
         if (choice->chosen[index]) next = index;
     }
 }
@@ -107,5 +155,6 @@ void mocra_select_complete(select_choice *choice) {
     for (uint32_t index = 0; index < choice->outline->block_count; index++)
         choice->chosen[index] &= !is_variant(choice, index);
     complete_structures(choice);
+    drop_link_headings(choice);
     add_headings(choice);
 }

@@ -22,6 +22,15 @@ static void put_ratio(feature_row *row, float part, float whole) {
     put(row, select_ratio(part, whole));
 }
 
+static void put_flag(feature_row *row, bool is_set) {
+    put(row, is_set ? UINT8_MAX : 0);
+}
+
+// A fraction in eight steps.
+static void put_coarse(feature_row *row, float part, float whole) {
+    put(row, select_ratio(part, whole) & 0xe0);
+}
+
 // Above 128 if `position` is after `origin`, on a logarithmic scale.
 static void put_offset(feature_row *row, uint32_t position, uint32_t origin) {
     put(row, position >= origin ? 128u + select_logarithm(position - origin) / 2
@@ -77,6 +86,7 @@ static void put_text(feature_row *row, const select_outline *outline, const sele
     put_ratio(row, text->title_words, text->words);
     put_ratio(row, text->title_words, outline->title_words);
     put_ratio(row, text->description_pairs, text->words);
+    put_ratio(row, text->repeated_words, text->words);
     for (unsigned topic = 0; topic < TOPIC_COUNT; topic++)
         put_ratio(row, 2.0f * text->topics[topic], text->words + 1);
     put_ratio(row, block->link_size, text->size);
@@ -109,12 +119,17 @@ __attribute__((always_inline)) static inline void put_box(feature_row *row, cons
     put_count(row, layout->boxes[index].twins);
 }
 
-__attribute__((always_inline)) static inline void put_wording(feature_row *row, const select_totals *totals) {
+__attribute__((always_inline)) static inline void put_wording(feature_row *row, const select_box *boxes,
+                                                              uint32_t index) {
+    const select_totals *totals = &boxes[index].totals;
     put_ratio(row, totals->teasers, totals->blocks);
     put_ratio(row, totals->title_words, totals->words + 5);
     put_ratio(row, 8.0f * totals->first_person_words, totals->words + 5);
     put_ratio(row, 8.0f * totals->notice_words, totals->words + 5);
     put_ratio(row, totals->post_words, totals->blocks);
+    put_ratio(row, 2.0f * totals->review_words, totals->blocks);
+    put_ratio(row, totals->repeated_words, totals->words + 5);
+    put_ratio(row, totals->description_pairs, boxes[0].totals.description_pairs + 5);
 }
 
 static void put_ancestors(feature_row *row, const select_layout *layout, uint32_t block) {
@@ -126,16 +141,16 @@ static void put_ancestors(feature_row *row, const select_layout *layout, uint32_
     for (unsigned level = 0; level < 3; level++) {
         if (level > 0 || boxes[box].totals.blocks == 1) box = boxes[box].outer;
         put_box(row, layout, box, block);
-        if (level == 0) put_wording(row, &boxes[box].totals);
+        if (level == 0) put_wording(row, boxes, box);
         put(row, tag_rank(boxes[box].element));
         put_ratio(row, layout->boxes[box].near_prose, layout->boxes[layout->core].near_prose);
     }
     put_box(row, layout, place->item, block);
     put_box(row, layout, place->regions[0], block);
     put_box(row, layout, place->regions[1], block);
-    put_wording(row, &boxes[place->item].totals);
-    put_wording(row, &boxes[place->regions[0]].totals);
-    put_wording(row, &boxes[place->regions[1]].totals);
+    put_wording(row, boxes, place->item);
+    put_wording(row, boxes, place->regions[0]);
+    put_wording(row, boxes, place->regions[1]);
     const select_totals *page = &boxes[0].totals;
     put_ratio(row, boxes[place->with_headline].totals.size, page->size);
     put_ratio(row, boxes[place->with_headline].totals.prose_size, page->prose_size);
@@ -144,6 +159,10 @@ static void put_ancestors(feature_row *row, const select_layout *layout, uint32_
     put(row, layout->boxes[layout->core].depth - layout->boxes[place->with_core].depth);
     put(row, place->depth - layout->boxes[place->with_core].depth);
     put(row, place->depth - layout->boxes[place->regions[2]].depth);
+}
+
+static const select_block_layout *headline_or_start(const select_layout *layout) {
+    return &layout->blocks[layout->headline == MOCRA_SELECT_NONE ? 0 : layout->headline];
 }
 
 static void put_sequence(feature_row *row, const select_layout *layout, uint32_t index) {
@@ -162,8 +181,7 @@ static void put_sequence(feature_row *row, const select_layout *layout, uint32_t
     put_ratio(row, own->size_before, end->size_before);
     put_ratio(row, own->prose_before, end->prose_before);
     put_count(row, end->size_before - own[1].size_before);
-    const select_block_layout *headline =
-        &blocks[layout->headline == MOCRA_SELECT_NONE ? 0 : layout->headline];
+    const select_block_layout *headline = headline_or_start(layout);
     put_offset(row, own->size_before, headline->size_before);
     put_offset(row, own->prose_before, headline->prose_before);
     put_offset(row, own->size_before, blocks[outline->boxes[layout->core].first_block].size_before);
@@ -172,6 +190,11 @@ static void put_sequence(feature_row *row, const select_layout *layout, uint32_t
     put_count(row, alike->alike_size / alike->alike_count);
     put_ratio(row, alike->alike_size, end->size_before);
     put_ratio(row, alike->alike_link_size, alike->alike_size);
+    put_ratio(row, alike->alike_size, layout->alike_free_max);
+    put_ratio(row, alike->alike_prose_size, layout->alike_prose_max);
+    put_ratio(row, alike->alike_copies, alike->alike_count);
+    put_ratio(row, 40.0f * alike->alike_first_person_words, alike->alike_size + 50);
+    put_offset(row, alike->prose_before, headline->prose_before);
     put_count(row, index - own->first_alike);
     put(row, blocks[own->first_copy].copy_count);
     put_count(row, index - own->first_copy);
@@ -193,6 +216,49 @@ static void put_sequence(feature_row *row, const select_layout *layout, uint32_t
               heading->text.words);
 }
 
+// The text on either side of the block, and what lies between it and the headline.
+static void put_surroundings(feature_row *row, const select_layout *layout, uint32_t index) {
+    enum { REACH = 8 };
+    const select_outline *outline = layout->outline;
+    const select_block_layout *blocks = layout->blocks, *own = &blocks[index], *next = own + 1;
+    const select_block_layout *from = index < REACH ? blocks : own - REACH;
+    const select_block_layout *to =
+        index + REACH < outline->block_count ? next + REACH : &blocks[outline->block_count];
+    put_count(row, own->prose_before - from->prose_before);
+    put_count(row, to->prose_before - next->prose_before);
+    put_ratio(row, own->links_before - from->links_before, own->size_before - from->size_before);
+    put_ratio(row, to->links_before - next->links_before, to->size_before - next->size_before);
+    const select_block_layout *headline = headline_or_start(layout), *start = headline < own ? headline : own;
+    put_count(row, own->links_before - start->links_before);
+    put_ratio(row, own->prose_before - start->prose_before, own->size_before - start->size_before + 50);
+    const select_box *boxes = outline->boxes, *core = &boxes[layout->core];
+    const select_box_layout *place = &layout->boxes[outline->blocks[index].box];
+    const select_box *list = &boxes[boxes[place->item].outer];
+    put_offset(row, blocks[boxes[place->regions[1]].first_block].prose_before, headline->prose_before);
+    put_ratio(row, place->item != 0 ? list->totals.size : 0, layout->free_size);
+    put_offset(row, blocks[list->first_block].size_before, headline->size_before);
+    put_offset(row, own->size_before, blocks[core->first_block + core->totals.blocks].size_before);
+}
+
+// A review has a heading of its own, so only a title further up says that it is one.
+static void put_subjects(feature_row *row, const select_layout *layout, uint32_t index) {
+    const select_block_layout *blocks = layout->blocks, *own = &blocks[index];
+    bool is_under_headline = own->section == layout->headline,
+         is_appendix = own->appendix != MOCRA_SELECT_NONE;
+    unsigned of_box = layout->boxes[layout->outline->blocks[index].box].subjects;
+    unsigned of_section =
+        is_under_headline || own->section == MOCRA_SELECT_NONE ? 0 : blocks[own->section].subjects;
+    unsigned of_appendix = is_appendix ? blocks[own->appendix].subjects : 0;
+    for (unsigned subject = 0; subject < SUBJECT_COUNT; subject++) {
+        put_flag(row, of_box >> subject & 1);
+        put_flag(row, of_section >> subject & 1);
+    }
+    for (unsigned subject = 0; subject < SELECT_APPENDIX_SUBJECTS; subject++)
+        put_flag(row, of_appendix >> subject & 1);
+    put_flag(row, is_under_headline);
+    put(row, is_appendix ? UINT8_MAX - select_ratio(select_logarithm(index - own->appendix), 128) : 0);
+}
+
 // Coarse steps keep the model from recognizing single pages.
 static void put_page(feature_row *row, const select_layout *layout) {
     static const select_hint hints[] = {HINT_MAIN,   HINT_ARTICLE, HINT_COMMENT, HINT_REPLY,
@@ -207,6 +273,15 @@ static void put_page(feature_row *row, const select_layout *layout) {
     put(row, select_logarithm(page->dates) / 8);
     put(row, select_ratio(page->prose_size, page->size) / 32);
     put(row, select_ratio(layout->boxes[layout->core].near_prose, page->prose_size) / 32);
+    put_flag(row, layout->has_price);
+    put_flag(row, layout->has_shop_word);
+    put_flag(row, layout->boxes[layout->core].with_headline == layout->core);
+    put_coarse(row, layout->offers_size, layout->free_size);
+    put_coarse(row, layout->cards_size, layout->free_size);
+    put_coarse(row, page->prose_size, layout->free_size);
+    put_coarse(row, select_logarithm(page->review_words), 63);
+    put_coarse(row, 30.0f * page->first_person_words, page->words);
+    put_coarse(row, layout->alike_prose_max, page->prose_size);
 }
 
 // Inlining everything makes the position of each feature a constant.
@@ -219,6 +294,8 @@ __attribute__((flatten)) void mocra_select_describe_block(const select_layout *l
     put_text(&row, layout->outline, block);
     put_ancestors(&row, layout, index);
     put_sequence(&row, layout, index);
+    put_surroundings(&row, layout, index);
+    put_subjects(&row, layout, index);
     put_page(&row, layout);
     assert(row.feature == SELECT_FEATURES);
 }

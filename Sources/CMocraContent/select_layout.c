@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PROBES_MAX = 32 };
+enum { PROBES_MAX = 32, TITLE_SIZE_MAX = 40, OFFER_BLOCKS_MAX = 15, CARD_BLOCKS_MAX = 25 };
 
 typedef struct entry {
     uint32_t key;
@@ -43,10 +43,66 @@ static uint32_t first_with(table *table, uint32_t key, uint32_t block) {
     return *first - 1;
 }
 
+static uint8_t subjects_of(const select_block *block) {
+    const uint8_t *topics = block->text.topics;
+    if (block->text.size > TITLE_SIZE_MAX || block->text.last == '.' || block->link_size > 0) return 0;
+    bool is_notice = topics[TOPIC_SUBSCRIBE] + topics[TOPIC_LEGAL] + topics[TOPIC_SHARE] > 0;
+    return (uint8_t)((topics[TOPIC_REVIEW] > 0) << SUBJECT_REVIEWS |
+                     (topics[TOPIC_COMMENT] > 0) << SUBJECT_COMMENTS |
+                     (topics[TOPIC_RELATED] > 0) << SUBJECT_RELATED |
+                     (topics[TOPIC_DETAILS] > 0) << SUBJECT_DETAILS | is_notice << SUBJECT_NOTICE);
+}
+
+static void relate_sections(select_layout *layout) {
+    const select_outline *outline = layout->outline;
+    uint32_t heading = MOCRA_SELECT_NONE, section = MOCRA_SELECT_NONE, appendix = MOCRA_SELECT_NONE;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        select_block_layout *own = &layout->blocks[index];
+        uint8_t element = outline->boxes[block->container].element;
+        own->subjects = subjects_of(block);
+        if (select_is_heading(element)) heading = index;
+        if (element == MOCRA_HTML_H1 || element == MOCRA_HTML_H2) section = index;
+        if (heading == index && own->subjects % (1 << SELECT_APPENDIX_SUBJECTS) != 0) appendix = index;
+        if (index == layout->headline) appendix = MOCRA_SELECT_NONE;
+        own->heading = heading;
+        own->section = section;
+        own->appendix = appendix;
+        if (index < layout->headline || index - layout->headline >= OFFER_BLOCKS_MAX ||
+            block->text.size >= 60)
+            continue;
+        layout->has_price |= block->text.currencies > 0;
+        layout->has_shop_word |= block->text.topics[TOPIC_SHOP] > 0;
+    }
+}
+
+// A class name counts only on a small part of the page.
+static bool is_free(const uint8_t *strengths) {
+    return strengths[HINT_NAV] + strengths[HINT_FOOTER] + strengths[HINT_HEADER] == 0 &&
+           strengths[HINT_MENU] <= 20 && strengths[HINT_BOTTOM] <= 20 && strengths[HINT_FILTER] <= 40;
+}
+
+static void measure_free_text(select_layout *layout) {
+    const select_outline *outline = layout->outline;
+    for (uint32_t index = 0; index < outline->block_count; index++) {
+        const select_block *block = &outline->blocks[index];
+        if (!is_free(select_strengths(layout, block->box))) continue;
+        layout->free_size += block->text.size;
+        uint32_t alike = layout->blocks[layout->blocks[index].first_alike].alike_size;
+        if (alike > layout->alike_free_max) layout->alike_free_max = alike;
+        uint32_t item = layout->boxes[block->box].item;
+        const select_totals *card = &outline->boxes[item].totals;
+        if (layout->boxes[item].twins < SELECT_CARDS_MIN || card->links == 0 ||
+            card->blocks > CARD_BLOCKS_MAX)
+            continue;
+        if (card->prices > 0) layout->offers_size += block->text.size;
+        if (card->images + card->headings > 0) layout->cards_size += block->text.size;
+    }
+}
+
 static void relate_blocks(select_layout *layout, table *table) {
     const select_outline *outline = layout->outline;
     select_block_layout *blocks = layout->blocks;
-    uint32_t heading = MOCRA_SELECT_NONE;
     for (uint32_t index = 0; index < outline->block_count; index++) {
         const select_block *block = &outline->blocks[index];
         uint32_t path = 2;
@@ -59,9 +115,13 @@ static void relate_blocks(select_layout *layout, table *table) {
         alike->alike_link_size += block->link_size;
         blocks[index].first_copy = first_with(table, combine(3, block->text.hash), index);
         blocks[blocks[index].first_copy].copy_count++;
-        if (select_is_heading(outline->boxes[block->container].element)) heading = index;
-        blocks[index].heading = heading;
         uint32_t prose = select_is_prose(block) ? block->text.size : 0;
+        alike->alike_prose_size += prose;
+        alike->alike_copies += blocks[index].first_copy != index;
+        alike->alike_first_person_words += block->text.topics[TOPIC_FIRST_PERSON];
+        if (alike->alike_prose_size > layout->alike_prose_max)
+            layout->alike_prose_max = alike->alike_prose_size;
+        blocks[index + 1].links_before = blocks[index].links_before + block->link_size;
         blocks[index + 1].size_before = blocks[index].size_before + block->text.size;
         blocks[index + 1].prose_before = blocks[index].prose_before + prose;
         uint32_t outer = outline->boxes[block->box].outer;
@@ -120,6 +180,9 @@ static void relate_boxes(select_layout *layout, table *table) {
         if (select_box_has(box, layout->headline)) own->with_headline = index;
         if (select_box_has(box, core->first_block) && box->totals.blocks >= core->totals.blocks)
             own->with_core = index;
+        if (box->totals.blocks > 2 && own->with_headline != index &&
+            box->totals.size < page->size - page->size / 4)
+            own->subjects |= layout->blocks[box->first_block].subjects;
         if (box->hints == 0) continue;
         layout->scopes[scopes] = layout->scopes[own->scope];
         own->scope = scopes++;
@@ -155,7 +218,9 @@ int mocra_select_layout_init(select_layout *layout, const select_outline *outlin
     if (is_allocated) {
         layout->scopes[0] = (select_scope){0};
         relate_blocks(layout, &table);
+        relate_sections(layout);
         relate_boxes(layout, &table);
+        measure_free_text(layout);
     } else {
         mocra_select_layout_free(layout);
     }

@@ -4,13 +4,26 @@
 
 #include "select_outline.h"
 
-enum { SELECT_REGIONS = 3 };
+enum { SELECT_REGIONS = 3, SELECT_CARDS_MIN = 4 };
 
 // For each hint, how specific the nearest box that has it is: 0 without such a box, 2 if the box is the whole
 // page, and more the smaller it is. That tells a sidebar from a wrapper named "with-sidebar".
 typedef struct select_scope {
     uint8_t strengths[HINT_COUNT];
 } select_scope;
+
+// What a short title says about the text under it.
+typedef enum select_subject {
+    // These three begin an appendix to the page's own text.
+    SUBJECT_REVIEWS,
+    SUBJECT_COMMENTS,
+    SUBJECT_RELATED,
+    SUBJECT_DETAILS,
+    SUBJECT_NOTICE,
+    SUBJECT_COUNT,
+} select_subject;
+
+enum { SELECT_APPENDIX_SUBJECTS = SUBJECT_RELATED + 1 };
 
 // "Nearest" means the box itself or else its closest ancestor, and is the document if none qualifies.
 typedef struct select_box_layout {
@@ -28,12 +41,15 @@ typedef struct select_box_layout {
     uint32_t near_prose;
     // The number of `outer` steps to the document.
     uint32_t depth;
+    // A bit for the subject of each title that begins the box or an ancestor without the headline.
+    uint8_t subjects;
 } select_box_layout;
 
 typedef struct select_block_layout {
     // The sizes of all earlier blocks.
     uint32_t size_before;
     uint32_t prose_before;
+    uint32_t links_before;
     // The first block with the same markup around it, and the first with the same words.
     uint32_t first_alike;
     uint32_t first_copy;
@@ -41,9 +57,17 @@ typedef struct select_block_layout {
     uint32_t alike_count;
     uint32_t alike_size;
     uint32_t alike_link_size;
+    uint32_t alike_prose_size;
+    uint32_t alike_copies;
+    uint32_t alike_first_person_words;
     uint32_t copy_count;
     // The last heading up to this block, or MOCRA_SELECT_NONE.
     uint32_t heading;
+    // Likewise the last `h1` or `h2`, and the last heading of an appendix that the headline has not ended.
+    uint32_t section;
+    uint32_t appendix;
+    // If the block is a short title, a bit for each of its subjects.
+    uint8_t subjects;
 } select_block_layout;
 
 typedef struct select_layout {
@@ -56,6 +80,18 @@ typedef struct select_layout {
     uint32_t headline;
     // The box with the most prose near it.
     uint32_t core;
+    // The most prose that blocks with the same markup have.
+    uint32_t alike_prose_max;
+    // The size of the text outside menus, headers and footers, and of the largest kind of block found there.
+    uint32_t free_size;
+    uint32_t alike_free_max;
+    // The parts of that text in repeated boxes with a link and a price, and with a link and an image or
+    // heading.
+    uint32_t offers_size;
+    uint32_t cards_size;
+    // Whether a price, or a word of shopping, comes soon after the headline.
+    bool has_price;
+    bool has_shop_word;
     // For each hint, the size of the text in boxes that have it.
     uint32_t hint_sizes[HINT_COUNT];
 } select_layout;

@@ -179,6 +179,9 @@ static void add_totals(select_totals *sum, const select_totals *part) {
     sum->first_person_words += part->first_person_words;
     sum->notice_words += part->notice_words;
     sum->post_words += part->post_words;
+    sum->review_words += part->review_words;
+    sum->description_pairs += part->description_pairs;
+    sum->repeated_words += part->repeated_words;
 }
 
 static void sum_up(select_outline *outline) {
@@ -203,6 +206,9 @@ static void sum_up(select_outline *outline) {
             .notice_words = text->topics[TOPIC_LEGAL] + text->topics[TOPIC_SUBSCRIBE] +
                             text->topics[TOPIC_SCRIPTING] + text->topics[TOPIC_SHOP],
             .post_words = text->size < 60 ? text->topics[TOPIC_COMMENT] + text->topics[TOPIC_REVIEW] : 0,
+            .review_words = text->size < 60 ? text->topics[TOPIC_REVIEW] : 0,
+            .description_pairs = text->description_pairs,
+            .repeated_words = text->repeated_words,
         };
         add_totals(&boxes[block->box].totals, &totals);
         boxes[block->box].first_block = index;

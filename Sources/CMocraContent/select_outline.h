@@ -29,6 +29,9 @@ typedef struct select_totals {
     // Words of notices and invitations, and words that surround posts and reviews.
     uint32_t notice_words;
     uint32_t post_words;
+    uint32_t review_words;
+    uint32_t description_pairs;
+    uint32_t repeated_words;
 } select_totals;
 
 // Boxes are numbered in document order. Box 0 is the document. An inline element that only continues a
@@ -66,8 +69,12 @@ typedef struct select_text {
     // Words that the page's title has too, and pairs of words that its description has.
     uint32_t title_words;
     uint32_t description_pairs;
+    // Words that end a run of four which the page has had before.
+    uint32_t repeated_words;
     uint32_t hash;
     uint32_t last_word_hash;
+    // 16 bits for each of the last four words.
+    uint64_t run;
     // The last character that is not white space. Full-width punctuation is mapped to ASCII.
     uint8_t last;
     bool ends_in_ellipsis;

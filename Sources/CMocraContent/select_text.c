@@ -74,6 +74,13 @@ __attribute__((always_inline)) static inline void count_word(select_vocabulary *
     if (source != SOURCE_BODY) *(source == SOURCE_TITLE ? sources : pair_sources) |= (uint8_t)source;
     text->last_word_hash = (uint32_t)(hash >> 32);
     text->words++;
+    text->run = text->run << 16 | hash >> 48;
+    if (source == SOURCE_BODY) {
+        uint64_t run = text->run * UINT64_C(0x9e3779b97f4a7c15) >> (64 - SELECT_RUN_SET_BITS);
+        unsigned is_whole = text->words >= 4;
+        text->repeated_words += vocabulary->runs[run / 8] >> run % 8 & is_whole;
+        vocabulary->runs[run / 8] |= (uint8_t)(is_whole << run % 8);
+    }
     text->title_words += (*sources & SOURCE_TITLE) != 0;
     text->description_pairs += (*pair_sources & SOURCE_DESCRIPTION) != 0;
     text->hash = text->hash * 31 + (uint32_t)(hash >> 32);

@@ -4,7 +4,7 @@
 
 #include "select_outline.h"
 
-enum { SELECT_WORD_SET_BITS = 14 };
+enum { SELECT_WORD_SET_BITS = 14, SELECT_RUN_SET_BITS = 18 };
 
 typedef enum select_source { SOURCE_BODY = 0, SOURCE_TITLE = 1, SOURCE_DESCRIPTION = 2 } select_source;
 
@@ -12,6 +12,8 @@ typedef struct select_vocabulary {
     select_dictionary topics;
     // By a word's hash, the sources that have it.
     uint8_t sources[1 << SELECT_WORD_SET_BITS];
+    // A bit for the hash of each run of four words in the body so far.
+    uint8_t runs[(1 << SELECT_RUN_SET_BITS) / 8];
 } select_vocabulary;
 
 // Adds undecoded HTML text to `text`. The words of a title or description are remembered in `vocabulary`.

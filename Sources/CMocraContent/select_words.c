@@ -3,6 +3,8 @@
 
 #include <stdbool.h>
 
+#include "select_bytes.h"
+
 static const char *const hint_words[] = {
     [HINT_MENU] = "nav navbar navi navigation menu submenu dropdown toolbar topbar subnav sidenav skip",
     [HINT_BREADCRUMB] = "breadcrumb crumb crumbs bread",
@@ -114,7 +116,7 @@ static uint64_t word_hints(const select_dictionary *hints, uint64_t head, uint64
     return found;
 }
 
-uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
+static uint64_t class_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
     uint64_t found = 0, denied = 0;
     for (size_t at = 0; at < length;) {
         uint64_t head = 0, tail = 0;
@@ -132,6 +134,31 @@ uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *
         found |= word_hints(hints, head, tail, at - start) & ~denied;
         // DataTables gives a table the class "no-footer".
         denied = head == ('n' | 'o' << 8) ? UINT64_C(1) << HINT_BOTTOM : 0;
+    }
+    return found;
+}
+
+// A utility class, such as "text-secondary" or "md:overflow-hidden", sets a style and names no role.
+static bool is_utility(byte_span name) {
+    static const char *const prefixes[] = {"bg-",       "border-",     "font-",     "justify-",
+                                           "leading-",  "list-inline", "list-none", "list-unstyled",
+                                           "overflow-", "text-"};
+    size_t start = 0;
+    for (size_t at = 0; at < name.length; at++) {
+        if (name.data[at] == '[') return true;
+        if (name.data[at] == ':') start = at + 1;
+    }
+    for (size_t index = 0; index < sizeof prefixes / sizeof *prefixes; index++)
+        if (span_starts(span_from(name, start), prefixes[index])) return true;
+    return false;
+}
+
+uint64_t mocra_select_name_hints(const select_dictionary *hints, const uint8_t *name, size_t length) {
+    uint64_t found = 0;
+    for (size_t start = 0, end = 0; start < length; start = ++end) {
+        while (end < length && name[end] > ' ') end++;
+        uint64_t own = class_hints(hints, name + start, end - start);
+        if (own != 0 && !is_utility((byte_span){name + start, end - start})) found |= own;
     }
     return found;
 }

@@ -17,6 +17,7 @@ ROWS = (
     ("ul", "<li {0}>Deck {1} has seats for {2}"),
     ("pre", "fare({1}, {2})\n"),
 )
+REFRAIN = "<p>The wind is in the west tonight, and all the boats are out beyond the harbour light.</p>"
 CODE = "```\nif a:\n  *b*\n```"
 PARTS = {
     "<div class=warning><h3>Warning</h3><p>Never share a ticket.</p></div>": "Never share a ticket.",
@@ -32,6 +33,10 @@ PARTS = {
     "<div class=fragment><div class=line>if a:</div><div class=line>  *b*</div></div>": CODE,
     "<pre><span style='user-select:none'>1</span>if a:\n  *b*</pre>": CODE,
     "<p>It takes <span data-math='a+b'><span>b</span><span>a</span></span> hours.</p>": "$a+b$",
+    "<ul><li><span class=a>Nordic</span><span class=b>Star</span></ul>": "Nordic Star",
+    "<ul><li><span class=a>Deck</span><span class=b>4</span></ul>": "Deck 4",
+    "<p>It has a <span>Fast</span><span>Lane</span> at the quay.</p>": "FastLane",
+    f"<div class=row>{REFRAIN}<p>We sail.</p>{REFRAIN}</div>": "We sail.\n\nThe wind",
 }
 
 
@@ -68,6 +73,50 @@ def test_names_in_the_body_lose_no_number(lab: Lab) -> None:
 def test_parts_of_the_body_keep_their_meaning(lab: Lab) -> None:
     for expected, markdown in zip(PARTS.values(), convert(lab, list(PARTS)), strict=True):
         assert expected in markdown and "Imprint" not in markdown, (expected, markdown)
+
+
+def convert_page(lab: Lab, html: str) -> str:
+    items, _ = crawl(lab, Site(lab, {"/": Reply(html)}), "--content", "markdown", "--no-state")
+    return items["/"]["markdown"]
+
+
+def test_a_second_copy_of_the_body_is_left_out(lab: Lab) -> None:
+    html = f"<h1>The ferry</h1><div class=wide>{PROSE}</div><div class=narrow>{PROSE}</div>"
+    assert convert_page(lab, html).count("Bicycles") == 1
+
+
+def test_a_style_class_names_no_role(lab: Lab) -> None:
+    html = "<h1>The ferry</h1><div class=text-secondary>Closed today</div><div class=sidebar>Imprint</div>"
+    assert convert_page(lab, html) == "# The ferry\n\nClosed today"
+
+
+def test_the_cards_of_an_index_keep_their_headers(lab: Lab) -> None:
+    card = "<li><a href=#{0}><div class=job-header>Pilot {0}</div><div>North quay</div></a>"
+    markdown = convert_page(lab, f"<h1>Jobs</h1><ul>{''.join(map(card.format, range(5)))}</ul>")
+    assert all(f"Pilot {number}" in markdown for number in range(5)), markdown
+
+
+def test_the_headings_of_a_menu_go_with_it(lab: Lab) -> None:
+    entries = "".join(f"<a href=#{number}>quay{number}</a> " for number in range(20))
+    html = f"<div><h1>The ferry</h1>{PROSE}</div><div><h2>Boats</h2><nav>{entries}</nav></div>"
+    assert convert_page(lab, html).endswith("from its window.")
+
+
+def test_a_list_without_items_keeps_its_link(lab: Lab) -> None:
+    html = f"<article><h1>The ferry</h1>{PROSE * 3}<h3>See also</h3><ul><a href=#t>Tides</a></ul></article>"
+    assert "[Tides]" in convert_page(lab, html)
+
+
+def test_a_title_needs_no_heading(lab: Lab) -> None:
+    html = f"<title>Crossings</title><div>Crossings</div><div>{PROSE}{PROSE.upper()}{REFRAIN}</div>"
+    assert convert_page(lab, html).startswith("Crossings\n")
+
+
+def test_a_manual_keeps_the_summary_under_its_title(lab: Lab) -> None:
+    title = "<div id=header><h1>ferry(1)</h1><h2>NAME</h2><p>ferry - cross the sound</p></div>"
+    text = f"<div id=content><h2>DESCRIPTION</h2>{PROSE}{REFRAIN * 5}</div>"
+    markdown = convert_page(lab, f"<meta name=generator content=Asciidoctor><body>{title}{text}")
+    assert "## NAME\n\nferry - cross the sound" in markdown, markdown
 
 
 if __name__ == "__main__":
