@@ -362,6 +362,9 @@ package struct CrawlCommand: AsyncParsableCommand {
                 let limit = plan.maxPages.flatMap { Int($0) } ?? (try? plan.settings())?.frontier.maxPages
                 more = " --max-pages \(limit.map { "\($0 * 2)" } ?? "-")"
             }
+            if summary.warnings.contains(where: { $0.code == RunSummary.unreadCode }) {
+                more += " --from - --list"
+            }
             Terminal.printError("resume with: mocra crawl --resume \(path)\(more)")
         } else if summary.requests == 0, summary.ledger.dead == 0 {
             Terminal.printError("nothing was left to do: pass the URLs with --fresh to start again")

@@ -48,6 +48,8 @@ extension CrawlPlan {
 }
 
 extension RunSummary {
+    static let unreadCode: String = "input_unread"
+
     /// Says where a crawl has stopped reading its pipe, unless that was the pipe's end.
     mutating func note(_ pipe: PipedInputs.Progress, state: String?) {
         for warning in pipe.warnings { Terminal.printError("mocra: standard input: \(warning)") }
@@ -57,7 +59,7 @@ extension RunSummary {
         let again = state.map { "mocra crawl --resume \($0) --from - --list, which skips those that it has" }
         progress.add(
             CrawlWarning(
-                code: "input_unread", severity: .limit, example: example,
+                code: Self.unreadCode, severity: .limit, example: example,
                 cause: "the list was not read to its end"
                     + (pipe.line > 0 ? ", but to line \(pipe.line)" : ""),
                 remedy: "pipe the inputs to " + (again ?? "another crawl")))

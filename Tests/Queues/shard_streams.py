@@ -117,9 +117,11 @@ def test_politeness_backlog_and_reload(lab):
     wait_for_results(broker, 63)
 
     for node in cluster.nodes:
+        node.config["sinks"][0]["topic"] = f"{broker.name}.later"
         reload(node, stream_module(max_pages=1))
     wait_until("a task", lambda: verdicts(cluster.nodes[0], [{"id": "cut", "url": origin.url(1, pages=3)}]))
     assert result(cluster.nodes[2], "cut")["pages"] == 1
+    wait_until("the item in the new sink", lambda: published(broker, "later"))
 
 
 def test_errors_open_a_breaker_and_the_run_continues(lab):

@@ -178,8 +178,10 @@ def test_a_pipe_gets_rows_while_it_is_open(lab):
         feed(process, f"\ufeffurl,note\r\n{site.url}/,first\r\n")
         assert wait_for_rows(lab, 1)[0]["input_columns"] == {"note": "first"}
         assert [headers["Authorization"] for _, headers in seen] == [None, None]
-        feed(process, f'n/a,bad\n{other.url}/own,"two\n')
+        feed(process, "n/a,bad\n")
         assert outcome(wait_for_rows(lab, 2)[1]) == "invalid_url"
+        feed(process, f'{other.url}/own,"two\n')
+        time.sleep(0.2)
         feed(process, 'lines"\n')
         assert wait_for_rows(lab, 3)[2]["input_columns"] == {"note": "two\nlines"}
         assert (seen[-1][0], seen[-1][1]["Authorization"]) == ("/own", "Bearer secret")
@@ -204,6 +206,17 @@ def test_a_pipe_that_was_not_read_to_its_end_is_reported_and_continued(lab):
     run(lab, "crawl", "--resume", "state", "--from", "-", "--list", input="".join(lines))
     assert [row["input_line"] for row in wait_for_rows(lab, 6)] == [1, 2, 3, 4, 5, 6]
     assert "input_unread" not in run(lab, "crawl", "--resume", "state").stderr
+
+
+def test_a_producer_that_never_pauses_gets_rows(lab):
+    site, process = Site(lab, {"/": Reply("page")}), piped(lab, *LIST)
+    output = lab.directory / "rows.jsonl"
+    for _ in range(2_000):
+        if output.exists() and output.stat().st_size:
+            return
+        feed(process, f"{site.url}/\n")
+        time.sleep(0.03)
+    raise AssertionError("no row")
 
 
 def test_a_pipe_that_turns_binary_keeps_its_rows(lab):

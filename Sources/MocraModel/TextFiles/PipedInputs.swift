@@ -20,7 +20,7 @@ package final class PipedInputs: @unchecked Sendable {
 
     /// How long one call of `read` waits.
     private static let waitMs: Int = 100
-    /// The layout is decided from this much text, or from what has come when the producer pauses.
+    /// The layout is decided from this much text, or from what comes within a wait or two.
     private static let sampleBytes: Int = 1 << 16
     /// After this many waits without its closing quote, a quote counts as a stray one.
     private static let quoteWaitsMax: Int = 20
@@ -39,12 +39,12 @@ package final class PipedInputs: @unchecked Sendable {
     package init(descriptor: Int32, name: String) throws(TextFileError) {
         let text = TextReader(descriptor: descriptor, name: name, bytesMax: .max)
         var sample: [UInt8] = []
+        var checkAt: LoopInstant?
         while !text.isAtEnd, sample.count < Self.sampleBytes {
-            if let lines = try text.readAvailable(waitMs: Self.waitMs) {
-                sample += lines
-            } else if SeedLayout.detect(in: LineCursor(sample), name: name).hasURLs {
-                break
-            }
+            sample += try text.readAvailable(waitMs: Self.waitMs) ?? []
+            guard !sample.isEmpty, checkAt ?? .now() <= .now() else { continue }
+            if checkAt != nil, SeedLayout.detect(in: LineCursor(sample), name: name).hasURLs { break }
+            checkAt = LoopInstant.now().advanced(byMs: Self.waitMs)
         }
         source = (text, SeedParser(sample, name: name))
     }

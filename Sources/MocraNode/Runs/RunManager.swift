@@ -476,6 +476,7 @@ actor RunManager: RunDispatcher {
             save(id)
             resumeWaiters(of: id)
             resumeForRoom()
+            RunRetention.archiveLater(on: self)
         }
         log.info("run \(id) cancelled")
     }

@@ -267,12 +267,22 @@ actor OpenShard {
         return .unavailable(changing)
     }
 
-    /// Lets the engines of streams finish their fetches and start again, with the node's current setup.
-    func restartStreams() {
+    /// Lets the engines of streams finish their fetches. Returns their tasks. None starts again until
+    /// `resumeStreams`.
+    func suspendStreams() -> [Task<Void, Never>] {
+        var tasks: [Task<Void, Never>] = []
         for (id, part) in parts {
-            if part.session?.value.isStream == true { part.session?.value.stop(.pause) }
-            parts[id]?.retryAt = .now()
+            guard let (session, task) = part.session, session.isStream else { continue }
+            session.stop(.pause)
+            parts[id]?.retryAt = LoopInstant(nanoseconds: .max)
+            tasks.append(task)
         }
+        return tasks
+    }
+
+    /// Also closes their circuit breakers.
+    func resumeStreams() {
+        for id in parts.keys { parts[id]?.retryAt = .now() }
     }
 
     /// By the position of their poll. Runs that have no rows here are left out, except in their home shard.

@@ -113,7 +113,14 @@ struct NodeStreams: Sendable {
     static func restart(on office: isolated RunManager, _ shards: ShardHost?) async {
         for id in office.table.restartStandingRuns() { office.engines[id]?.stop() }
         office.beginNext()
-        for shard in await shards?.openShards ?? [] { await shard.restartStreams() }
+        // The shards share their sinks, which are opened again only after the last engine has ended.
+        let open = await shards?.openShards ?? []
+        var engines: [Task<Void, Never>] = []
+        for shard in open { engines += await shard.suspendStreams() }
+        Task { [engines] in
+            for engine in engines { await engine.value }
+            for shard in open { await shard.resumeStreams() }
+        }
     }
 
     private static func target(_ name: Name, on office: isolated RunManager) -> Target {

@@ -124,10 +124,15 @@ struct ShardedStreams: Sendable {
         try await context.client.send(.reopen(run: id))
     }
 
+    /// The control state forgets a cancellation once the run's record has it.
+    private static func isCancelled(_ run: ControlRun) -> Bool {
+        run.cancellation != nil || !run.isUnfinished && RunRecord(run)?.state == .cancelled
+    }
+
     /// The run, or else the idempotency key under which all nodes start the same next one.
     private func standingRun(_ name: NodeStreams.Name) async throws -> (run: ControlRun?, freeKey: String?) {
         if let id = context.standingRuns.withLock({ $0[name] }), let run = replica.read({ $0.runs[id] }),
-            run.cancellation == nil
+            !Self.isCancelled(run)
         {
             return (run, nil)
         }
@@ -139,7 +144,7 @@ struct ShardedStreams: Sendable {
         let runs = replica.read { $0.runs.all.values.filter { $0.idempotencyKey?.hasPrefix(prefix) == true } }
         // A caller can choose such a key for an ordinary run.
         let run = runs.filter { run in
-            run.cancellation == nil
+            !Self.isCancelled(run)
                 && RunRecord(run).map { $0.isStream == true && $0.account == name.account } == true
         }.min { $0.id < $1.id }
         context.standingRuns.withLock { $0[name] = run?.id }

@@ -6,7 +6,7 @@ import MocraFastPath
 /// Guard of `@unchecked Sendable`: after `init`, only the page's store thread uses it.
 final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
     /// A report to another shard must fit one message.
-    private static let remoteLinksMax: Int = 20_000
+    private static let remoteBytesMax: Int = 8 << 20
 
     private let stream: TaskStream
     private var report: TaskPageReport
@@ -45,7 +45,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
     {
         // These rows would outlive the task.
         (commit.alias, commit.isRetryable) = (nil, false)
-        if !commit.found.isEmpty { takeLinks(from: commit) }
+        if !commit.found.isEmpty { takeLinks(from: commit, frontier.modules) }
         guard let effects = try stream.settle(report, frontier, &batch) else { return nil }
         commit.found += effects.found
         commit.known += effects.known
@@ -57,19 +57,26 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
         if let change { stream.written(change, sequence: lastSequence) }
     }
 
+    private static func byteCount(of link: FrontierStore.Candidate, _ modules: ModuleNumbers) -> Int {
+        var writer = RowWriter(capacity: 192)
+        FrontierStore.frontierRow(link, RequestTries(), notBefore: nil, modules).write(to: &writer)
+        return writer.bytes.count + 32
+    }
+
     /// Refused links stay in the commit, so that the run counts them.
-    private func takeLinks(from commit: PageCommit) {
+    private func takeLinks(from commit: PageCommit, _ modules: ModuleNumbers) {
         let own = commit.candidate.payload
         let namespace = stream.ownership.namespace(module: own.moduleIndex, node: own.nodeIndex)
         let number = report.tag.page ?? own.request.identity(namespace: namespace).pageNumber
         let (key, hadNext) = (report.tag.key, report.hasNext)
-        let linksMax = stream.otherShard(of: key) == nil ? .max : Self.remoteLinksMax
+        var bytesLeft = stream.otherShard(of: key) == nil ? nil : Self.remoteBytesMax
         var refused: [FrontierStore.Found] = []
         for (index, found) in commit.found.enumerated() {
             var (candidate, refusal) = found
             let isNext = hadNext && index == 0
             if refusal == nil, !stream.isInScope(candidate, home: report.tag.home) { refusal = .scope }
-            if refusal == nil, report.links.count == linksMax {
+            if refusal == nil, bytesLeft != nil { bytesLeft? -= Self.byteCount(of: candidate, modules) }
+            if refusal == nil, bytesLeft ?? 0 < 0 {
                 refusal = .budget
                 report.outcome.noteLimit()
             }
