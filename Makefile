@@ -9,7 +9,7 @@ help:
 	@echo 'make test                   lint, unit tests, integration tests and fuzz corpora'
 	@echo 'make test-full [PART=…]     every check, or the named parts: test release drivers crash sites'
 	@echo '                            reachability cluster upgrade queues browser sinks encryption'
-	@echo '                            scrape docs api deploy dist fuzz address thread (or both:'
+	@echo '                            scrape publishers docs api deploy dist fuzz address thread (or both:'
 	@echo '                            sanitizers) consumers'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'

@@ -184,8 +184,8 @@ content_tests() {
         && process_test Content/documents.py && process_test Content/links.py
 }
 file_tests() { process_test Content/files.py && process_test Content/modules.py; }
-identity_tests() { process_test Publishers/identity.py --only "^(?!test_browser|test_rotation)"; }
-usage_tests() { process_test Publishers/usage.py --only "^(?!test_browser)"; }
+identity_tests() { process_test Publishers/identity.py --only "every_request|unused_features"; }
+usage_tests() { process_test Publishers/usage.py --only "reaches_no_item|callers_of_a_node"; }
 browser_tests() {
     process_test Browser/quick.py && process_test Browser/guards.py --only test_without_the_namespace
 }

@@ -28,6 +28,19 @@ extension CrawlPlan {
         }
     }
 
+    /// The section `usage`, for a command that needs no other setting and so ignores their errors.
+    package static func usage(in file: String?) throws(Ending) -> UsageConfiguration {
+        let layers = ConfigurationLayers(file: file)
+        do throws(FileFaults) {
+            return try layers.finish().usage
+        } catch {
+            if error.description.lowercased().contains("purpose") {
+                throw Ending(Ending.wrongUse, error.description)
+            }
+            return layers.configuration.usage
+        }
+    }
+
     /// Refuses an unusable identity, and a purpose that would keep a link check from reading pages.
     func checkIdentityAndPurposes(_ configuration: EngineConfiguration) throws(Ending) {
         do throws(IdentityError) {
@@ -56,6 +69,7 @@ extension CrawlPlan {
     /// What file and environment say of this crawl. Where its state is kept is `--state`'s to say.
     func settings() throws -> EngineConfiguration {
         let layers = try Self.checkedLayers(config ?? module)
+        if config == nil, identity == nil { try layers.checkModuleHasNoIdentity() }
         guard layers.proxy == nil else {
             throw Ending(Ending.wrongUse, "[proxy] applies only to mocra run: use --proxy instead")
         }
@@ -75,6 +89,13 @@ extension ConfigurationLayers {
         registry = .commandLine
         if let file { read(file: file) }
         read(environment: ProcessInfo.processInfo.environment)
+    }
+
+    /// For the layers of a `--module` file, which may come from someone other than the operator.
+    package func checkModuleHasNoIdentity() throws(Ending) {
+        guard case .file(let name, let line) = source(of: "identity.file") else { return }
+        throw Ending(
+            Ending.wrongUse, "\(name):\(line): a module's file cannot choose the identity: use --identity")
     }
 
     /// Each key with its value, secrets masked, and where that is from.

@@ -63,7 +63,7 @@ struct PageOptions: ParsableArguments {
         _ first: Request, _ fetcher: Fetcher, home: String? = nil,
         module: (file: String, step: StepRendering?)? = nil
     ) async throws -> FixturePage {
-        let (fields, signer) = (try fields(), try signer())
+        let (fields, signer) = (try fields(), try signer(module: module?.file))
         let home = home ?? first.url.origin
         var request = first
         var visited: [WebURL] = []
@@ -103,15 +103,18 @@ struct PageOptions: ParsableArguments {
         throw Ending(Ending.failed, "\(first.url.href): more than \(Self.redirectsMax) redirects")
     }
 
-    private func signer() throws -> RequestSigner? {
-        guard let identity else { return nil }
-        // The environment may choose the form of the headers.
+    private func signer(module: String?) throws -> RequestSigner? {
+        if identity == nil {
+            let layers = ConfigurationLayers(file: module)
+            try layers.checkModuleHasNoIdentity()
+            guard layers.configuration.identity.file != nil else { return nil }
+        }
         var configuration = try CrawlPlan.checkedLayers(nil).configuration.identity
-        configuration.file = identity
+        configuration.file = identity ?? configuration.file
         do throws(IdentityError) {
             return try RequestSigner.open(configuration)
         } catch {
-            throw Ending(Ending.wrongUse, "--identity: \(error)")
+            throw Ending(Ending.wrongUse, "\(identity == nil ? "identity.file" : "--identity"): \(error)")
         }
     }
 

@@ -30,7 +30,14 @@ struct ParseCommand: AsyncParsableCommand {
 
     func run() async throws {
         guard let declared = try CrawlPlan(moduleFile: module).declaredModules()?.first else { return }
+        let purposes = declared.purposes(adding: try CrawlPlan.usage(in: module).purposes)
         let page = try await page(declared)
+        if !purposes.isEmpty {
+            if let reason = page.reservation(against: purposes) {
+                throw Ending(Ending.failed, "\(page.url.href) is \(HumanText.printable(reason))")
+            }
+            Terminal.printError("mocra: \(UsageConfiguration.ownSignalsNotice)")
+        }
         let output: ModuleTester.Output
         do {
             output = try await ModuleTester(declared).parse(page, node: node.map { NodeKey($0) })

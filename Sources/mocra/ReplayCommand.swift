@@ -62,7 +62,8 @@ struct ReplayCommand: AsyncParsableCommand {
         let summary: ArchiveReplay.Summary
         let features = try plan.openFeatures(state: nil)
         do {
-            let replay = try replay(plan, features)
+            var replay = try replay(plan, features)
+            replay.usage = try CrawlPlan.usage(in: module)
             let paths = try RemoteArchives.localPaths(warc)
             // Before an output is emptied for it.
             for path in paths { try ArchiveReplay.check(path) }

@@ -79,8 +79,7 @@ struct ScrapeNodeOptions: ParsableArguments {
             ("name", layers.name ?? "mocra", "this command"),
         ]
         // Every caller of the scrape API has an account.
-        let defaults =
-            identity == nil ? defaults : defaults.merging(["identity.accounts": "*"]) { own, _ in own }
+        let defaults = defaults.merging(["identity.accounts": "*"]) { own, _ in own }
         for (key, value) in defaults where layers.source(of: key) == .builtIn {
             try Self.set(key, value, "this command", in: &layers)
         }

@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import json
+import os
 import subprocess
 import urllib.request
 from pathlib import Path
@@ -28,6 +29,7 @@ from support import (
     data,
     links,
     main,
+    module_file,
     redirect,
     require_browser,
     run,
@@ -231,6 +233,8 @@ def test_node_serves_its_directory_and_signs_for_chosen_accounts(lab: Lab) -> No
         {"url": site.url + "/", "headers": {"Signature-Agent": '"https://x.test"'}},
     )
     assert verifier.key_of(site.seen[-1])
+    node.post("/v2/scrape?account=", {"url": site.url + "/"})
+    assert "Signature" not in site.seen[-1].headers, "an empty account is the key's own"
     for setting in ({"identity.accounts": "*"}, {"identity.file": "other.json"}):
         refused = node.request("PUT", "/config/accounts/guest", {"settings": setting})
         assert refused.status == 400 and "node-wide" in str(refused.body), refused
@@ -245,6 +249,47 @@ def test_node_serves_its_directory_and_signs_for_chosen_accounts(lab: Lab) -> No
     node.stop()
     node.configure({"identity": {"file": file.rename(node.data / "bot.json")}})
     assert "backups" in lab.mocra("config", "check", node.write_config(), check=False).stderr
+
+
+def test_the_environment_chooses_the_identity(lab: Lab) -> None:
+    file, verifier = new_identity(lab)
+    site = Origin(lab, {"/": Reply("<h1>Title</h1><p>Text")})
+    environment = os.environ | {"MOCRA_IDENTITY__FILE": str(file)}
+    module = module_file(lab, site_module("pages", site.url + "/"))
+    for command in (["scrape", "--whole-page"], ["parse", module]):
+        run(lab, *command, site.url + "/", "--allow-private", env=environment)
+        assert verifier.key_of(site.seen[-1])
+    serve = [lab.binary, "serve", "--port=0", "--allow-private", "--set=store.disk_reserve=0"]
+    process = lab.enter_context(
+        subprocess.Popen(serve, cwd=lab.directory, env=environment, stdout=subprocess.PIPE, text=True)
+    )
+    lab.callback(process.kill)
+    url, key = (process.stdout.readline().split()[-1] for _ in range(2))
+    site.seen.clear()
+    headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json"}
+    request = urllib.request.Request(url + "/v2/scrape", json.dumps({"url": site.url}).encode(), headers)
+    urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
+    assert verifier.key_of(site.seen[-1])
+
+
+def test_a_modules_file_cannot_choose_the_identity(lab: Lab) -> None:
+    _, verifier = new_identity(lab)
+    site = Origin(lab, {"/": Reply("<h1>Title</h1>")})
+    module = module_file(lab, site_module("pages", site.url + "/"))
+    with open(lab.directory / "module.toml", "a") as file:
+        file.write('identity = { file = "bot.json" }\n')
+    for command in (["crawl", *FAST], ["parse", site.url, "--allow-private"]):
+        assert "cannot choose the identity" in run(lab, *command, module, code=2).stderr and not site.seen
+    run(lab, "crawl", "--config=module.toml", *FAST)
+    assert verifier.key_of(site.seen[-1])
+
+
+def test_the_response_cache_stores_no_signature(lab: Lab) -> None:
+    new_identity(lab)
+    site = Origin(lab, {"/": Reply("<p>Text", headers={"Vary": "Signature", "Cache-Control": "max-age=600"})})
+    crawl(lab, site, "--identity=bot.json", "--cache=cache")
+    stored = b"".join(path.read_bytes() for path in (lab.directory / "cache").rglob("*") if path.is_file())
+    assert b"max-age=600" in stored and site.seen[-1].headers["Signature"][8:40].encode() not in stored
 
 
 if __name__ == "__main__":

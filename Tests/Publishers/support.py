@@ -4,6 +4,7 @@ import gzip
 import json
 import sys
 import time
+from collections.abc import Callable
 from email.message import Message
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -67,6 +68,8 @@ class Recorder(Handler):
         self.server.seen.append(
             Seen(self.command, self.server.url + self.path, self.headers, time.monotonic())
         )
+        if self.path in self.server.routes:
+            self.server.pages[self.path] = self.server.routes[self.path](self.headers)
         super().do_GET()
 
     do_POST = do_GET
@@ -77,6 +80,8 @@ class Origin(Site):
 
     def __init__(self, lab: Lab, pages: dict[str, Reply], host: str = "127.0.0.1") -> None:
         self.seen: list[Seen] = []
+        # The paths whose reply depends on the request's headers.
+        self.routes: dict[str, Callable[[Message], Reply]] = {}
         super().__init__(lab, pages, host)
         self.RequestHandlerClass = Recorder
 

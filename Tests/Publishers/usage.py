@@ -264,5 +264,138 @@ def test_callers_of_a_node_cannot_lift_the_purpose(lab: Lab) -> None:
     assert "Longer path" in items and "SECRET" not in items and "Not for search" not in items, items
 
 
+def sitemap_site(lab: Lab) -> Origin:
+    """Its sitemap is reserved, like everything outside /open/."""
+    robots = text("User-agent: *\nContent-Usage: train-ai=n\nContent-Usage: /open/ train-ai=y")
+    site = Origin(lab, {"/robots.txt": robots, "/open/a": page("Open"), "/closed": page("SECRET")})
+    entries = "".join(f"<url><loc>{site.url}{path}</loc></url>" for path in ("/open/a", "/closed"))
+    site.pages["/map.xml"] = Reply(f"<urlset>{entries}</urlset>", "application/xml")
+    return site
+
+
+def test_a_module_reads_its_reserved_sitemap(lab: Lab) -> None:
+    site = sitemap_site(lab)
+    module = module_file(lab, site_module("pages") | {"start": [{"sitemap": site.url + "/map.xml"}]})
+    run(lab, "crawl", module, *FAST, *TRAIN, "-o", "items.jsonl")
+    assert [item["title"] for item in read_items(lab.directory / "items.jsonl")] == ["Open"]
+
+
+def test_a_reserved_seed_may_be_a_sitemap(lab: Lab) -> None:
+    site = sitemap_site(lab)
+    seed, kept = site.url + "/map.xml", site.url + "/open/a"
+    run(lab, "crawl", seed, "--sitemap", *FAST, *TRAIN, "-o", "items.jsonl")
+    assert [item["url"] for item in read_items(lab.directory / "items.jsonl")] == [kept]
+    node = lab.node("n1", {"usage": {"purpose": "ai-train"}, "api": {"scrape": True}}).start()
+    assert kept in str(node.post("/v2/map", {"url": seed})["links"])
+    job = "/v2/crawl/" + node.post("/v2/crawl", {"url": seed})["id"]
+    wait_until("the job's end", lambda: node.get(job)["status"] == "completed")
+    documents = node.get(job)["data"]
+    assert len(documents) == 1 and "Open" in str(documents), documents
+
+
+def test_error_pages_in_place_of_the_files_are_not_archived(lab: Lab) -> None:
+    pages = {"/robots.txt": page("SECRET", status=404, headers=NO_TRAINING), "/": page("Home")}
+    pages[TDMREP] = page("SECRET", meta(1), status=404)
+    crawl(lab, Origin(lab, pages), *TRAIN, "-o", "pages.warc.gz")
+    assert b"Home" in archive(lab) and b"SECRET" not in archive(lab)
+
+
+def test_a_reserved_page_holds_no_removal_back(lab: Lab) -> None:
+    pages = {f"/{name}": page(name) for name in "abcd"} | {"/closed": page("SECRET", headers=NO_TRAINING)}
+    site = Origin(lab, pages | {"/": page("Home", links(*pages).body)})
+    module = module_file(lab, site_module("pages", site.url + "/", item_key=["url"]))
+    flags = (module, *FAST, *TRAIN, "--changes")
+    run(lab, "crawl", *flags, "-o", "0.jsonl")
+    del site.pages["/d"], pages["/d"]
+    site.pages["/"] = page("Home", links(*pages).body)
+    for number in (1, 2):
+        run(lab, "crawl", *flags, "-o", f"{number}.jsonl")
+    (item,) = read_items(lab.directory / "1.jsonl") + read_items(lab.directory / "2.jsonl")
+    assert item["url"] == site.url + "/d" and "removed" in item.values(), item
+
+
+def test_a_recrawl_reports_a_reservation_after_a_304(lab: Lab) -> None:
+    headers = {"ETag": '"1"'}
+    site = Origin(lab, {})
+    site.routes["/"] = lambda sent: (
+        Reply(status=304, headers=headers) if "If-None-Match" in sent else page("Home", headers=headers)
+    )
+
+    def reserved() -> int:
+        done = run(lab, "crawl", site.url, *FAST, *TRAIN, "--changes", "--json", "-o", "items.jsonl")
+        return warnings(json.loads(done.stdout)).get("usage_reserved", 0)
+
+    assert reserved() == reserved() == 0 and "If-None-Match" in site.seen[-1].headers
+    site.pages[TDMREP] = data([{"location": "/", "tdm-reservation": 1}])
+    assert reserved() == 1
+    del site.pages[TDMREP]
+    headers.update(NO_TRAINING)
+    assert reserved() == 1
+
+
+def test_replay_and_parse_apply_a_pages_own_signals(lab: Lab) -> None:
+    site = Origin(lab, {"/": page("Home", '<a href="/a"></a>'), "/a": page("SECRET", meta(1))})
+    crawl(lab, site, "-o", "pages.warc.gz")
+    for options, section in [({"purpose": "ai-train"}, ""), ({}, 'usage = { purpose = "ai-train" }\n')]:
+        module = module_file(lab, site_module("pages", site.url + "/", options=options))
+        with open(lab.directory / "module.toml", "a") as file:
+            file.write(section)
+        done = run(lab, "replay", "--warc=pages.warc.gz", module)
+        assert "Home" in done.stdout and "SECRET" not in done.stdout and "usage_reserved" in done.stderr, done
+        done = run(lab, "parse", site.url + "/a", module, "--allow-private", code=1)
+        assert not done.stdout and "reserved against ai-train" in done.stderr, done
+
+
+def test_files_behind_cookie_gates_and_redirect_loops(lab: Lab) -> None:
+    site = Origin(lab, {"/": page("Home")})
+    gate = Reply(status=302, headers={"Location": TDMREP, "Set-Cookie": "seen=1; Path=/"})
+    rules = data([{"location": "/", "tdm-reservation": 1}])
+    site.routes[TDMREP] = lambda sent: rules if sent["Cookie"] == "seen=1" else gate
+    assert warnings(crawl(lab, site, *TRAIN, "--no-state")[1]) == {"usage_reserved": 1}
+    site.routes[TDMREP] = lambda sent: gate
+    items, summary = crawl(lab, site, *TRAIN, "--no-state")
+    assert set(items) == {"/"} and warnings(summary) == {"usage_malformed": 1}, summary
+
+
+def test_the_last_page_of_a_budget_outwaits_a_long_delay(lab: Lab) -> None:
+    flags = ("--purpose=search", "--robots=ignore", "--delay=5500", "--max-pages=1")
+    items, _ = crawl(lab, Origin(lab, {"/": links("/a")}), *flags, code=4)
+    assert set(items) == {"/"}
+
+
+def test_browser_cannot_load_content_in_parts_or_as_code(lab: Lab) -> None:
+    require_browser()
+    script = "for (const path of ['/part', '/parts']) fetch(path, {headers: {Range: 'bytes=90-'}})"
+    script += ".then(r => r.text()).then(v => document.body.append(v), () => {})"
+    pages = {"/": page("App", f'<body><script src="/data"></script><script>{script}</script>')}
+    pages["/part"] = Reply("SECRET", status=206)
+    pages["/parts"] = Reply("SECRET", "multipart/byteranges; boundary=x", status=206)
+    pages["/data"] = Reply("document.body.append('SECRET')", "application/json", headers=NO_TRAINING)
+    site = Origin(lab, pages)
+    items, _ = crawl(lab, site, *TRAIN, *RENDER, "--content=text", "--whole-page", "-o", "pages.warc.gz")
+    assert set(pages) <= set(site.paths) and "App" in str(items) and "SECRET" not in str(items), items
+    assert b"SECRET" not in archive(lab)
+
+
+def test_browser_renders_the_target_of_a_reserved_refresh(lab: Lab) -> None:
+    require_browser()
+    refresh = page("SECRET", '<meta http-equiv="refresh" content="0; url=/app">', headers=NO_TRAINING)
+    app = page("App", "<body><script>document.body.innerHTML = '<h1>Rend' + 'ered</h1>'</script>")
+    site = Origin(lab, {"/": refresh, "/app": app})
+    node = lab.node("n1", {"usage": {"purpose": "ai-train"}, "api": {"scrape": True}}).start()
+    order = {"url": site.url + "/", "waitFor": 1, "timeout": 120_000, "onlyMainContent": False}
+    answer = node.request("POST", "/v2/scrape", order, timeout=150)
+    assert "Rendered" in str(answer.body) and "SECRET" not in str(answer.body), answer
+
+
+def test_browser_judges_a_navigation_by_its_own_origin(lab: Lab) -> None:
+    require_browser()
+    other = Origin(lab, {"/news": page("Elsewhere")}, "127.0.0.2")
+    form = f'<form method="post" action="{other.url}/news"></form><script>document.forms[0].submit()</script>'
+    site = Origin(lab, {"/": page("App", form), TDMREP: data([{"location": "/news", "tdm-reservation": 1}])})
+    items, summary = crawl(lab, site, *TRAIN, *RENDER, "--allow-host=127.0.0.2")
+    assert "Elsewhere" in str(items) and "usage_reserved" not in warnings(summary), (items, summary)
+
+
 if __name__ == "__main__":
     main([test for name, test in globals().items() if name.startswith("test_")])

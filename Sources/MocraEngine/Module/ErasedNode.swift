@@ -14,6 +14,7 @@ struct ErasedNode: Sendable {
     let lapsMax: Int
     var rules: StepRules?
     var rendering: StepRendering?
+    var sitemapReader: (any SitemapReadingNode)?
     var sinks: [String]?
     var itemKey: [String]?
     /// Nil for a node that each input starts.
@@ -49,6 +50,7 @@ struct ErasedNode: Sendable {
         generate = { input, context in
             try await node.generate(try Self.input(input, of: N.self), context)
         }
+        if let node = node as? any SitemapReadingNode, node.readsSitemaps { sitemapReader = node }
         if let node = node as? any StreamingNode { stream = Self.stream(node) }
         parse = { response, context in try await node.parse(response, context) }
         handleStatus = { response, context in try await node.handleStatus(response, context) }

@@ -97,7 +97,7 @@ extension SiteModule: SeededModule {
 }
 
 /// The node of the pages. Those of sitemaps are in SiteSitemaps.swift.
-struct SitePage: Node {
+struct SitePage: Node, SitemapReadingNode {
     static let key: NodeKey = "page"
 
     let starts: [WebURL]
@@ -125,6 +125,14 @@ struct SitePage: Node {
         try await features?.followReferences(of: response, &output)
         followLinks(of: response, &output)
         return output
+    }
+
+    var readsSitemaps: Bool { usesSitemaps }
+
+    func sitemapOutput(of response: borrowing Response) -> NodeOutput {
+        var output = NodeOutput()
+        let listed = readSitemap(response, &output)
+        return listed ?? output
     }
 
     /// The output of a response that is a sitemap. For a page it returns nil, and may add to `output`.

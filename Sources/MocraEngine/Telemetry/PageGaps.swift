@@ -12,6 +12,9 @@ package struct PageGaps: Sendable {
     /// Whether the page may have items or links that the run has not seen.
     var isIncomplete: Bool { warnings.contains(where: \.meansMissedPages) }
 
+    /// Whether a usage preference has kept the page from its step.
+    var isWithheld: Bool { warnings.contains { $0.code == CrawlWarning.usageReservedCode } }
+
     /// - Parameter mayLackContent: True keeps a recrawl from removing items that go missing with this gap.
     mutating func add(_ warning: CrawlWarning, mayLackContent: Bool = false) {
         warnings.append(warning)
@@ -30,7 +33,7 @@ extension CrawlWarning {
         "login_required", "malformed_xml", "needs_javascript", "pages_failed", "redirect_refused",
         "render_failed", "render_replaced", "render_skipped",
         "response_incomplete", "robots_unavailable", "seeds_unread", "selector_failed", "shared_redirect",
-        "sitemap_unreadable", trapCode, usageReservedCode, usageUnknownCode,
+        "sitemap_unreadable", trapCode, usageUnknownCode,
     ]
 
     /// Whether items may exist that the run has not seen.

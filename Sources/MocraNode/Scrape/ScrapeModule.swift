@@ -89,7 +89,7 @@ struct ScrapeModule: Module {
 }
 
 /// Turns each page into a document or into entries of a map, and follows its links.
-private struct ScrapeStep: Node {
+private struct ScrapeStep: Node, SitemapReadingNode {
     static let key = SiteParts.pageKey
     /// In `meta`: where the site begins, if the seed URL redirected out of its own directory.
     private static let rootKey = "root"
@@ -155,6 +155,13 @@ private struct ScrapeStep: Node {
         map.add(accepted.filter { !$0.dontFilter }.map(\.url), fromSitemap: true)
         if map.isFull { output.stop() }
         return output
+    }
+
+    var readsSitemaps: Bool { module.isCrawling }
+
+    func sitemapOutput(of response: borrowing Response) -> NodeOutput {
+        guard response.parent == nil, let listing = readSitemap(response) else { return NodeOutput() }
+        return listing
     }
 
     /// A seed that is a sitemap or a feed stands for the pages that it lists, anywhere on its site.

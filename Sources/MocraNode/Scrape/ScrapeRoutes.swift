@@ -101,7 +101,9 @@ struct ScrapeRoutes: RouteGroup {
     }
 
     private func admit(_ kind: ScrapeRequest.Kind, _ call: APICall) async throws -> Admitted {
-        let account = try node.account(call.query["account"], for: call.caller, unbound: call.caller.name)
+        // The empty account is the operator's, whose requests are always signed.
+        let requested = call.query["account"].flatMap { $0.isEmpty ? nil : $0 }
+        let account = try node.account(requested, for: call.caller, unbound: call.caller.name)
         guard let json = String(validating: call.upload, as: UTF8.self) else {
             throw APIFault(400, "json", "the body is not valid JSON in UTF-8")
         }

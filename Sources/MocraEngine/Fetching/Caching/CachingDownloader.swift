@@ -79,6 +79,11 @@ public final class CachingLane<Base: DownloadLane>: DownloadLane {
         if let userAgent, CacheRules.value("user-agent", request.headers) == nil {
             known.headers.append(HeaderField("User-Agent", userAgent))
         }
+        // An entry stores the fields that it varies by, and whoever reads a signature can use it.
+        for (index, field) in request.headers.enumerated() where field.name.lowercased() == "signature" {
+            let bytes = Array(field.value.utf8)
+            known.headers[index] = HeaderField(field.name, "\(ContentHash(of: bytes.span))")
+        }
         let kept = await cache.answer(to: known)
         let requestedAt = WallClockInstant.now()
         let asksAnyway = CacheRules.Control(request.headers).isAlwaysAskedAbout

@@ -87,6 +87,14 @@ struct OriginUsage: Sendable {
 }
 
 extension Download {
+    /// Whether it may be a part of an HTML page, and so lack the `meta` element. A response with several
+    /// ranges has a multipart type.
+    func mayHideReservation(against purposes: [UsagePurpose]) -> Bool {
+        guard status == 206, purposes.contains(where: \.isMining) else { return false }
+        guard let type = header("content-type").flatMap(ContentType.parse) else { return true }
+        return type.isHTML || type.essence.hasPrefix("multipart/")
+    }
+
     /// As `Response.isHTML`.
     var isHTML: Bool {
         if let type = header("content-type").flatMap(ContentType.parse) { return type.isHTML }

@@ -16,6 +16,15 @@ package struct PageHooks: Sendable {
     }
 }
 
+/// A step for pages that may get a sitemap instead, such as a seed. The URLs of a sitemap are followed even
+/// if a usage preference keeps it from `parse`.
+package protocol SitemapReadingNode: Sendable {
+    var readsSitemaps: Bool { get }
+
+    /// The requests for what a sitemap lists. It reads nothing of any other page.
+    func sitemapOutput(of response: borrowing Response) -> NodeOutput
+}
+
 /// The parts of a site crawl, for a module that parses the pages itself.
 package enum SiteParts {
     /// The key that the step for the pages must have.

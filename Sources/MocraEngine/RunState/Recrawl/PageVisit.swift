@@ -10,7 +10,7 @@ struct PageVisit: Sendable {
         case permanentRedirect
         case temporaryRedirect
         case failed
-        /// It was not requested, for example because of robots.txt.
+        /// It was not read, for example because of robots.txt or a usage preference.
         case refused
     }
 

@@ -172,7 +172,7 @@ struct RobotsFetcher: Sendable {
         lane.statistics.warn(.robotsUnavailable(ticket.url, of: ticket.home, reason: reason()))
     }
 
-    private func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
+    func withCookies(_ ticket: RobotsTicket, of download: borrowing Download) -> RobotsTicket {
         guard Redirects.statuses.contains(download.status), ticket.isAtHome
         else { return ticket }
         var ticket = ticket

@@ -20,7 +20,8 @@ final class UsageFileCache: Sendable {
 
     enum Entry: Sendable {
         case rules(UsageRules)
-        case redirect(to: WebURL)
+        /// With the cookies that it sets, as in `RobotsTicket`.
+        case redirect(to: WebURL, cookies: [String: String])
         /// A redirect leads here, and the response has yet to arrive.
         case expected
     }
@@ -50,7 +51,7 @@ final class UsageFileCache: Sendable {
         var bytes = 384 + key.url.href.utf8.count
         switch entry {
         case .rules(let rules): bytes += rules.bytes
-        case .redirect(let target): bytes += target.href.utf8.count
+        case .redirect(let target, let cookies): bytes += target.href.utf8.count + 2_048 * cookies.count
         case .expected: break
         }
         entries.withLock { [bytes] entries in

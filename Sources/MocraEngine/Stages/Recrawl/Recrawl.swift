@@ -107,6 +107,7 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
         var outcome = PageVisit.outcome(
             of: attempt.record, wasParsed: attempt.output.validators != nil, isRedirected: attempt.next != nil
         )
+        if attempt.gaps.isWithheld { outcome = .refused }
         // The item of a file that cannot be fetched still exists, and says what went wrong.
         if attempt.rules?.reach == .itemFile, !attempt.output.items.isEmpty { outcome = .content }
         var visit = PageVisit(outcome, of: page, depth: depth, pass)

@@ -18,7 +18,9 @@ final class RenderStage: ResponseStage, VerdictStage {
     init(_ rendering: RunRendering) { self.rendering = rendering }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        rendering.isExpected || attempt.page.request.render != nil ? .wait : .next
+        // A browser would send further requests for a reserved page, and may save a screenshot.
+        if rendering.usage?.isReserved(attempt) == true { return .next }
+        return rendering.isExpected || attempt.page.request.render != nil ? .wait : .next
     }
 
     /// Replaces the response with the rendered page, if it is to be rendered.

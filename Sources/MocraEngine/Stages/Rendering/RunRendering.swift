@@ -28,7 +28,7 @@ final class RunRendering: Feature {
     /// Whether the configuration or a step asks for rendering. Requests still can.
     let isExpected: Bool
     let userAgent: String
-    private let usage: UsageGate?
+    let usage: UsageGate?
     let advisor = Mutex(RenderAdvisor())
     private let code = Mutex(
         LRUCache<CodeKey, (answer: OwnedAnswer, freshUntil: WallClockInstant)>(bytesMax: 64 << 20))

@@ -16,7 +16,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
 
     init(_ verdict: Verdict, _ attempt: Attempt, _ tag: TaskTag, _ stream: TaskStream) {
         (self.stream, self.tag) = (stream, tag)
-        var page = TaskPage(flags: attempt.gaps.isIncomplete ? .incomplete : [])
+        var page = TaskPage(flags: attempt.gaps.isIncomplete || attempt.gaps.isWithheld ? .incomplete : [])
         let request = attempt.entry.payload.request
         var hasNext = false
         switch verdict {

@@ -2,11 +2,13 @@ import MocraFastPath
 
 extension CrawlWarning {
     /// - Parameter reason: Names the purpose and quotes the rule.
-    static func usageReserved(_ url: WebURL, reason: String) -> CrawlWarning {
+    static func usageReserved(
+        _ url: WebURL, reason: String, remedy: String = "mocra why quotes the rule for each"
+    ) -> CrawlWarning {
         CrawlWarning(
             code: usageReservedCode, example: "\(url.href) is \(reason)",
             cause: "URLs were withheld, because their publishers reserve them against this purpose",
-            remedy: "mocra why quotes the rule for each")
+            remedy: remedy)
     }
 
     static func usageUnknown(_ url: WebURL, reason: String) -> CrawlWarning {

@@ -63,7 +63,8 @@ final class UsageFiles: Sendable {
         guard request.method == "GET", request.headers.allSatisfy(\.isCookie),
             request.url.requestTarget == File.robots.path
                 || cache.entry(for: key(.robots, request.url), ttlMs: .max) != nil,
-            let entry = store(download, .robots, at: request.url)?.entry, case .redirect(let target) = entry,
+            let entry = store(download, .robots, at: request.url)?.entry,
+            case .redirect(let target, _) = entry,
             self.entry(.robots, at: target) == nil
         else { return }
         cache.store(.expected, for: key(.robots, target), freshMs: nil)
@@ -93,17 +94,16 @@ final class UsageFiles: Sendable {
         }
     }
 
-    /// After too many redirects, a file counts as missing (RFC 9309 §2.3.1.2).
     private func cached(_ file: File, of url: WebURL) -> UsageRules? {
         var place = home(of: file, for: url)
         for _ in 0...OriginRobotsMachine.redirectsMax {
             switch entry(file, at: place) {
             case .rules(let rules): return rules
-            case .redirect(let target): place = target
+            case .redirect(let target, _): place = target
             case .expected, nil: return nil
             }
         }
-        return UsageRules.none
+        return nil
     }
 
     /// Nil if the response does not tell whether the file exists.
@@ -116,7 +116,9 @@ final class UsageFiles: Sendable {
         if Redirects.statuses.contains(status),
             let target = download.header("location").flatMap({ Redirects.target(of: $0, from: url) })
         {
-            entry = .redirect(to: target)
+            let ticket = RobotsFetcher(context: context).withCookies(
+                RobotsTicket(origin: url.origin), of: download)
+            entry = .redirect(to: target, cookies: ticket.cookies)
         } else if (200..<300).contains(status) {
             let body = download.withBody { body in unsafe body.withUnsafeBytes { unsafe Array($0) } }
             if file == .robots {
@@ -138,11 +140,17 @@ final class UsageFiles: Sendable {
     private func load(_ file: File, of url: WebURL, _ requester: inout Requester) async throws(Failure)
         -> UsageRules
     {
-        var place = home(of: file, for: url)
+        let home = home(of: file, for: url)
+        var ticket = RobotsTicket(origin: url.origin)
+        var visited: Set<WebURL> = []
+        ticket.url = home
         for _ in 0...OriginRobotsMachine.redirectsMax {
+            let place = ticket.url
+            // A cookie gate leads back to a URL that has redirected before.
+            let isRevisit = !visited.insert(place).inserted && ticket.cookieHeader != nil
             let entry: Entry
             do throws(Failure) {
-                entry = try await load(file, at: place, &requester)
+                entry = try await load(file, ticket, ignoresCachedRedirect: isRevisit, &requester)
             } catch {
                 let isOriginUp = error.isOriginUp || place.origin != url.origin
                 guard error.cause.kind != .cancelled, !context.plan.configuration.usage.requiresFiles else {
@@ -155,28 +163,36 @@ final class UsageFiles: Sendable {
             }
             switch entry {
             case .rules(let rules): return rules
-            case .redirect(let target): place = target
+            case .redirect(let target, let cookies):
+                if ticket.isAtHome { ticket.cookies.merge(cookies) { _, new in new } }
+                ticket.url = target
             case .expected: preconditionFailure("a lookup returned a placeholder")
             }
         }
+        // The file counts as missing (RFC 9309 §2.3.1.2), for the shortest lifetime.
+        warn(.usageMalformed(home, "more than \(OriginRobotsMachine.redirectsMax) redirects"), requester)
+        cache.store(.rules(.none), for: key(file, home), freshMs: 0)
         return .none
     }
 
-    private func load(_ file: File, at url: WebURL, _ requester: inout Requester) async throws(Failure)
-        -> Entry
-    {
+    private func load(
+        _ file: File, _ ticket: RobotsTicket, ignoresCachedRedirect: Bool, _ requester: inout Requester
+    ) async throws(Failure) -> Entry {
+        let url = ticket.url
         let claim = UsageFileCache.Claim(key: key(file, url), hasSlot: requester.heldHost != nil)
         // The pages of two hosts that redirect to each other would wait for each other's slots.
         let mayWait = requester.heldHost ?? url.host == url.host
         while true {
-            if let known = entry(file, at: url) { return known }
+            if let known = entry(file, at: url) {
+                guard ignoresCachedRedirect, case .redirect = known else { return known }
+            }
             if !mayWait || cache.take(claim) { break }
             guard (try? await Task.sleep(for: .milliseconds(20))) != nil else {
                 throw Failure(url: url, cause: FetchFailure(.cancellation), isOriginUp: false)
             }
         }
         defer { if mayWait { cache.release(claim) } }
-        let download = Download(try await fetch(file, at: url, &requester))
+        let download = Download(try await fetch(file, ticket, &requester))
         guard let (entry, isInvalid) = store(download, file, at: url) else {
             let (status, kind) = (download.status, ErrorKind(status: download.status))
             let message = kind == nil ? "it is larger than 1 MiB" : "the server returned status \(status)"
@@ -188,10 +204,13 @@ final class UsageFiles: Sendable {
         return entry
     }
 
-    private func fetch(_ file: File, at url: WebURL, _ requester: inout Requester) async throws(Failure)
+    private func fetch(_ file: File, _ ticket: RobotsTicket, _ requester: inout Requester)
+        async throws(Failure)
         -> OwnedAnswer
     {
+        let url = ticket.url
         var request = FetchRequest(url)
+        if let cookies = ticket.cookieHeader { request.headers.append(HeaderField("Cookie", cookies)) }
         request.usesSearchDomains = context.coordinator.isSeedHost(url.host)
         request.timeoutMs = context.limits.frontier.robotsTimeoutMs
         request.bodyBytesMax = file == .robots ? RobotsParser.bytesMax + 1 : Self.tdmRepBytesMax

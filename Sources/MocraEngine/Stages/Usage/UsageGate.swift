@@ -3,7 +3,7 @@ import Synchronization
 
 /// Finds out whether publishers reserve a run's pages against its purposes. The stages that store content ask
 /// it first, and `UsageOutput` keeps reserved pages from their steps.
-final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
+final class UsageGate: Feature, FetchStage, SendStage, ResponseStage, SideResponseStage {
     /// What is known about a page during one attempt.
     struct Note: Sendable {
         /// The files as they were before the fetch.
@@ -14,7 +14,9 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
         var awaitsTurn: Bool = false
     }
 
-    /// A page waits this long in its lease for its host's next turn, and is put back otherwise.
+    static let partialPageMessage: String = "usage preferences are unknown for a part of an HTML page"
+    /// Without a page budget, a page waits this long in its lease for its host's next turn, and is put back
+    /// otherwise.
     private static let turnMsMax: Int = 5_000
 
     let context: RunContext
@@ -22,7 +24,7 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
     let purposes: [[UsagePurpose]]
     /// For the responses that belong to no module.
     private let allPurposes: [UsagePurpose]
-    private let files: UsageFiles
+    let files: UsageFiles
     /// By lane.
     private let notes: Mutex<[PageNotes<Note>]>
 
@@ -40,6 +42,7 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
 
     func addStages(to pipeline: Pipeline) {
         pipeline.beforeFetch.append(self)
+        pipeline.send.append(self)
         pipeline.decision.append(self)
         pipeline.sideResponse.append(self)
     }
@@ -97,7 +100,8 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
         let request = attempt.page.request
         // A login waits for the responses to these.
         guard !request.has(.login), !request.has(.loginProbe), !listsURLs(attempt),
-            let reason = reason(usage.robotsPreferences(for: request.url), purposes[attempt.module]),
+            attempt.page.parent != nil || sitemapReader(of: attempt) == nil,
+            let reason = usage.robotsPreferences(for: request.url).reason(against: purposes[attempt.module]),
             !followsLinks(of: attempt, usage)
         else { return nil }
         return reason
@@ -106,9 +110,10 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
     /// Waits in the lease, because a page that is put back has used its share of `frontier.max_pages`.
     private func awaitTurn(_ attempt: Attempt) async -> Verdict? {
         let now = LoopInstant.now()
+        let waitMsMax = context.plan.configuration.frontier.maxPages == nil ? Self.turnMsMax : Int.max
         let turn = attempt.host.update { host -> LoopInstant? in
             let turn = host.politeness.delayEnd(after: now)
-            guard !host.politeness.isBlocked(at: now), now.milliseconds(to: turn) <= Self.turnMsMax else {
+            guard !host.politeness.isBlocked(at: now), now.milliseconds(to: turn) <= waitMsMax else {
                 return nil
             }
             host.politeness.noteRequest(at: turn)
@@ -118,10 +123,13 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
             self[attempt]?.awaitsTurn = true
             return .putBack()
         }
-        guard turn > now else { return nil }
-        let wait = Duration.nanoseconds(turn.nanoseconds - now.nanoseconds)
-        guard (try? await Task.sleep(for: wait)) != nil else { return .putBack() }
-        return await attempt.services.dismissesWaitingPages() ? .putBack() : nil
+        // The steps are short, so that a stop need not wait for the host's delay.
+        while case let instant = LoopInstant.now(), instant < turn {
+            let wait = Duration.nanoseconds(min(turn.nanoseconds - instant.nanoseconds, 250_000_000))
+            guard (try? await Task.sleep(for: wait)) != nil else { return .putBack() }
+            if await attempt.services.dismissesWaitingPages() { return .putBack() }
+        }
+        return nil
     }
 
     /// Retries a page whose preferences are unknown, and then fails it.
@@ -137,6 +145,23 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
         return .retry(afterMs: 1_000 << min(retries, 6), cause: .target)
     }
 
+    /// Asks for the whole page where `inspect` would not accept a 304, and on every later attempt.
+    func send(_ request: inout FetchRequest, for attempt: Attempt?) {
+        guard let attempt, mayRevalidate(attempt), let note = self[attempt],
+            case .success(let usage) = note.files,
+            attempt.entry.starts > 1
+                || usage.preferences(for: request.url, headers: []).reason(against: purposes[attempt.module])
+                    != nil
+        else { return }
+        request.headers.removeAll { $0.name == "If-None-Match" || $0.name == "If-Modified-Since" }
+    }
+
+    /// Whether a recrawl may make the request for a page's content conditional.
+    private func mayRevalidate(_ attempt: Attempt) -> Bool {
+        context.modules[attempt.module].changes != nil && !Validators.areSet(in: attempt.page.request)
+            && !listsURLs(attempt)
+    }
+
     // MARK: The response
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
@@ -146,14 +171,16 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
         case .success(let known): usage = known
         case .failure(let failure): return .end(verdict(after: failure, attempt))
         }
-        if response.status == 206, response.isHTML, purposes[attempt.module].contains(where: \.isMining) {
-            return .end(.deadLetter(.protocol, "usage preferences are unknown for a part of an HTML page"))
+        if response.download.mayHideReservation(against: purposes[attempt.module]) {
+            return .end(.deadLetter(.protocol, Self.partialPageMessage))
         }
         let preferences = usage.preferences(for: response.url, response.download)
         self[attempt]?.preferences = preferences
-        guard reason(preferences, purposes[attempt.module]) != nil else { return .next }
-        // A browser would send further requests, and may save a screenshot.
-        if attempt.decision == .parse { attempt.page.request.render = RenderOptions(.never) }
+        guard preferences.reason(against: purposes[attempt.module]) != nil else { return .next }
+        // Only the page itself shows whether its meta element lifts the reservation.
+        if response.status == 304, attempt.entry.starts == 1, mayRevalidate(attempt) {
+            return .end(.repeatAtOnce)
+        }
         return attempt.decision != .parse && response.bodyBytes > 0 ? .wait : .next
     }
 
@@ -174,17 +201,16 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
 
     // MARK: Withholding
 
-    /// Names the purpose and quotes the rule. Nil if nothing is reserved.
-    func reason(_ preferences: UsagePreferences, _ purposes: [UsagePurpose]) -> String? {
-        preferences.reservation(against: purposes).map { purpose, statement in
-            "\(LogRow.reservedPrefix)\(purpose.rawValue) by \(statement.quotation)"
-        }
-    }
-
     /// Whether the page's step only looks for URLs in robots.txt and sitemaps.
     func listsURLs(_ attempt: Attempt) -> Bool {
         let type = context.modules[attempt.module].nodes[attempt.page.nodeIndex].type
         return type == ObjectIdentifier(SiteRobots.self) || type == ObjectIdentifier(SiteSitemap.self)
+            || type == ObjectIdentifier(DeclaredSitemap.self)
+    }
+
+    /// The page's step, if it also takes sitemaps.
+    func sitemapReader(of attempt: Attempt) -> (any SitemapReadingNode)? {
+        context.modules[attempt.module].nodes[attempt.page.nodeIndex].sitemapReader
     }
 
     /// Only a site crawl can follow a reserved page's links without showing the page to a step.
@@ -221,18 +247,21 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
 
     // MARK: Questions of other stages
 
-    /// Whether a page's response, which the decision phase has seen, may be archived.
-    func permitsArchiving(_ attempt: Attempt) -> Bool {
-        self[attempt]?.preferences?.reservation(against: purposes[attempt.module]) == nil
+    /// Whether a page's response, which the decision phase has seen, may be neither archived nor rendered.
+    func isReserved(_ attempt: Attempt) -> Bool {
+        self[attempt]?.preferences?.reservation(against: purposes[attempt.module]) != nil
     }
 
-    /// The same for a side response. It is refused if its origin's files are unknown.
+    /// Whether a side response may be archived. It is refused if its origin's files are unknown.
     func permitsArchiving(_ download: borrowing Download, from url: WebURL, _ attempt: Attempt?) -> Bool {
-        // These files are the evidence of what a publisher has declared.
-        let isFile = [UsageFiles.File.robots, .tdmRep].contains { url.requestTarget == $0.path }
-        if isFile, download.status >= 300 || !download.isHTML { return true }
+        // These files are the evidence of what a publisher has declared. A page in their place is content.
+        if [UsageFiles.File.robots, .tdmRep].contains(where: { url.requestTarget == $0.path }) {
+            if download.status == 200, !download.isHTML { return true }
+            if download.withBody({ $0.byteCount == 0 }) { return true }
+        }
         let purposes = attempt.map { self.purposes[$0.module] } ?? allPurposes
         if purposes.isEmpty { return true }
+        if download.mayHideReservation(against: purposes) { return false }
         // A failure means that the files are unknown.
         let noted = attempt.flatMap { try? self[$0]?.files.get() }
         guard let usage = noted ?? files.cached(for: url, purposes) else { return false }
@@ -251,38 +280,6 @@ final class UsageGate: Feature, FetchStage, ResponseStage, SideResponseStage {
             else { return false }
             return usage.preferences(for: url, headers: headers).reservation(against: purposes) == nil
         }
-    }
-
-    /// Sends a browser's request, and refuses content that is reserved, since it would become part of the
-    /// page. Scripts and style sheets are not content.
-    func fetch(_ subrequest: Subrequest, isCode: Bool, _ services: StageServices) async throws(FetchError)
-        -> OwnedAnswer
-    {
-        let (url, purposes) = (subrequest.request.url, purposes[subrequest.module])
-        // An archive needs the files to judge code too.
-        guard !purposes.isEmpty, !isCode || context.plan.recordsResponses else {
-            return try await services.fetch(subrequest)
-        }
-        var requester = UsageFiles.Requester(
-            services: services, page: subrequest.page, module: subrequest.module)
-        var usage = OriginUsage()
-        do throws(UsageFiles.Failure) {
-            usage = try await files.load(for: url, purposes, &requester)
-        } catch {
-            if error.cause.kind == .cancelled { throw .cancellation }
-            guard isCode else {
-                throw Subrequest.refusal("its usage preferences are unknown: \(error.cause.message)")
-            }
-        }
-        if isCode { return try await services.fetch(subrequest) }
-        if let reason = reason(usage.robotsPreferences(for: url), purposes) {
-            throw Subrequest.refusal("it is \(reason)")
-        }
-        let answer = try await services.fetch(subrequest)
-        guard let reason = reason(usage.preferences(for: url, Download(answer)), purposes) else {
-            return answer
-        }
-        throw Subrequest.refusal("it is \(reason)")
     }
 }
 

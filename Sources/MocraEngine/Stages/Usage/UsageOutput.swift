@@ -22,24 +22,36 @@ final class UsageOutput: Feature, ResponseStage, VerdictStage {
         guard let note = gate[attempt], case .success(let usage) = note.files,
             var preferences = note.preferences
         else { return .next }
+        let purposes = gate.purposes[attempt.module]
         if attempt.isBodyReplaced, attempt.decision == .parse {
-            // A script may have added a meta element. One that removes it lifts nothing.
-            preferences = usage.preferences(for: response.url, response.download)
-            if preferences.reservation(against: gate.purposes[attempt.module]) != nil {
+            // A script may have added a meta element, or navigated. The gate has checked a navigation against
+            // its own origin's files.
+            let fetched = attempt.page.request.url
+            let isSameOrigin = response.url.origin == fetched.origin
+            let files = isSameOrigin ? usage : gate.files.cached(for: response.url, purposes) ?? OriginUsage()
+            preferences = files.preferences(for: response.url, response.download)
+            if response.url != fetched || preferences.reservation(against: purposes) != nil {
                 gate[attempt]?.preferences = preferences
             }
         }
         if let malformed = preferences.statements.first(where: \.isMalformed) {
             attempt.gaps.add(.usageMalformed(attempt.url, malformed.quotation))
         }
-        guard preferences.reservation(against: gate.purposes[attempt.module]) != nil else { return .next }
-        return gate.listsURLs(attempt) && !response.isHTML ? .next : .wait
+        guard preferences.reservation(against: purposes) != nil else { return .next }
+        guard gate.listsURLs(attempt) else { return .wait }
+        if response.isHTML, !SiteSitemap.mayBeSitemap(response) { return .wait }
+        return .next
     }
 
     func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
         guard let note = gate[attempt], case .success(let usage) = note.files,
-            let reason = note.preferences.flatMap({ gate.reason($0, gate.purposes[attempt.module]) })
+            let reason = note.preferences.flatMap({ $0.reason(against: gate.purposes[attempt.module]) })
         else { preconditionFailure("a page without a reservation is withheld") }
+        if let reader = gate.sitemapReader(of: attempt) {
+            attempt.output = reader.sitemapOutput(of: response)
+            attempt.output.replaceItems(with: ItemBatch())
+            for warning in attempt.output.takeWarnings() { attempt.gaps.add(warning) }
+        }
         if gate.followsLinks(of: attempt, usage), attempt.isInScope {
             attempt.output.followLinks(of: response)
             if gate.context.sessions.cookies?.isUsed[attempt.module] != true {

@@ -49,6 +49,8 @@ public struct ArchiveReplay: Sendable {
         var hasOwnPages = false
     }
 
+    /// They add to the module's own purposes.
+    package var usage = UsageConfiguration()
     private let module: CompiledModule
     /// The node that reads pages of other crawls.
     private var othersNode = 0
@@ -102,6 +104,8 @@ public struct ArchiveReplay: Sendable {
                 "repeated captures skipped: \(survey.captures.superseded); each URL is replayed once, from"
                     + " its last successful capture if it has one")
         }
+        let purposes = module.purposes(under: usage)
+        if !purposes.isEmpty { summary.note(UsageConfiguration.ownSignalsNotice) }
         var number = 0
         for path in paths {
             var answers = try ArchivedAnswers(path: path, blockBytesMax: 1 << 30)
@@ -112,6 +116,14 @@ public struct ArchiveReplay: Sendable {
                 else { continue }
                 switch try ArchivedResponse(answer.record, originals: survey.originals) {
                 case .read(let url, let response):
+                    if !purposes.isEmpty,
+                        let reason = OriginUsage().preferences(for: url, Download(response)).reason(
+                            against: purposes)
+                    {
+                        summary.warningTable.add(
+                            .usageReserved(url, reason: reason, remedy: "ask the publishers for permission"))
+                        continue
+                    }
                     let items = try await items(of: answer, url, response, &summary)
                     for sink in sinks where !items.isEmpty { try await sink.write(items) }
                 case .unreadable(let reason):

@@ -30,7 +30,7 @@ final class RunArchive: Feature, ResponseStage, SideResponseStage {
     }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
-        guard usage?.permitsArchiving(attempt) != false else { return .next }
+        guard usage?.isReserved(attempt) != true else { return .next }
         var facts = facts(of: attempt)
         (facts.turn, facts.isTruncated) = (Self.replayTurn(attempt), response.isTruncated)
         if case .fail(let failure, _) = attempt.decision { facts.failure = failure }
