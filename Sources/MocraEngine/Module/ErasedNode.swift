@@ -16,6 +16,7 @@ struct ErasedNode: Sendable {
     var rendering: StepRendering?
     /// Set if the node's code runs in other processes.
     var external: (any ExternalNode)?
+    var sitemapReader: (any SitemapReadingNode)?
     var sinks: [String]?
     var itemKey: [String]?
     /// Nil for a node that each input starts.
@@ -51,6 +52,7 @@ struct ErasedNode: Sendable {
         generate = { input, context in
             try await node.generate(try Self.input(input, of: N.self), context)
         }
+        if let node = node as? any SitemapReadingNode, node.readsSitemaps { sitemapReader = node }
         if let node = node as? any StreamingNode { stream = Self.stream(node) }
         external = node as? any ExternalNode
         parse = { response, context in try await node.parse(response, context) }

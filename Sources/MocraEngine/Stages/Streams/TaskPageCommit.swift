@@ -14,7 +14,7 @@ final class TaskPageCommit: CommitParticipant, @unchecked Sendable {
 
     init(_ verdict: Verdict, _ attempt: Attempt, _ tag: TaskTag, _ stream: TaskStream) {
         self.stream = stream
-        var page = TaskPage(flags: attempt.gaps.isIncomplete ? .incomplete : [])
+        var page = TaskPage(flags: attempt.gaps.isIncomplete || attempt.gaps.isWithheld ? .incomplete : [])
         let request = attempt.entry.payload.request
         var (tag, hasNext) = (tag, false)
         switch verdict {
