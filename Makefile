@@ -1,6 +1,6 @@
 # The front door: each target is one script, so that all of them also work without make.
 .PHONY: help run run-cluster test test-full build install docs lint format sanitize fuzz
-.PHONY: bench soak dist audit package verify size clean
+.PHONY: bench soak dist wheel audit package verify size clean
 
 help:
 	@echo 'make run [URL=…] [ARGS=…]   crawl the built-in demo site and verify the result, or crawl URL'
@@ -10,7 +10,7 @@ help:
 	@echo 'make test-full [PART=…]     every check, or the named parts: test release drivers crash sites'
 	@echo '                            reachability cluster upgrade queues browser sinks encryption'
 	@echo '                            scrape docs api deploy dist fuzz address thread (or both:'
-	@echo '                            sanitizers) consumers'
+	@echo '                            sanitizers) consumers python'
 	@echo 'make build                  release build of mocra and mocra-bench'
 	@echo 'make install [PREFIX=…]     install both, with shell completions (default: /usr/local)'
 	@echo 'make docs                   API reference of the libraries, in .build/docs'
@@ -21,6 +21,7 @@ help:
 	@echo 'make bench [ROUNDS=3]       compare the fetch client with wrk, h2load and libcurl'
 	@echo 'make soak                   crawl the demo site through 500 kills (MOCRA_CRASH_KILLS)'
 	@echo 'make dist                   build a relocatable archive and its CycloneDX file'
+	@echo 'make wheel                  build the Python wheels of mocra-crawler, with and without mocra'
 	@echo 'make audit [SBOM=…]         check that file, or SBOM, for known vulnerabilities with Grype'
 	@echo 'make package                build the Debian package'
 	@echo 'make verify                 install and run that package in a clean Debian root'
@@ -85,6 +86,10 @@ dist:
 	@scripts/bootstrap --package
 	@scripts/dist
 	@scripts/sbom .build/dist/mocra-*.tar.xz
+
+wheel:
+	@scripts/bootstrap --package
+	@scripts/wheel
 
 audit: export SBOM := $(SBOM)
 audit: $(if $(SBOM),,dist)

@@ -205,6 +205,8 @@ scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py; }
+spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
+worker_tests() { process_test Python/failures.py; }
 outage_tests() { process_test Reachability/outages.py; }
 list_tests() { process_test Reachability/lists.py && process_test Reachability/certificates.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
@@ -219,6 +221,7 @@ process_test_steps() {
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
+    step "Python spiders" side_by_side spider_tests worker_tests
     step "recrawls and restores" side_by_side recrawl_tests restore_tests
     step "task streams, scrape API and MCP" side_by_side stream_tests scrape_api_tests
     step "accounts and regions" side_by_side account_tests region_tests

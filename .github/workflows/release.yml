@@ -1,5 +1,5 @@
-# Tests a version tag, builds the archive and the Debian package, audits the archive's components, and publishes
-# both with the image.
+# Tests a version tag, builds the archive, the Debian package and the wheels, audits the archive's components, and
+# attaches them all to a GitHub release, with the image. It uploads nothing to PyPI.
 name: Release
 
 on:
@@ -32,13 +32,13 @@ jobs:
       - name: Test the optimized binaries
         run: scripts/test-full release
       - name: Build
-        run: make dist package
+        run: make dist package wheel
       - name: Check that the tag names this version
         run: test "$(.build/release/mocra --version)" = "mocra ${GITHUB_REF_NAME#v}"
       - name: Collect the files
         run: |
           mkdir release
-          cp .build/dist/mocra-* .build/package/mocra_*.deb Package.resolved release
+          cp .build/dist/mocra-* .build/package/mocra_*.deb .build/wheel/*.whl Package.resolved release
       - uses: actions/upload-artifact@v4
         with:
           name: release

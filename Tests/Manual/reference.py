@@ -33,7 +33,7 @@ KEY_PAGES = {
     "logger": ["monitoring.md"],
     "modules": [
         *("declared-modules.md", "browser.md", "extraction.md", "lists-and-forms.md", "sessions.md"),
-        "streams.md",
+        *("streams.md", "python.md"),
     ],
     "policy": ["dead-letters.md"],
     "proxy": ["proxies.md"],
@@ -139,6 +139,7 @@ def structured_tables(lab: Lab) -> Tables:
     node, header, module = Path(__file__).with_name("unknown_keys.toml").read_text().partition("[[modules]]")
     node += "".join(f'[[sinks]]\ntype = "{name}"\nunknown = 1\n' for name in types)
     output = errors(node, "config", "check") + errors(header + module, "check")
+    output += errors('modules = [{ name = "a", spider = "a.py", unknown = 1 }]', "config", "check")
     tables: Tables = defaultdict(set)
     for table, keys in re.findall(r" (\S+)\.unknown: no such key, accepted: (.+)", output):
         named = re.sub(r"^sinks\[(\d+)\]", lambda match: f"sinks.{types[int(match[1])]}", table)

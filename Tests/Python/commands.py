@@ -181,7 +181,9 @@ def test_runs_tasks_and_streams_on_a_node(lab):
     body = """
 def parse(self, response):
     for value in self.walk(response):
-        yield value | {"by": self.label, "meta": response.meta.get("task_meta")} if type(value) is dict else value
+        if isinstance(value, dict):
+            value.update(by=self.label, meta=response.meta.get("task_meta"))
+        yield value
 """
     module = {"name": "test", "spider": write_spider(lab, WALK + body, url), "args": {"label": 7}}
     node = lab.node("node", {"modules": [module | {"cron": "0 0 29 2 *", "stream": True}]})

@@ -92,7 +92,8 @@ def test_json_cursor(lab):
 
 def test_login(lab):
     form = """<form action=session method=post><input type=hidden name=token value=t1><input name=user>
-        <input type=password name=password><input type=checkbox name=spam><input type=checkbox name=stay checked>
+        <input type=password name=password><input type=checkbox name=spam>
+        <input type=checkbox name=stay checked>
         <select name=lang><option>de<option selected>en</select><button name=go value=1>Go</button></form>"""
     fields = {"token": "t1", "user": "zoë", "password": "a&b=c", "stay": "on", "lang": "en", "go": "1"}
 

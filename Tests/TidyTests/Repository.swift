@@ -10,7 +10,7 @@ enum Repository {
     /// Paths relative to the root of every source file, script and manifest, in order.
     static func paths() throws -> [String] {
         var found = ["Package.swift", "Makefile", ".ci/run"]
-        for folder in ["Sources", "Tests", "scripts", "perf", "examples"] {
+        for folder in ["Sources", "Tests", "scripts", "perf", "examples", "python"] {
             found += try files(in: folder)
         }
         return try found.filter(isChecked).sorted()
