@@ -191,6 +191,8 @@ encryption_tests() { process_test Encryption/encryption.py; }
 backup_tests() { process_test Encryption/backups.py; }
 recrawl_tests() { process_test Recrawl/recrawls.py && process_test Recrawl/readings.py; }
 restore_tests() { process_test Restores/restores.py; }
+spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
+worker_tests() { process_test Python/failures.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 sink_tests() {
@@ -205,8 +207,6 @@ scraping_tests() { process_test Scraping/quick.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py; }
-spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
-worker_tests() { process_test Python/failures.py; }
 outage_tests() { process_test Reachability/outages.py; }
 list_tests() { process_test Reachability/lists.py && process_test Reachability/certificates.py; }
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
