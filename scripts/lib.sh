@@ -191,8 +191,6 @@ encryption_tests() { process_test Encryption/encryption.py; }
 backup_tests() { process_test Encryption/backups.py; }
 recrawl_tests() { process_test Recrawl/recrawls.py && process_test Recrawl/readings.py; }
 restore_tests() { process_test Restores/restores.py; }
-spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
-worker_tests() { process_test Python/failures.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
 cluster_data() { process_test Compatibility/cluster_data.py; }
 sink_tests() {
@@ -204,6 +202,8 @@ format_tests() {
 }
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
+spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
+worker_tests() { process_test Python/failures.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py; }
