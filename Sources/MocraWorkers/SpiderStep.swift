@@ -98,15 +98,12 @@ final class SpiderStep: ExternalNode {
     }
 
     /// The seeds start again after a crash, so none may bypass deduplication. One that asks to is told apart
-    /// from equal requests by its position, since a seed's `meta` is part of its identity.
+    /// from equal requests by its position, as the salt of its identity.
     private static func seed(_ request: Request, at position: Int) -> Request {
+        guard request.dontFilter else { return request }
         var seed = request
-        if request.dontFilter {
-            (seed.dontFilter, seed.meta[MetaKey.seed]) = (false, String(position))
-        } else {
-            // This keeps its callback and context out of its identity.
-            seed.work = RequestWork()
-        }
+        seed.dontFilter = false
+        seed.work = RequestWork(salt: UInt64(truncatingIfNeeded: position) &+ 1)
         return seed
     }
 

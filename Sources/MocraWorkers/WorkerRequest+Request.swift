@@ -9,8 +9,6 @@ enum MetaKey {
     static let context: String = "context"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
-    /// The position of a seed that must not be deduplicated.
-    static let seed: String = "seed"
 }
 
 extension WorkerRequest {

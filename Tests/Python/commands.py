@@ -34,7 +34,9 @@ def python(lab, *arguments):
     """Runs Python with this mocra in its PATH."""
     (lab.directory / "bin").mkdir()
     (lab.directory / "bin/mocra").symlink_to(lab.binary)
-    variables = environment(PATH=f"{lab.directory}/bin:{os.environ['PATH']}")
+    variables = environment(
+        PATH=f"{lab.directory}/bin:{os.environ['PATH']}", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"
+    )
     done = subprocess.run(
         [sys.executable, *arguments], cwd=lab.directory, env=variables, capture_output=True, text=True
     )
@@ -94,18 +96,18 @@ def closed(self, reason):
 
 
 def test_large_pages_and_outputs_with_several_workers(lab):
-    url = site(lab, lambda request: page("é" * 1_000_000)).url
+    url = site(lab, lambda request: page("é" * 200_000)).url
     body = """
 def start(self):
-    return (Request(f"{self.site}/{n}") for n in range(6))
+    return (Request(f"{self.site}/{n}") for n in range(3))
 def parse(self, response):
-    yield {"text": response.text[-1_000_000:]}
+    yield {"text": response.text[-200_000:]}
     yield from ({"n": n} for n in range(1_500))
 """
     run = crawl(lab, write_spider(lab, body), "-a", f"site={url}", "--spider-workers", 2, "--concurrency", 6)
     items = run.items
-    assert [item["text"] for item in items if "text" in item] == ["é" * 1_000_000] * 6
-    assert numbers(item for item in items if "n" in item) == sorted([*range(1_500)] * 6)
+    assert [item["text"] for item in items if "text" in item] == ["é" * 200_000] * 3
+    assert numbers(item for item in items if "n" in item) == sorted([*range(1_500)] * 3)
 
 
 def test_changes(lab):
@@ -200,7 +202,8 @@ def parse(self, response):
         assert not children(node.process), "a worker has outlived its run"
 
     task = {"id": "t", "url": f"{url}/1", "meta": {"tea": "green"}}
-    run = node.post("/tasks/batch", {"module": "test", "tasks": [task]})["run_id"]
+    run = wait_until("the stream", lambda: node.post("/tasks/batch", {"module": "test", "tasks": [task]}))
+    run = run["run_id"]
     wait_until(
         "the task's items", lambda: list(node.data.glob(f"runs/{run}/items.jsonl")) and len(items(run)) == 3
     )

@@ -65,7 +65,7 @@ def test_list_and_detail(lab):
             return product(request)
         number = int(request.path.rpartition("/")[2])
         own = range(number * 10, number * 10 + 3)
-        links = [f"<p class=product><a href=' {n}#top '>Thé {n}</a>" for n in [*own, own[0]]]
+        links = [f"<p class=product><a href=' {n}#top '>Thé {n}</a></p>" for n in [*own, own[0]]]
         more = [f"/list/{min(number + 1, 3)}", "/list/1", f"http://localhost:{port}/list/9"]
         links += [f"<a class=more href={link}></a>" for link in more]
         return page("<base href=/product/><a class=more></a>" + "".join(links))
