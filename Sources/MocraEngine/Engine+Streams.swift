@@ -73,5 +73,5 @@ extension Engine {
 }
 
 extension Run {
-    fileprivate var stream: TaskStream? { features.last as? TaskStream }
+    fileprivate var stream: TaskStream? { features.last { $0 is TaskStream } as? TaskStream }
 }
