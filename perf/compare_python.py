@@ -131,7 +131,7 @@ class Bench:
         ours, theirs, ratio = map(statistics.median, zip(*rounds, strict=True))
         print(f"{name}: mocra {ours:.2f} ms of CPU per page, Scrapy {theirs:.2f} ms, {ratio:.3f} ×", end=" ")
         print(f"(target: at most {TARGETS[name]})", flush=True)
-        return ratio <= TARGETS[name]
+        return bool(ratio <= TARGETS[name])
 
     def slow_worker(self) -> bool:
         """The worker takes ten times as long for a page as a crawl of the site without one."""
