@@ -204,6 +204,8 @@ format_tests() {
 }
 operator_tests() { process_test Cluster/operator_tools.py; }
 scraping_tests() { process_test Scraping/quick.py; }
+spider_tests() { process_test Python/commands.py && process_test Python/parity.py; }
+worker_tests() { process_test Python/failures.py; }
 scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/reports.py; }
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py && process_test Cluster/history.py; }
@@ -222,6 +224,7 @@ process_test_steps() {
     step "scrapers and operator tools" side_by_side scraping_tests operator_tests
     step "encryption and backups" side_by_side encryption_tests backup_tests
     step "rendering" browser_tests
+    step "Python spiders" side_by_side spider_tests worker_tests
     step "recrawls and restores" side_by_side recrawl_tests restore_tests
     step "task streams, scrape API and MCP" side_by_side stream_tests scrape_api_tests
     step "accounts, regions and finished runs" side_by_side account_tests region_tests
