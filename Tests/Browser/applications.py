@@ -237,6 +237,25 @@ def test_next_button(lab: Lab) -> None:
         assert items == [{"name": f"Pipe {n}"} for n in range(7)] and not warnings(summary), (name, items)
 
 
+def test_next_button_with_two_lists(lab: Lab) -> None:
+    """Only the larger list keeps its rows, so the loss of the other is reported."""
+    script = """
+        let first = 0;
+        const rows = text => [0, 1, 2].map(n => `<li>${text} ${first + n}`).join('');
+        const draw = () => {
+          pipes.innerHTML = rows('Copper pipe of two metres, with a thread at each end, number');
+          valves.innerHTML = rows('Brass ball valve, number');
+        };
+        next.onclick = () => { first = 3; draw(); next.remove(); };
+        draw();"""
+    body = "<ul id=pipes></ul><aside><ol id=valves></ol></aside><button id=next>Next</button>"
+    render = {"actions": [{"more": "#next"}]}
+    step = {"key": "list", "render": render, "each": "css:#pipes li", "fields": {"name": "css:::text"}}
+    items, summary = crawl(lab, module(lab, Site(lab, {"/": page(script, body)}).url, step))
+    assert [item["name"][-1] for item in items] == list("012345"), items
+    assert warnings(summary) == {"render_replaced"}, summary
+
+
 def test_typing(lab: Lab) -> None:
     script = """
         const note = text => app.textContent += text;
@@ -284,6 +303,19 @@ def test_a_frame_cannot_open_a_tab_for_its_page(lab: Lab) -> None:
     other = Site(lab, {"/": page(script)}, "127.0.0.2")
     site.routes["/"] = Reply(f"<p id=app>Start</p><iframe src={other.url}/></iframe>")
     text, codes = shown(lab, site.url, {"evaluate": "frames[0].postMessage(1, '*')"})
+    assert text == "Start" and codes <= {"render_new_tab"} and not site.seen("/forged"), (text, codes)
+
+
+def test_a_sandboxed_frame_cannot_open_a_tab_for_its_page(lab: Lab) -> None:
+    """Its URL has the page's origin, and its scripts do not."""
+    frame = "<iframe sandbox='allow-scripts allow-popups' src=/upload></iframe>"
+    script = "onmessage = () => { window.open('/forged'); parent.postMessage(1, '*'); }"
+    routes: dict[str, Route] = {
+        "/": page("onmessage = () => app.className = 'asked'", "<p id=app>Start</p>" + frame),
+        "/upload": page(script),
+    }
+    site = Site(lab, routes)
+    text, codes = shown(lab, site.url, {"evaluate": "frames[0].postMessage(1, '*')"}, {"wait": ".asked"})
     assert text == "Start" and codes <= {"render_new_tab"} and not site.seen("/forged"), (text, codes)
 
 

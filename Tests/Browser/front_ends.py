@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Real front ends give all their pages, rows or operations."""
 
+import os
+import re
 from pathlib import Path
 
 from scripted import Item, Lab, Reply, Seen, Site, Skip, crawl, data, main, module, warnings
@@ -10,6 +12,7 @@ SIDECAR = (
     Path(__file__).resolve().parents[2]
     / ".build/front-ends/drf_spectacular_sidecar/static/drf_spectacular_sidecar"
 )
+DATA = Path(os.environ.get("MOCRA_TEST_DATA") or Path(__file__).resolve().parents[3] / "shared/data")
 MARKDOWN = "--content=markdown"
 
 OPERATIONS = [
@@ -98,6 +101,30 @@ def test_angularjs(lab: Lab) -> None:
         f"/#!/boats/{index}": f"# {name}\n\nThis boat is at {'sea' if name == 'Skua' else 'its berth'}."
         for index, name in enumerate(names)
     }, found
+
+
+def test_docsify(lab: Lab) -> None:
+    if not (DATA / "docsify/docsify.min.js").exists():
+        raise Skip(f"{DATA / 'docsify'} is missing: see Conformance collections in CONTRIBUTING.md")
+    html = "<div id=app></div><script>$docsify = {loadSidebar: true, subMaxLevel: 2}</script>FILES"
+    site = serve(lab, html, DATA / "docsify", "themes/vue.css", "docsify.min.js")
+    # The style sheet imports a font from another site.
+    theme = (DATA / "docsify/themes/vue.css").read_text()
+    site.routes["/themes/vue.css"] = Reply(re.sub(r"@import url\(.*?\);", "", theme), "text/css")
+    pages = {
+        "README": ("/", "The harbour office opens at eight."),
+        "berths": ("/#/berths", "Every berth has water and power."),
+        "fees": ("/#/fees", "A night costs two euros for each metre."),
+    }
+    for name, (_, text) in pages.items():
+        site.routes[f"/{name}.md"] = Reply(f"# About {name}\n\n## Details\n\n{text}", "text/markdown")
+    sidebar = "* [Home](/)\n* [Berths](berths.md)\n* [Fees](fees.md)"
+    site.routes["/_sidebar.md"] = Reply(sidebar, "text/markdown")
+    items, summary = crawl(lab, site.url, "--render=auto", MARKDOWN)
+    found = {item["url"].removeprefix(site.url): item["markdown"] for item in items}
+    assert len(items) == len(pages) and not warnings(summary), (items, summary)
+    for name, (path, text) in pages.items():
+        assert f"About {name}" in found[path] and text in found[path] and "[Home]" not in found[path], found
 
 
 def test_datatables(lab: Lab) -> None:

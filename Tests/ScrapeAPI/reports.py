@@ -131,6 +131,13 @@ def test_a_crawl_does_not_end_silently_at_its_seed(lab: Lab) -> None:
     assert "includePaths" in crawl(node, site.url + "/maps/pages.xml", includePaths=["none"])["error"]
 
 
+def test_a_page_named_like_a_sitemap_keeps_its_directory(lab: Lab) -> None:
+    pages = {"/sitemap-tools/": links("checker", "/blog"), "/sitemap-tools/checker": links()}
+    site, node = Site(lab, pages | {"/blog": links()}), start_node(lab)
+    found = paths(site, crawl(node, site.url + "/sitemap-tools/")["data"])
+    assert found == ["/sitemap-tools/", "/sitemap-tools/checker"] and "/blog" not in site.paths, found
+
+
 def test_requests_of_n8n(lab: Lab) -> None:
     site, node = Site(lab, {"/": links()}), start_node(lab)
     assert node.get("/v2/team/credit-usage")["data"]["remainingCredits"] > 0
