@@ -188,6 +188,32 @@ def test_many_pages_with_one_text_are_withheld(lab: Lab) -> None:
     assert "removed" not in {item["change"] for item in crawls[0].items}
 
 
+def test_a_withheld_page_keeps_its_markdown_file(lab: Lab) -> None:
+    healthy = {f"/{number}": page(product(f"item {number}")) for number in range(9)}
+    site, directory = serve(lab, healthy), lab.directory / "pages"
+    crawl = Crawl(lab, site.url, "--changes", "--markdown-dir", directory)
+
+    def files() -> dict[str, str]:
+        return {"/" + path.stem: path.read_text() for path in directory.rglob("*") if path.is_file()}
+
+    crawl.run()
+    before = files()
+    site.pages |= dict.fromkeys(healthy, page(NOTICE)) | {
+        "/0": page(product("item 0", more="<p>It now comes with a longer cable.")),
+        "/1": page("<h1>Moved</h1><p>" + words("new")),
+        "/2": page("<h1>Oops</h1><p>Application error: a client-side exception has occurred"),
+        "/3": page("<h1>Sign in</h1><p>Your session has ended.<form><input type=password></form>"),
+    }
+    assert changes(crawl.run()) == changed("/0", "/1")
+    after = files()
+    assert after.keys() == before.keys(), after
+    assert {key for key in after if after[key] != before[key]} == {"/0", "/1"}
+    for item in crawl.items:
+        assert item["markdown"] in (directory / item["markdown_path"]).read_text(), item
+    assert len(crawl.run("--confirm-removals")) == 7
+    assert "Application error" in files()["/2"] and "engineers" in files()["/4"]
+
+
 def test_a_continuous_crawl_withholds_one_text(lab: Lab) -> None:
     healthy = {f"/{number}": page(product(f"item {number}")) for number in range(8)}
     site = serve(lab, healthy)
@@ -236,6 +262,7 @@ QUICK = [
     test_fields_are_compared_by_their_meaning,
     test_a_failure_is_no_change,
     test_many_pages_with_one_text_are_withheld,
+    test_a_withheld_page_keeps_its_markdown_file,
 ]
 SLOW = [
     test_a_continuous_crawl_withholds_one_text,

@@ -41,6 +41,8 @@ public struct NodeOutput: Sendable {
     var validators: Validators?
     /// Set with `validators`, unless the step has set it. Its digest counts as a part of each item.
     var reading: PageReading?
+    /// The new text of the page's existing file. A recrawl writes it unless it withholds the page.
+    var replacement: MarkdownFile?
     /// The `lastmod` times of a sitemap or feed.
     var announcements: [(url: WebURL, lastModified: WallClockInstant)] = []
 

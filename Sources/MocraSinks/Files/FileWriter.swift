@@ -48,6 +48,13 @@ package final class FileWriter: @unchecked Sendable {
         return try await store.save(file, size: size, hash: hasher.finish(), as: name, in: directory)
     }
 
+    /// The file that `finish` would replace with these bytes, and whether it has them already.
+    package func existingFile(for bytes: [UInt8]) async throws(SinkError) -> (file: SavedFile, isSame: Bool)?
+    {
+        guard store == nil else { return nil }
+        return try await run { [self] () throws(Failure) in try findExisting(for: bytes) }
+    }
+
     private func run<Value: Sendable>(
         _ work: @escaping @Sendable () throws(Failure) -> Value
     ) async throws(SinkError) -> Value {
@@ -90,6 +97,28 @@ package final class FileWriter: @unchecked Sendable {
             return file
         }
         throw Failure(EBUSY)
+    }
+
+    private func findExisting(for bytes: [UInt8]) throws(Failure) -> (file: SavedFile, isSame: Bool)? {
+        try Self.makeDirectories(directory)
+        let parents = try makeParents()
+        for attempt in 0..<FileName.attemptsMax {
+            let relative = (parents + [name.alternative(attempt)]).joined(separator: "/")
+            let path = "\(directory)/\(relative)"
+            guard let status = Self.status(of: path) else { return nil }
+            guard unsafe mocra_file_compare_source(path, name.source) == MOCRA_FILE_SOURCE_SAME else {
+                continue
+            }
+            var hasher = ContentHasher()
+            hasher.update(bytes.span)
+            let file = SavedFile(
+                directory: directory, path: relative, size: bytes.count, hash: hasher.finish(),
+                isRenamed: attempt > 0 || parents != name.directories)
+            guard status.st_size == bytes.count else { return (file, false) }
+            let old = try? FileDescriptor(path, flags: O_RDONLY).read(from: 0, bytesMax: bytes.count)
+            return (file, old == bytes)
+        }
+        return nil
     }
 
     private func publish(_ file: FileDescriptor) throws(Failure) -> SavedFile {

@@ -34,8 +34,10 @@ package struct SiteContent: Sendable {
     }
 
     /// Nil for a media type without content.
+    ///
+    /// - Parameter tracksChanges: Whether the recrawl decides if an existing Markdown file is replaced.
     func fields(
-        of response: borrowing Response, _ output: inout NodeOutput
+        of response: borrowing Response, tracksChanges: Bool, _ output: inout NodeOutput
     ) async throws(OutputFailure) -> Fields? {
         guard response.hasContent else {
             if response.documentFormat != nil {
@@ -58,9 +60,9 @@ package struct SiteContent: Sendable {
         if let duplicates { fields.isDuplicate = try await !duplicates.claim(hash, for: response.url) }
         guard let markdownDirectory, !fields.isDuplicate else { return fields }
         let text = fields.content.withFrontMatter(url: response.url, title: response.title)
-        let writer = FileWriter(in: markdownDirectory, name: FileName(markdownOf: response.url))
+        let markdown = MarkdownFile(directory: markdownDirectory, url: response.url, text: Array(text.utf8))
         do {
-            let file = try await writer.finish(with: Array(text.utf8))
+            let file = tracksChanges ? try await markdown.writeIfNew(&output) : try await markdown.write()
             if let warning = file.warning(for: response.url) { output.warn(warning) }
             fields.markdownPath = file.path
         } catch {

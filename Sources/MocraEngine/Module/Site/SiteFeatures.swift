@@ -38,7 +38,10 @@ package final class SiteFeatures: Sendable {
     ) async throws(OutputFailure) -> Fields {
         var fields = Fields(file: try await saving?.file(of: response))
         if let warning = fields.file?.warning(for: response.url) { output.warn(warning) }
-        if isIndexable { fields.content = try await content?.fields(of: response, &output) }
+        if isIndexable {
+            fields.content = try await content?.fields(
+                of: response, tracksChanges: comparison != nil, &output)
+        }
         if let comparison, fields.file == nil {
             let converted = fields.content?.failure == nil ? fields.content?.content.body : nil
             output.reading = PageReading(

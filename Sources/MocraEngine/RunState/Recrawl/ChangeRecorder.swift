@@ -6,6 +6,8 @@ struct HistoryResult: Sendable {
     private(set) var itemCount = 0
     var counts = ChangeCounts()
     var warnings: [CrawlWarning] = []
+    /// Whether a visit's content now counts as its page's, and so is neither suspect nor held.
+    var isAccepted = false
 
     mutating func emit(_ kind: ChangeItem.Kind, _ line: [UInt8]) {
         lines += line
@@ -173,6 +175,7 @@ struct ChangeRecorder {
         (page.goneSince, page.witnessedAt, page.isFailing) = (0, 0, visit.isIncomplete || page.isHeld)
         (page.hasContent, page.hasLinks) = (visit.outcome == .content, visit.hasLinks)
         if !page.isHeld {
+            items.result.isAccepted = true
             for item in visit.items { try items.record(item) }
             if let reading = visit.reading, items.hasChanged || !page.wasHealthy, !visit.items.isEmpty {
                 rows.put(pass.keys.row(.sketch, visit.id), SketchRow(reading.sketch))
@@ -210,6 +213,7 @@ struct ChangeRecorder {
         var change = HeldChange(
             url: url.href, step: items.step, visit.items[0], text: text, sketch: reading.sketch,
             previous: stored?.sketch ?? TextSketch(bits: visit.id.hash.low), heldAt: now)
+        change.replacement = visit.replacement
         let earlier: HeldChange? = page.isHeld ? try rows.row(key) : nil
         if let earlier, earlier.text == text {
             // A confirmation is for what was withheld before the run, not for later outages.

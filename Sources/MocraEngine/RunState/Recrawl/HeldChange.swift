@@ -25,6 +25,8 @@ struct HeldChange: HistoryRow, Sendable {
     var heldAt: Int64
     /// Set once many pages have had the text. It stays set while the others recover.
     var isWithheld: Bool = false
+    /// It is written when the item is emitted.
+    var replacement: MarkdownFile?
 
     init(
         url: String, step: String, _ item: PageVisit.Item, text: UInt64, sketch: TextSketch,
@@ -43,6 +45,9 @@ struct HeldChange: HistoryRow, Sendable {
         let (isKeyed, digest, line) = (try reader.byte() != 0, try reader.sortable64(), try reader.blob())
         item = PageVisit.Item(
             key: key, isKeyed: isKeyed, digest: digest, line: line, members: ChangeItem(line))
+        guard !reader.isAtEnd else { return }
+        let (directory, href, content) = (try reader.text(), try reader.text(), try reader.blob())
+        replacement = (try? WebURL(href)).map { MarkdownFile(directory: directory, url: $0, text: content) }
     }
 
     func write(to writer: inout RowWriter) {
@@ -55,6 +60,10 @@ struct HeldChange: HistoryRow, Sendable {
         writer.byte(item.isKeyed ? 1 : 0)
         writer.sortable(item.digest)
         writer.blob(item.line)
+        guard let replacement else { return }
+        writer.text(replacement.directory)
+        writer.text(replacement.url.href)
+        writer.blob(replacement.text)
     }
 }
 

@@ -43,6 +43,7 @@ struct PageVisit: Sendable {
     /// As `PageGaps.doubts`. Set it before `add`.
     var doubts: UInt64 = 0
     var reading: PageReading?
+    var replacement: MarkdownFile?
     /// The `lastmod` times of a sitemap or feed, for pages of the same host.
     var announcements: [(page: HistoryKeys.ID, lastModified: Int64)] = []
 
@@ -83,6 +84,7 @@ struct PageVisit: Sendable {
         let (module, url) = (pass.module, page.request.url)
         // The item of a file comes from another page.
         if module.nodes[page.nodeIndex].rules?.reach != .itemFile { reading = output.reading }
+        replacement = output.replacement
         itemStep = output.itemStep.flatMap(module.nodeIndex) ?? page.nodeIndex
         items = pass.items(of: output, on: id, step: itemStep, &warnings, url: url)
         // The target of such a redirect often has a token.

@@ -59,8 +59,10 @@ struct PageProcessor: Sendable {
     /// Passes a verdict through the last phase, commits the page if it is done, and ends its lease.
     func finish(_ attempt: Attempt, _ verdict: Verdict, on lane: isolated CrawlLane) async {
         guard !attempt.isSettled else { return }
-        let verdict = lane.review(
+        var verdict = lane.review(
             attempt.writes.isEmpty ? verdict : await afterWrites(attempt, verdict), attempt)
+        // The verdict phase may have added more.
+        if !attempt.writes.isEmpty, case .commit = verdict { verdict = await afterWrites(attempt, verdict) }
         guard case .commit = verdict else { return lane.settle(attempt, verdict) }
         lane.statistics.count(attempt.gaps)
         if let failure = await lane.commitPath.commit(attempt, on: lane) {
@@ -75,7 +77,7 @@ struct PageProcessor: Sendable {
     private func afterWrites(_ attempt: Attempt, _ verdict: Verdict) async -> Verdict {
         // A host's backoff must begin at once, and the page will have another response.
         if case .retry(_, .target, _) = verdict { return verdict }
-        for write in attempt.writes {
+        for write in exchange(&attempt.writes, with: []) {
             if let error = await write() { return .failRun(.sink(error)) }
         }
         return verdict

@@ -11,6 +11,12 @@ extension HistorySweeper {
             let machine = try await surveyHeldChanges(of: host)
             try await pass.reader.forEachChunk(.held, of: host, as: HeldChange.self) { rows in
                 let due = rows.filter { $0.row.heldAt <= deadline }
+                for (id, change) in due {
+                    guard let file = change.replacement, !machine.withholds(change), try isCurrent(id) else {
+                        continue
+                    }
+                    try await file.write()
+                }
                 for (step, changes) in Dictionary(grouping: due, by: { $0.row.step }) {
                     guard let url = try? WebURL(changes[0].row.url) else { continue }
                     let (ids, index) = (changes.map { $0.id }, pass.module.nodeIndex(NodeKey(step)) ?? 0)

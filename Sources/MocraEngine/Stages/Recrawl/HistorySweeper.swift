@@ -2,7 +2,7 @@ import MocraFastPath
 
 /// Walks through one module's history, a host at a time, to recheck pages and to remove items.
 ///
-/// Errors: `StoreError`, or `CancellationError`.
+/// Errors: `StoreError`, `SinkError` for a Markdown file, or `CancellationError`.
 struct HistorySweeper: Sendable {
     /// What a host's items come to.
     private struct ItemTally {

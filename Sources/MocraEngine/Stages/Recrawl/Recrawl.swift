@@ -97,8 +97,36 @@ final class Recrawl: Feature, HeaderStage, VerdictStage {
             visit = PageVisit(.refused, of: page, depth: depth, pass)
         default: return verdict
         }
+        do throws(StoreError) {
+            if let file = visit.replacement, try accepts(visit, pass) {
+                attempt.writes.append(Self.write(file))
+            }
+        } catch {
+            return .failRun(.store(error))
+        }
         attempt.changes.append(change(recording: visit, pass))
         return verdict
+    }
+
+    /// Whether the visit's commit will accept its content. A file must be written before that commit, because
+    /// the next pass may get status 304.
+    private func accepts(_ visit: PageVisit, _ pass: HistoryPass) throws(StoreError) -> Bool {
+        let rows = HistoryWriter(HistoryOpening.database(of: durable))
+        var discarded = StoreBatch()
+        return try rows.change(&discarded) { () throws(StoreError) in
+            try ChangeRecorder.record(visit, pass, rows).isAccepted
+        }
+    }
+
+    private static func write(_ file: MarkdownFile) -> Attempt.Write {
+        {
+            do throws(SinkError) {
+                try await file.write()
+                return nil
+            } catch {
+                return error
+            }
+        }
     }
 
     /// Moves a page's items into its visit, whose commit emits those that have changed.

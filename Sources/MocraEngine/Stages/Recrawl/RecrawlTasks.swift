@@ -131,6 +131,7 @@ final class RecrawlTasks: Sendable {
         } catch {
             // The only other error is the cancellation at the end of the run.
             if let error = error as? StoreError { context.coordinator.end(.failed(.store(error))) }
+            if let error = error as? SinkError { context.coordinator.end(.failed(.sink(error))) }
         }
     }
 }
