@@ -3,6 +3,7 @@
 import itertools
 import re
 import threading
+import time
 
 from rig import LIST, SESSION, Case, Reply, edge, page, redirect, rows, step
 
@@ -68,6 +69,56 @@ class Logins(Case):
                 self.scrape(self.site(Members(path, 6)), steps, start=path, concurrency=3), "title", THREADS
             )
 
+    def test_late_response_does_not_spoil_a_login(self):
+        """A page of the expired session gives the jar a guest's cookie during the next login."""
+        members, has_logged_in, is_sent = Members(lifetime=6), threading.Event(), threading.Event()
+        held = iter([True])
+
+        def answer(request):
+            if request.path == THREADS[1] and next(held, False):
+                has_logged_in.wait(30)
+                is_sent.set()
+                return redirect("/login", cookie="sid=guest")
+            if request.path == "/" and len(members.sessions) == 2 and not has_logged_in.is_set():
+                has_logged_in.set()
+                is_sent.wait(30)
+                time.sleep(0.3)
+            return members(request)
+
+        steps = f'submit = {{ {VALUES}, to = "index" }}' + step("index", FOLLOW) + THREAD
+        self.check(self.scrape(self.site(answer), steps, start="/login", concurrency=2), "title", THREADS)
+
+    def test_login_form_behind_another_redirect(self):
+        for hop in ("/sso", "/bounce"):
+            with self.subTest(hop=hop):
+                members = Members()
+                members.sessions = {"old": 5}
+
+                def answer(request, hop=hop, members=members):
+                    if request.path == hop:
+                        return redirect("/login")
+                    found = members(request)
+                    return redirect(hop) if found.headers.get("Location") == "/login" else found
+
+                site = self.site(answer)
+                run = self.crawl(site.url, "--header", "Cookie: sid=old")
+                self.check(run, "status", [200] * 5, ["login_required"], 3)
+                members.sessions = {"old": 5}
+                run = self.scrape(site, FOLLOW + THREAD, head='headers = { Cookie = "sid=old" }')
+                self.check(run, "title", THREADS[:4], ["login_required"], 3)
+                self.assertIn("dead 8", run.log)
+
+    def test_other_redirects_of_a_member_keep_their_items(self):
+        def answer(request):
+            if request.path == "/":
+                return page("".join(f'<a href="{path}">thread</a>' for path in THREADS))
+            return redirect(request.path + "/view") if request.path in THREADS else page("<h1>Thread</h1>")
+
+        site = self.site(answer)
+        self.check(self.crawl(site.url, "--cookie", "sid=1"), "status", [200] * 13 + [302] * 12)
+        # Only the first few targets are fetched twice, to look for a login form.
+        self.assertLess(len(site.seen), 25 + len(THREADS))
+
     def test_other_ways_to_ask_for_a_login(self):
         box = "<form method=post action=/login><input name=user><input type=password name=word></form>"
         guests = {
@@ -110,14 +161,15 @@ class Logins(Case):
 
     def test_expired_cookie_dead_letters_the_pages(self):
         disallowed = "User-agent: *\nDisallow: /login"
-        for index, (path, robots) in enumerate([("/login", None), ("/gate", None), ("/login", disallowed)]):
-            with self.subTest(path=path, robots=robots):
-                members, state = Members(path), f"state{index}"
+        sites = [("/login", "redirect", None), ("/gate", "redirect", None), ("/gate", "next", None)]
+        for index, (path, sends, robots) in enumerate([*sites, ("/login", "redirect", disallowed)]):
+            with self.subTest(path=path, sends=sends, robots=robots):
+                members, state = Members(path, sends=sends), f"state{index}"
                 members.sessions = {"old": 5, "new": 1_000}
                 site = self.site(members, robots)
                 run = self.crawl(site.url, "--cookie", "sid=old", state=state, concurrency=3)
                 self.assertEqual((run.warnings, run.code), (["login_required"], 3), run.log)
-                fetched = [item["url"] for item in run.items if item["status"] == 200]
+                fetched = run.values("url")
                 letters = sorted(
                     re.findall(r"http://\S+", self.mocra("dlq", "ls", "--state", state).output.decode())
                 )
@@ -126,7 +178,7 @@ class Logins(Case):
                 )
                 self.mocra("dlq", "requeue", "--all", "--state", state)
                 resumed = self.mocra("crawl", "--resume", state, "--cookie", "sid=new")
-                self.assertEqual((resumed.values("url"), resumed.code), (letters, 0), resumed.log)
+                self.check(resumed, "url", letters)
 
     def test_redirect_through_a_login_url_is_no_expiry(self):
         def answer(request):

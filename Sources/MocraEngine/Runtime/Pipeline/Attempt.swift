@@ -23,6 +23,8 @@ final class Attempt: @unchecked Sendable {
     /// Nil before the fetch.
     var sent: FetchRequest?
     var startedAt: LoopInstant
+    /// Whether the session in which it is sent has been replaced since.
+    var isSessionReplaced: (() -> Bool)?
 
     // MARK: Response
 

@@ -10,6 +10,8 @@ struct Subrequest: Sendable {
         case downloader
     }
 
+    static let refusalCode: String = "SUBREQUEST_REFUSED"
+
     var request: FetchRequest
     /// Selects the proxy and the use of the response cache.
     let page: Request
@@ -23,6 +25,6 @@ struct Subrequest: Sendable {
     }
 
     static func refusal(_ message: String) -> FetchError {
-        FetchError(kind: .blocked, code: "SUBREQUEST_REFUSED", message: message, isRetryable: false)
+        FetchError(kind: .blocked, code: refusalCode, message: message, isRetryable: false)
     }
 }

@@ -107,6 +107,14 @@ final class LoginKeeper: Sendable {
         }
     }
 
+    /// Whether a later login than the one with this number has begun.
+    func isReplaced(_ module: Int, number: Int) -> Bool {
+        entries.withLock { entries in
+            if case .signingIn = entries[module].step { return true }
+            return entries[module].number != number
+        }
+    }
+
     func wasUsed(_ module: Int, number: Int) -> Bool { entries.withLock { $0[module].usedNumber >= number } }
 
     /// A login did not open the page for which it was made.

@@ -76,6 +76,14 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
         case .failed(let verdict): return verdict
         case .signedIn(let turn):
             notes[attempt.id]?.turn = turn
+            let (keeper, module, request) = (logins.keeper, attempt.module, attempt.page.request)
+            // Other sites and named sessions have cookies of their own.
+            if request.session == nil,
+                request.has(.loginProbe)
+                    || context.coordinator.isStartOrigin(request.url.origin, module: module)
+            {
+                attempt.isSessionReplaced = { keeper.isReplaced(module, number: turn.number) }
+            }
             return nil
         }
     }
@@ -88,7 +96,9 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
             of: response)
         notes[attempt.id] = Note(refusals: 0, sign: sign)
         switch sign {
-        case .ordinary, .loggedOut, .probe: break
+        case .ordinary, .loggedOut: break
+        case .probe(let traits):
+            if LoginLookahead(logins, attempt).isWorthwhile(for: response, traits) { return .wait }
         case .signedIn: logins.adopt(page)
         case .rejected: attempt.gaps.add(.loginRejected(attempt.url))
         case .duplicate: return .end(.commit)
@@ -102,6 +112,15 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
             return .next
         }
         return refused(attempt, under: turn, refusals: note.refusals, isLoggedOut: sign == .loggedOut)
+    }
+
+    func wait(with response: inout Response, _ attempt: Attempt) async -> Verdict? {
+        guard let target = response.redirectTarget else { return nil }
+        // The receive buffers are too few to hold during other requests.
+        response = Response(response.download.owned(), pending: attempt.page, replacing: response)
+        let status = response.status
+        return await LoginLookahead(logins, attempt).findsForm(at: target, status: status)
+            ? loginRequired(attempt) : nil
     }
 
     /// A login page that robots.txt disallows is known by its URL.

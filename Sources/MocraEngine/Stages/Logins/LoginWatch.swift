@@ -30,10 +30,14 @@ final class LoginWatch: Sendable {
         var firstSeeds: [Int: WebURL] = [:]
         /// Recent redirect targets: the first page that was sent there, or nil for an ordinary target.
         var targets: [URLFingerprint: URLFingerprint?] = [:]
+        /// Targets at which `LoginLookahead` has found no form.
+        var vainTargets: Set<String> = []
     }
 
     /// Of each collection in `State`.
     private static let entriesMax: Int = 1_024
+    /// After this many lookaheads in vain, only suspects get one.
+    private static let guessesMax: Int = 3
 
     /// By module: whether all its pages can have a session.
     private let isWatched: [Bool]
@@ -130,6 +134,22 @@ final class LoginWatch: Sendable {
                 return .new
             }
         }
+    }
+
+    func mayLookAhead(to target: WebURL, isSuspect: Bool) -> Bool {
+        state.withLock { state in
+            state.vainTargets.count < (isSuspect ? Self.entriesMax : Self.guessesMax)
+                && !state.vainTargets.contains(Self.key(target))
+        }
+    }
+
+    func lookedInVain(at target: WebURL) { state.withLock { _ = $0.vainTargets.insert(Self.key(target)) } }
+
+    /// Whether a page is back from the login form, and sets out on the same way again. A probe that comes
+    /// back by a redirect has had its session renewed instead.
+    static func repeatsWayToLogin(_ page: PendingRequest, to target: WebURL) -> Bool {
+        !page.request.has(.loginProbe) && page.request.dontFilter
+            && page.redirectChain.dropFirst().contains { key($0) == key(target) }
     }
 
     private func mark(of page: PendingRequest) -> String {

@@ -32,6 +32,13 @@ final class Logins: Feature, HeaderStage {
         headers += fields
     }
 
+    func report(to progress: inout RunProgress) {
+        // Its pages have been requeued. Those of a list have rows instead of dead letters.
+        guard context.durable != nil, progress.ledger.dead == 0, !context.modules.contains(where: \.isList)
+        else { return }
+        progress.counters.warnings.remove(code: "login_required")
+    }
+
     /// The module's own login, or the one that a step has submitted for the request's session.
     func login(for page: PendingRequest) -> (any Login)? {
         context.modules[page.moduleIndex].login

@@ -33,6 +33,9 @@ struct SessionInspector {
         guard !isPermanent || LoginForm.isLoginURL(target), watch.expectsLogin(page) else { return .ordinary }
         switch watch.classify(target, from: response.url) {
         case .login: return page.request.has(.loginProbe) ? .reachedLogin : .loggedOut
+        case .suspect where LoginWatch.repeatsWayToLogin(page, to: target),
+            .shared where LoginWatch.repeatsWayToLogin(page, to: target):
+            return .loggedOut
         case .suspect: return scope.allows(target.host) ? .probe(.loginProbe) : .loggedOut
         case .shared:
             return (page.request.work?.salt ?? 0) == 0 ? .probe([.loginProbe, .duplicate]) : .ordinary

@@ -10,6 +10,8 @@ final class CookieStage: Feature, ResponseStage {
     func addStages(to pipeline: Pipeline) { pipeline.response.append(self) }
 
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
+        // Its cookies would overwrite the new session's, or the token of the login form.
+        guard attempt.isSessionReplaced?() != true else { return .next }
         attempt.record.cookies = sessions.takeCookies(response, module: attempt.module)
         return .next
     }
