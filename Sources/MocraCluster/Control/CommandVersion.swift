@@ -21,6 +21,8 @@ package enum CommandVersion {
     /// Introduced the account of a run, by which eviction, placement and implied locks separate runs, and the
     /// summary that replaces a cancelled run's record.
     package static let isolation: UInt8 = 4
+    /// Introduced routes after `#` as part of a request's identity, for runs that are submitted from then on.
+    package static let routes: UInt8 = 4
     /// The newest version that this build understands.
     package static let supported: UInt8 = 4
 

@@ -156,7 +156,8 @@ actor OpenShard {
         let share = RunPart(
             run: run.id, ShardMap(count: context.count, own: index, run: run.id), store: view, node: node,
             onlyDelivers: part.closes, separatesWork: run.commandVersion != nil,
-            storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs, linkBase: store.linkBase)
+            storesHostLogs: run.commandVersion ?? 0 >= CommandVersion.hostLogs,
+            keepsRoutes: run.commandVersion ?? 0 >= CommandVersion.routes, linkBase: store.linkBase)
         let lost = writers.interruptions(of: run.id).last(where: \.writer.hasItemFiles)
         let session = PartSession(plan, share, context, lostUntilMs: lost?.atMs)
         let task = Task {

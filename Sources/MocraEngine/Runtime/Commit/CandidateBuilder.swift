@@ -143,7 +143,7 @@ final class CandidateBuilder: Sendable {
         let route = request.url.route
         // Credentials in a URL are not sent, and would make two URLs of one.
         request.url = request.url.withoutCredentials.canonicalized(rules.canonicalization)
-        if route != nil, rules.renders(request, in: modules[source.module].nodes[node]) {
+        if route != nil, rules.keepsRoutes, rules.renders(request, in: modules[source.module].nodes[node]) {
             request.url = request.url.withRoute(route)
         }
         var pending = PendingRequest(

@@ -102,7 +102,7 @@ final class RunContext: Sendable {
         let cookies =
             state.map(\.sessions) ?? SessionCookies.begun(modules, isDefault: download.enableSession)
         sessions = RunSessions(modules, cookies: cookies)
-        urlRules = URLRules(plan, sessions, state)
+        urlRules = URLRules(plan, sessions, state, keepsRoutes: lifeCycle.keepsRoutes)
         (fetchSlots, queueMemory) = (loops?.slots ?? [], options.runtime?.queueMemory)
         parserPool = loops?.parsers ?? ParserPool(threads: configuration.parserCount)
         telemetry = RunTelemetry(
@@ -200,13 +200,16 @@ final class URLRules: Sendable {
     let canonicalization: URLCanonicalization
     /// For the steps and requests that have none of their own.
     let renderMode: RenderMode
+    /// Whether the URL of a rendered page may have a route after `#`.
+    let keepsRoutes: Bool
     /// Nil for a run with legacy defaults.
     let seedScope: SeedScope?
     let review: PageReview
     let ownership: RequestOwnership
 
     /// A resumed run keeps the rules that it began with.
-    fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?) {
+    fileprivate init(_ plan: RunPlan, _ sessions: RunSessions, _ state: RunState?, keepsRoutes: Bool) {
+        self.keepsRoutes = keepsRoutes
         canonicalization = plan.configuration.frontier.canonicalization
         renderMode = plan.configuration.download.render
         seedScope = state == nil ? SeedScope(plan.modules) : state?.seedScope

@@ -13,6 +13,7 @@ protocol RunLifeCycle: Sendable {
     /// The forms of rows that every possible owner of the run can read.
     var separatesWork: Bool { get }
     var storesHostLogs: Bool { get }
+    var keepsRoutes: Bool { get }
     /// Tells the run's crash marks from those of its other shards.
     var markOwner: UInt64 { get }
     /// Since when no node has sent a request for it. Nil if only this node's lease file knows.
@@ -68,6 +69,7 @@ struct StandaloneLifeCycle: RunLifeCycle {
     var isReplicated: Bool { false }
     var separatesWork: Bool { true }
     var storesHostLogs: Bool { true }
+    var keepsRoutes: Bool { true }
     var markOwner: UInt64 { 0 }
     var idleSince: LoopInstant? { nil }
     var inheritedRobots: RobotsHandover? { nil }

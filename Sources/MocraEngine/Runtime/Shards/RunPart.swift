@@ -71,6 +71,8 @@ package final class RunPart: Sendable {
     let separatesWork: Bool
     /// False if nodes that cannot read `HostLogRows` may own the shard later.
     let storesHostLogs: Bool
+    /// False if nodes of version 0.2.0, whose URLs have no routes after `#`, may own other shards.
+    let keepsRoutes: Bool
     /// See `ShardStore.linkBase`.
     let linkBase: UInt64
     let store: any Store
@@ -79,9 +81,10 @@ package final class RunPart: Sendable {
 
     package init(
         run: String, _ shards: ShardMap, store: any Store, node: Node, onlyDelivers: Bool,
-        separatesWork: Bool = true, storesHostLogs: Bool = true, linkBase: UInt64 = 0
+        separatesWork: Bool = true, storesHostLogs: Bool = true, keepsRoutes: Bool = true,
+        linkBase: UInt64 = 0
     ) {
-        self.storesHostLogs = storesHostLogs
+        (self.storesHostLogs, self.keepsRoutes) = (storesHostLogs, keepsRoutes)
         (self.run, self.shards, self.store, self.node) = (run, shards, store, node)
         (self.onlyDelivers, self.separatesWork, self.linkBase) = (onlyDelivers, separatesWork, linkBase)
     }

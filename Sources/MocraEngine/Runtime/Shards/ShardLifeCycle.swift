@@ -8,6 +8,7 @@ struct ShardLifeCycle: RunLifeCycle {
     var isReplicated: Bool { true }
     var separatesWork: Bool { part.separatesWork }
     var storesHostLogs: Bool { part.storesHostLogs }
+    var keepsRoutes: Bool { part.keepsRoutes }
     var markOwner: UInt64 { UInt64(part.shards.own + 1) }
     var idleSince: LoopInstant? { part.node.idleSince }
     var inheritedRobots: RobotsHandover? { part.node.robots }

@@ -125,7 +125,11 @@ final class RenderStage: ResponseStage, VerdictStage {
         job.isInScope = { rendering.context.isInScope($0, module: page.moduleIndex, isSeed: true) }
         // A page that sends the browser back may be setting something up, which a new context would lack.
         let visited = page.redirectChain + [page.request.url]
-        if visited.count <= context.classifier.maxRedirects { job.mayRedirect = { !visited.contains($0) } }
+        if visited.count <= context.classifier.maxRedirects {
+            job.mayRedirect = { [keepsRoutes = context.urlRules.keepsRoutes] target in
+                !visited.contains(target) && (keepsRoutes || target.route == nil)
+            }
+        }
         return job
     }
 

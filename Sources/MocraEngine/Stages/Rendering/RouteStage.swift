@@ -1,3 +1,4 @@
+import Glibc
 package import MocraFastPath
 
 /// Keeps the routes after `#` in the links and redirects of pages that are rendered.
@@ -13,7 +14,8 @@ final class RouteStage: OutputStage, ResponseStage {
         }
         // Requests keep their fragments, unlike a page's plain links.
         var requests = output.requests
-        guard requests.contains(where: { $0.url.route != nil }) else { return }
+        guard let routed = requests.first(where: { $0.url.route != nil }) else { return }
+        guard context.urlRules.keepsRoutes else { return output.warn(.routesSkipped(routed.url)) }
         // docsify names a heading as `#/page?id=heading`.
         if response.rendering != nil, !response.document.css(".markdown-section a.anchor[data-id]").isEmpty {
             for index in requests.indices {
@@ -28,9 +30,20 @@ final class RouteStage: OutputStage, ResponseStage {
     /// A redirect leads to the route that it names. One that moves the application keeps the page's.
     func inspect(_ response: borrowing Response, _ attempt: Attempt) -> StageResult {
         let step = context.modules[attempt.module].nodes[attempt.page.nodeIndex]
-        guard let next = attempt.next?.request, context.urlRules.renders(next, in: step) else { return .next }
+        guard let next = attempt.next?.request, context.urlRules.keepsRoutes,
+            context.urlRules.renders(next, in: step)
+        else { return .next }
         attempt.next?.request.url = response.routed(next.url)
         return .next
+    }
+}
+
+extension CrawlWarning {
+    fileprivate static func routesSkipped(_ url: WebURL) -> CrawlWarning {
+        CrawlWarning(
+            code: "render_hash_routes", subject: String(url.host), example: url.href,
+            cause: "routes after # were not crawled, because the run began under an older command version",
+            remedy: "upgrade all nodes, then start a new run")
     }
 }
 
@@ -42,13 +55,22 @@ extension URLRules {
 }
 
 extension Response {
-    fileprivate var mayHaveRoutes: Bool {
+    /// Whether the HTML has `#/` or `#!`. Every page of a rendered crawl is asked, so this uses `memchr`.
+    var mayHaveRoutes: Bool {
         guard isHTML else { return false }
-        func hasMarks(_ text: Span<UInt8>) -> Bool {
-            text.contains(ignoringCase: "#/") || text.contains(ignoringCase: "#!")
-        }
         return withBody { body in
-            unsafe body.withUnsafeBytes { bytes in unsafe hasMarks(bytes.bindMemory(to: UInt8.self).span) }
+            unsafe body.withUnsafeBytes { bytes in
+                guard let base = bytes.baseAddress else { return false }
+                var start = 0
+                while start < bytes.count - 1,
+                    let found = unsafe memchr(base + start, Int32(UInt8(ascii: "#")), bytes.count - 1 - start)
+                {
+                    start = unsafe UnsafeRawPointer(found) - base + 1
+                    let next = unsafe bytes[start]
+                    if next == UInt8(ascii: "/") || next == UInt8(ascii: "!") { return true }
+                }
+                return false
+            }
         }
     }
 

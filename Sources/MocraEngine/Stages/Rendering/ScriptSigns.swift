@@ -34,15 +34,33 @@ enum ScriptSigns: Sendable, Equatable {
 
     /// Complexity: O(n), but it stops as soon as the page has enough text.
     init(_ body: Span<UInt8>) {
+        let page = Self.scan(body, readsHints: false)
+        self =
+            if !page.hasScript || page.textBytes > Self.frameBytesMax {
+                .none
+            } else if page.textBytes <= Self.blankBytesMax {
+                .blank
+            } else if page.textBytes <= Self.stubBytesMax || Self.scan(body, readsHints: true).hasHint {
+                .likely
+            } else {
+                .none
+            }
+    }
+
+    /// - Parameter readsHints: Hints cost many searches in each tag, and most pages are decided without them.
+    ///   With this set, the scan ends at the first one.
+    private static func scan(_ body: Span<UInt8>, readsHints: Bool)
+        -> (textBytes: Int, hasScript: Bool, hasHint: Bool)
+    {
         var (index, textBytes) = (0, 0)
         var (hasScript, hasHint) = (false, false)
         var container = EmptyContainer()
-        while index < body.count, textBytes <= Self.frameBytesMax {
+        while index < body.count, textBytes <= Self.frameBytesMax, !hasHint {
             guard body[index] == UInt8(ascii: "<") else {
                 if !ASCII.isWhitespace(body[index]) {
                     textBytes += 1
                     container = EmptyContainer()
-                    hasHint = hasHint || body.hasPrefix(ignoringCase: "{{", at: index)
+                    hasHint = readsHints && body.hasPrefix(ignoringCase: "{{", at: index)
                 }
                 index += 1
                 continue
@@ -60,14 +78,14 @@ enum ScriptSigns: Sendable, Equatable {
                     !tag.contains(ignoringCase: "+json")
                 {
                     hasScript = true
-                    hasHint = hasHint || Self.buildsContent(content)
+                    hasHint = readsHints && Self.buildsContent(content)
                 } else if tag.hasPrefix(ignoringCase: "noscript") {
-                    hasHint = hasHint || content.contains(ignoringCase: "javascript")
+                    hasHint = readsHints && content.contains(ignoringCase: "javascript")
                 }
             } else if tag.hasPrefix(ignoringCase: "iframe") || tag.hasPrefix(ignoringCase: "frame ") {
                 // Only a browser puts a frame's content into its page.
                 hasScript = true
-            } else if !hasHint {
+            } else if readsHints {
                 let next = body.skippingWhitespace(from: index)
                 hasHint =
                     container.ends(at: tag) || Self.awaitsScript(tag)
@@ -75,11 +93,7 @@ enum ScriptSigns: Sendable, Equatable {
                         ? Self.isContainer(tag) : Self.isPlaceholder(body, at: next))
             }
         }
-        self =
-            if !hasScript || textBytes > Self.frameBytesMax { .none } else if textBytes <= Self.blankBytesMax
-            {
-                .blank
-            } else if hasHint || textBytes <= Self.stubBytesMax { .likely } else { .none }
+        return (textBytes, hasScript, hasHint)
     }
 
     private static func closingOfRawText(_ tag: Span<UInt8>) -> StaticString? {
@@ -110,17 +124,28 @@ enum ScriptSigns: Sendable, Equatable {
 
     /// Whether the tag is a loading indicator, or has a directive of a template that runs in the browser.
     private static func awaitsScript(_ tag: Span<UInt8>) -> Bool {
-        func has(_ text: StaticString) -> Bool { tag.contains(ignoringCase: text) }
-        guard has(" ") else { return false }
-        if has("ng-view") || has("ui-view") || has("ng-repeat") || has("ng-bind") || has("ng-include") {
-            return true
+        var (hasAttributes, isIndicator, isContent) = (false, false, false)
+        for index in tag.indices {
+            func has(_ text: StaticString) -> Bool { tag.hasPrefix(ignoringCase: text, at: index) }
+            switch ASCII.lowercased(tag[index]) {
+            case UInt8(ascii: " "):
+                hasAttributes = true
+                if has(" v-for") || has(" v-cloak") || has(" x-for") || has(" x-text") || has(" data-bind=") {
+                    return true
+                }
+            case UInt8(ascii: "n") where hasAttributes:
+                if has("ng-view") || has("ng-repeat") || has("ng-bind") || has("ng-include") { return true }
+            case UInt8(ascii: "u") where hasAttributes && has("ui-view"): return true
+            case UInt8(ascii: "h") where has("href="), UInt8(ascii: "l") where has("loading="):
+                isContent = true
+            case UInt8(ascii: "l") where has("loader") || has("loading"),
+                UInt8(ascii: "s") where has("spinner") || has("skeleton"),
+                UInt8(ascii: "p") where has("progressbar"), UInt8(ascii: "a") where has("aria-busy=\"true"):
+                isIndicator = true
+            default: break
+            }
         }
-        if has(" v-for") || has(" v-cloak") || has(" x-for") || has(" x-text") || has(" data-bind=") {
-            return true
-        }
-        guard !has("href="), !has("loading=") else { return false }
-        return has("spinner") || has("skeleton") || has("loader") || has("loading") || has("progressbar")
-            || has("aria-busy=\"true")
+        return hasAttributes && isIndicator && !isContent
     }
 
     /// Whether a short text such as "Loading products…" starts here.
