@@ -118,7 +118,8 @@ def test_docsify(lab: Lab) -> None:
     }
     for name, (_, text) in pages.items():
         site.routes[f"/{name}.md"] = Reply(f"# About {name}\n\n## Details\n\n{text}", "text/markdown")
-    site.routes["/_sidebar.md"] = Reply("* [Home](/)\n* [Berths](berths.md)\n* [Fees](fees.md)", "text/markdown")
+    sidebar = "* [Home](/)\n* [Berths](berths.md)\n* [Fees](fees.md)"
+    site.routes["/_sidebar.md"] = Reply(sidebar, "text/markdown")
     items, summary = crawl(lab, site.url, "--render=auto", MARKDOWN)
     found = {item["url"].removeprefix(site.url): item["markdown"] for item in items}
     assert len(items) == len(pages) and not warnings(summary), (items, summary)

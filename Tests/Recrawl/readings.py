@@ -206,7 +206,8 @@ def test_a_withheld_page_keeps_its_markdown_file(lab: Lab) -> None:
     }
     assert changes(crawl.run()) == changed("/0", "/1")
     after = files()
-    assert after.keys() == before.keys() and {key for key in after if after[key] != before[key]} == {"/0", "/1"}
+    assert after.keys() == before.keys(), after
+    assert {key for key in after if after[key] != before[key]} == {"/0", "/1"}
     for item in crawl.items:
         assert item["markdown"] in (directory / item["markdown_path"]).read_text(), item
     assert len(crawl.run("--confirm-removals")) == 7

@@ -132,8 +132,8 @@ def test_a_crawl_does_not_end_silently_at_its_seed(lab: Lab) -> None:
 
 
 def test_a_page_named_like_a_sitemap_keeps_its_directory(lab: Lab) -> None:
-    pages = {"/sitemap-tools/": links("checker", "/blog"), "/sitemap-tools/checker": links(), "/blog": links()}
-    site, node = Site(lab, pages), start_node(lab)
+    pages = {"/sitemap-tools/": links("checker", "/blog"), "/sitemap-tools/checker": links()}
+    site, node = Site(lab, pages | {"/blog": links()}), start_node(lab)
     found = paths(site, crawl(node, site.url + "/sitemap-tools/")["data"])
     assert found == ["/sitemap-tools/", "/sitemap-tools/checker"] and "/blog" not in site.paths, found
 

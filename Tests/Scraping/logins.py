@@ -70,7 +70,7 @@ class Logins(Case):
             )
 
     def test_late_response_does_not_spoil_a_login(self):
-        """A page of the expired session gives the jar a guest's cookie while the next login is in progress."""
+        """A page of the expired session gives the jar a guest's cookie during the next login."""
         members, has_logged_in, is_sent = Members(lifetime=6), threading.Event(), threading.Event()
         held = iter([True])
 

@@ -145,8 +145,8 @@ final class LoginWatch: Sendable {
 
     func lookedInVain(at target: WebURL) { state.withLock { _ = $0.vainTargets.insert(Self.key(target)) } }
 
-    /// Whether a page is back from the login form, and sets out on the same way again. A probe that comes back
-    /// by a redirect has had its session renewed instead.
+    /// Whether a page is back from the login form, and sets out on the same way again. A probe that comes
+    /// back by a redirect has had its session renewed instead.
     static func repeatsWayToLogin(_ page: PendingRequest, to target: WebURL) -> Bool {
         !page.request.has(.loginProbe) && page.request.dontFilter
             && page.redirectChain.dropFirst().contains { key($0) == key(target) }
