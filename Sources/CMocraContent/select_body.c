@@ -72,7 +72,8 @@ static bool is_body(const select_choice *choice, uint32_t index) {
     if (state->is_frame || state->paragraphs == 0) return false;
     bool is_landmark = (box->hints & (MOCRA_HINT(MAIN) | MOCRA_HINT(ARTICLE))) != 0;
     bool has_headline = select_box_has(box, choice->layout->headline);
-    if (is_landmark && has_headline && state->paragraphs > 1) return true;
+    if (is_landmark && has_headline && (state->paragraphs > 1 || has_chosen_share(choice, box, 0.6f)))
+        return true;
     return 2 * state->chosen_paragraphs > state->paragraphs && (state->paragraphs > 1 || has_headline) &&
            select_chosen_size(choice, box) >= (box->totals.size - state->data_size) / 3;
 }
