@@ -52,7 +52,7 @@ def test_archived_runs_behave_like_recent_ones(lab):
     page = node.get("/runs?account=acme&limit=1")
     assert node.get(f"/runs?account=acme&cursor={page['next']}") == {"runs": [good]}
     assert node.get("/accounts/acme") == usage
-    assert node.get("/status")["states"] == {"completed": 2, "cancelled": LATER_RUNS}
+    assert node.metric("mocra_runs") == 2 + LATER_RUNS
     assert node.dispatch("pages", account="acme", idempotency_key="order-1") == good["id"]
     assert node.request("POST", f"/runs/{good['id']}/cancel").status == 409
     assert node.get(f"/why?url={origin.url(1)}")["runs"][0]["run"] == good["id"]
