@@ -108,6 +108,27 @@ class Logins(Case):
                 self.check(run, "title", THREADS[:4], ["login_required"], 3)
                 self.assertIn("dead 8", run.log)
 
+    def test_a_renewal_that_works_only_once(self):
+        """The login URL exchanges a ticket or the old cookie for a new session, and returns to the page."""
+        for hop in ("/login?ticket=7", "/login"):
+            with self.subTest(hop=hop):
+                members, tickets = Members(), [True]
+
+                def answer(request, hop=hop, members=members, tickets=tickets):
+                    is_member = request.cookies.get("sid") == "new"
+                    if request.path.startswith("/login"):
+                        if is_member or tickets and tickets.pop():
+                            return redirect("/a", cookie="sid=new")
+                        return members.form()
+                    if request.path == "/":
+                        return page('<a href="/a">a</a>')
+                    return page("<h1>Member</h1>") if is_member else redirect(hop)
+
+                site = self.site(answer)
+                run = self.crawl(site.url, "--cookie", "sid=old")
+                found = [item["url"] for item in run.items if item["status"] == 200]
+                self.assertEqual((found[1:], run.code), ([site.url.rstrip("/") + "/a"], 0), run.log)
+
     def test_other_redirects_of_a_member_keep_their_items(self):
         def answer(request):
             if request.path == "/":

@@ -27,7 +27,7 @@ struct LoginLookahead {
         let isSuspect = traits.contains(.loginProbe)
         // Any other query may be a token that works only once.
         let isPlain = target.query.map { PercentEncoding.decoded($0).contains(page.request.url.path) } ?? true
-        guard isSuspect || isPlain && page.parent != nil && target.origin == page.request.url.origin else {
+        guard isPlain, isSuspect || page.parent != nil && target.origin == page.request.url.origin else {
             return false
         }
         return watch.mayLookAhead(to: target, isSuspect: isSuspect)
@@ -60,6 +60,8 @@ struct LoginLookahead {
             let sign = SessionInspector(watch: watch, page: page, scope: scope, login: nil).sign(of: response)
             if sign == .reachedLogin || sign == .loggedOut { return true }
             guard let next = response.redirectTarget else { break }
+            // The hop may have renewed the session, and the probe must not send the old cookies.
+            _ = context.sessions.takeCookies(response, module: attempt.module)
             page = Redirects.follow(page, status: response.status, to: next)
         }
         watch.lookedInVain(at: target)

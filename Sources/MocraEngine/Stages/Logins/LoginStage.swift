@@ -82,7 +82,9 @@ final class LoginStage: FetchStage, ResponseStage, VerdictStage {
                 request.has(.loginProbe)
                     || context.coordinator.isStartOrigin(request.url.origin, module: module)
             {
-                attempt.isSessionReplaced = { keeper.isReplaced(module, number: turn.number) }
+                attempt.isSessionReplaced = {
+                    keeper.headers(module).isEmpty && keeper.isReplaced(module, number: turn.number)
+                }
             }
             return nil
         }
