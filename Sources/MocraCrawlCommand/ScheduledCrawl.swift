@@ -150,6 +150,7 @@ actor ScheduledCrawl {
             let goesOn = try run.goesOn && shared.plan()?.isFinished == false
             (one.storage.state, one.storage.resume) = goesOn ? (nil, shared.path) : (shared.path, nil)
         }
+        CrawlPlan.forgetSpiders()
         let (engine, _, plan, state) = try one.prepare(continued: continued, held: shared)
         runs[run] = Held(plan: plan, state: state)
         return engine

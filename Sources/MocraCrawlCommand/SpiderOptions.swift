@@ -63,6 +63,9 @@ extension CrawlPlan {
     /// A plan is asked for its modules many times, and each load starts a process.
     private static let loadedSpiders = Mutex<[SpiderCommand: LoadedSpider]>([:])
 
+    /// Makes the next plan load its spider again, since the file may have changed.
+    static func forgetSpiders() { loadedSpiders.withLock { $0.removeAll() } }
+
     /// The file with the settings. A spider's file has none.
     var settingsFile: String? { config ?? (spider == nil ? module : nil) }
 

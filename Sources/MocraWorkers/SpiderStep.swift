@@ -74,36 +74,41 @@ final class SpiderStep: ExternalNode {
     func generate(_ input: NoInput, _ context: GenerateContext, into outlet: RequestOutlet) async throws {
         let workers = try workers(of: context.run)
         var (position, furthest, restarts, isFirst) = (0, 0, 0, true)
+        var occurrences: [UInt64: UInt64] = [:]
         while true {
             let id = workers.nextCallID()
             let reply = try await workers.call(
                 id, EngineMessage.start(call: id, isFirst: isFirst), isForSeeds: true)
             let first = reply.position - reply.requests.count
-            if first < position { restarts += 1 }
+            if first < position { (restarts, occurrences) = (restarts + 1, [:]) }
             if reply.position > furthest { (furthest, restarts) = (reply.position, 0) }
             guard restarts <= Self.seedRestartsMax else {
                 throw WorkerError("the spider's worker keeps crashing after \(furthest) start requests")
             }
             (position, isFirst) = (reply.position, false)
             for warning in reply.warnings { keep(CrawlWarning(warning), for: context.run) }
-            for (offset, given) in reply.requests.enumerated() {
+            for given in reply.requests {
                 guard let request = try given.request(on: nil) else {
                     keep(.invalidURL(given.url), for: context.run)
                     continue
                 }
-                try await outlet.send(Self.seed(request, at: first + offset))
+                try await outlet.send(Self.seed(request, &occurrences))
             }
             guard reply.hasMore else { return }
         }
     }
 
     /// The seeds start again after a crash, so none may bypass deduplication. One that asks to is told apart
-    /// from equal requests by its position, as the salt of its identity.
-    private static func seed(_ request: Request, at position: Int) -> Request {
+    /// by a salt, which counts the equal requests before it and so does not depend on the seeds' order.
+    private static func seed(_ request: Request, _ occurrences: inout [UInt64: UInt64]) -> Request {
         guard request.dontFilter else { return request }
         var seed = request
         seed.dontFilter = false
-        seed.work = RequestWork(salt: UInt64(truncatingIfNeeded: position) &+ 1)
+        // The salt also has the identity, so that seeds that redirect to one URL stay apart.
+        let identity = request.identity(namespace: 0).high
+        let occurrence = occurrences[identity, default: 0]
+        occurrences[identity] = occurrence + 1
+        seed.work = RequestWork(salt: max(identity &+ occurrence, 1))
         return seed
     }
 

@@ -7,6 +7,8 @@ enum MetaKey {
     static let callback: String = "callback"
     static let errback: String = "errback"
     static let context: String = "context"
+    /// Which of 429 and 503 the callback takes. The engine's `ExternalStage` reads it.
+    static let statuses: String = "statuses"
     /// As in a `Cookie` header.
     static let cookies: String = "cookies"
 }
@@ -42,6 +44,7 @@ extension WorkerRequest {
         }
         var meta: [String: String] = [:]
         (meta[MetaKey.callback], meta[MetaKey.errback], meta[MetaKey.context]) = (callback, errback, context)
+        meta[MetaKey.statuses] = statuses
         if !cookies.isEmpty { meta[MetaKey.cookies] = try cookieLine(host: String(url.host)) }
         if !meta.isEmpty { request.meta = meta }
         return request

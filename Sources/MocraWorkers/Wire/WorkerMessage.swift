@@ -113,6 +113,8 @@ struct WorkerRequest: Sendable, Equatable {
     var errback: String?
     /// Opaque text, which the worker gets back with the response.
     var context: String?
+    /// Which of 429 and 503 the callback takes, separated by a space.
+    var statuses: String?
     var priority: Int
     var dontFilter: Bool
     var timeoutMs: Int?
@@ -130,6 +132,7 @@ struct WorkerRequest: Sendable, Equatable {
         callback = try fields.text("callback")
         errback = try fields.text("errback")
         context = try fields.text("context")
+        statuses = try fields.text("statuses")
         priority = try fields.integer("priority") ?? 0
         dontFilter = try fields.flag("dont_filter") ?? false
         timeoutMs = try fields.integer("timeout_ms")

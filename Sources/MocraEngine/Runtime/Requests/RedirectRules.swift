@@ -29,6 +29,12 @@ struct RedirectRules: Sendable {
         if page.isStart {
             followSeed(next.redirectChain[0], to: target, on: page.request.url, module: module)
         }
+        // A spider's `dont_filter` covers the target, as in Scrapy. The flag from above has no lineage.
+        if page.request.dontFilter, page.lineage != .root, context.modules[module].external != nil,
+            !next.redirectChain.contains(target)
+        {
+            next.request.dontFilter = true
+        }
         // Other work waits for this page, even if it has moved to a URL that the crawl has seen.
         if page.fallsBackFor > 0
             || context.modules[module].nodes[page.nodeIndex].rules?.reach.carriesWork == true

@@ -83,7 +83,9 @@ private final class ExternalStage: FetchStage, ResponseStage, VerdictStage {
         case .parse where Self.mayRefresh(response):
             PageRefresh.follow(response, attempt, redirectsMax: context.classifier.maxRedirects)
         case .status(isDeadLetter: true) where response.status == 429 || response.status == 503:
-            if step.handlesFailure(of: attempt.page.request) {
+            // A request may also list these statuses as ones that its callback takes.
+            let isListed = attempt.page.request.meta["statuses"]?.contains("\(response.status)") == true
+            if isListed || step.handlesFailure(of: attempt.page.request) {
                 attempt.decision = .status(isDeadLetter: false)
             }
         default: break
