@@ -21,7 +21,9 @@ from support import (
     numbers,
     page,
     parsed,
+    redirect,
     site,
+    start,
     tree,
     wait_until,
     write_spider,
@@ -110,6 +112,28 @@ def parse(self, response):
     assert numbers(item for item in items if "n" in item) == sorted([*range(1_500)] * 3)
 
 
+def test_dont_filter_survives_a_redirect(lab):
+    url = site(lab, lambda request: page("") if request.path == "/1" else redirect("/1")).url
+    body = """
+def parse(self, response):
+    return [response.follow(path, self.item, dont_filter=True) for path in ("/2", "/3")]
+def item(self, response):
+    yield {"n": 1}
+"""
+    assert numbers(crawl(lab, write_spider(lab, body, url)).items) == [1, 1]
+
+
+def test_each_scheduled_run_loads_the_spider_again(lab):
+    server = tree(lab, 1)
+    body = PLAIN + "custom_settings = {'USER_AGENT': open('agent').read()}\n"
+    (lab.directory / "agent").write_text("one")
+    start(lab, "crawl", "--spider", write_spider(lab, body, server.url), "--every", "@every 1s", *FLAGS)
+    wait_until("the first run", lambda: server.seen)
+    (lab.directory / "next").write_text("two")
+    (lab.directory / "next").replace(lab.directory / "agent")
+    wait_until("the new setting", lambda: server.seen[-1].headers["User-Agent"] == "two")
+
+
 def test_changes(lab):
     prices = {"a": 1, "b": 2}
     url = site(lab, lambda request: page(json.dumps(prices))).url
@@ -159,6 +183,7 @@ def test_crawl_and_scrape_in_a_script(lab):
     calls = f"""
 print(sorted(item["n"] for item in crawl(Test, *{FLAGS!r})))
 print(next(crawl(Test, *{FLAGS!r})))
+print(next(crawl(Test, "-a", "start_urls={url}/5", *{FLAGS!r})))
 print(scrape({url + "/6"!r}, "--allow-private").strip())
 try:
     list(crawl(Test, "--depth", "many"))
@@ -166,7 +191,7 @@ except CrawlError as error:
     print(error.exit_code)
 """
     lines = python(lab, "-c", script.read_text() + calls).splitlines()
-    assert lines == [str(list(range(7))), "{'n': 0}", "# 6", "2"], lines
+    assert lines == [str(list(range(7))), "{'n': 0}", "{'n': 5}", "# 6", "2"], lines
 
 
 def test_a_new_project(lab):

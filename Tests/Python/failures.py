@@ -5,12 +5,14 @@ import signal
 from support import (
     FLAGS,
     WALK,
+    Reply,
     crawl,
     is_running,
     main,
     mocra,
     numbers,
     parsed,
+    site,
     start,
     tree,
     wait_until,
@@ -89,7 +91,7 @@ def test_seeds_continue_in_a_new_worker(lab):
     server = tree(lab, 0)
     body = """
 def start(self):
-    for n in (0, 0, 1):
+    for n in (1, 0, 0) if os.path.exists("crashed") else (0, 0, 1):
         yield Request(f"{self.site}/{n}", dont_filter=True)
     time.sleep(0.6)
     yield Request(f"{self.site}/2", dont_filter=True)
@@ -102,6 +104,22 @@ def parse(self, response):
 """
     run = crawl(lab, write_spider(lab, body), "-a", f"site={server.url}", "-a", "crash=once")
     assert numbers(run.items) == [0, 0, 1, 2, 3], run.log
+
+
+def test_a_bad_start_url_is_a_warning(lab):
+    url = tree(lab, 0).url
+    body = f"start_urls = iter(['{url}/1', '', '{url}/2'])\n{WALK}parse = walk\n"
+    run = crawl(lab, write_spider(lab, body))
+    assert numbers(run.items) == [1, 2] and run.warnings == ["spider_invalid_url"], run.log
+    assert "200" in mocra(lab, "why", f"{url}/1").output
+
+
+def test_a_listed_503_reaches_the_callback(lab):
+    url = site(lab, lambda request: Reply(status=503)).url
+    body = "handle_httpstatus_list = [503]\ndef parse(self, response):\n    yield {'n': response.status}\n"
+    process = start(lab, "crawl", "--spider", write_spider(lab, body, url), *FLAGS, *NO_RETRY)
+    output, log = process.communicate(timeout=120)
+    assert numbers(parsed(output)) == [503], log
 
 
 def test_no_worker_outlives_mocra(lab):

@@ -14,6 +14,8 @@ from .headers import Headers
 from .spider import Spider, listed
 
 _ORIGINS_MAX = 10_000
+# The largest response that mocra accepts. It stands in for Scrapy's 0, which means no limit.
+_BODY_MAX = 1 << 30
 
 
 def _is_on(value: object) -> bool:
@@ -26,7 +28,7 @@ _KEYS: dict[str, tuple[str, Callable[[Any], object]]] = {
     "CONCURRENT_REQUESTS_PER_DOMAIN": ("politeness.per_host_concurrency", int),
     "DEPTH_LIMIT": ("frontier.max_depth", lambda depth: int(depth) or None),
     "DOWNLOAD_DELAY": ("politeness.delay_ms", lambda seconds: round(float(seconds) * 1000)),
-    "DOWNLOAD_MAXSIZE": ("download_config.max_response_size", lambda size: int(size) or None),
+    "DOWNLOAD_MAXSIZE": ("download_config.max_response_size", lambda n: min(int(n) or _BODY_MAX, _BODY_MAX)),
     "DOWNLOAD_TIMEOUT": ("download_config.timeout", lambda seconds: max(1, round(float(seconds)))),
     "REDIRECT_MAX_TIMES": ("download_config.max_redirects", int),
     "RETRY_TIMES": ("crawler.request_max_retries", int),
@@ -123,6 +125,10 @@ def _origins(spider: Spider) -> Iterator[str]:
     for urls in (spider.start_urls, getattr(spider, "sitemap_urls", ())):
         # Reading a generator here would leave nothing for `start`.
         for url in listed(urls) if isinstance(urls, list | tuple | str) else ():
-            if (origin := "{}://{}/".format(*urlsplit(url))) not in seen:
+            try:
+                origin = "{}://{}/".format(*urlsplit(str(url)))
+            except ValueError:
+                continue  # The run reports it.
+            if origin not in seen:
                 seen.add(origin)
                 yield origin

@@ -8,13 +8,15 @@ from types import MethodType
 from typing import Any
 
 from ._data import ContextCodec
+from ._description import handles_status
 from ._frames import Message
 from .errors import CrawlWarning
 from .request import Callback, Request
 from .spider import Spider
 
 # mocra sets these for each response, so a request that copies `response.meta` need not store them.
-_PROVIDED = ("depth", "redirect_urls", "task_id", "task_meta")
+_PROVIDED = ("depth", "redirect_urls")
+_PROVIDED_IN_STREAM = (*_PROVIDED, "task_id", "task_meta")
 # Keys of Scrapy and its plugins that have no effect, with what to use instead.
 _IGNORED = {
     "dont_redirect": "mocra always follows redirects; response.meta['redirect_urls'] lists them",
@@ -34,6 +36,8 @@ class RequestCodec:
         self._spider, self._warn = spider, warn
         self._context = ContextCodec(type(spider))
         self._names: dict[object, str] = {}
+        self._provided: tuple[str, ...] = _PROVIDED
+        self._statuses = self._listed_statuses({})
 
     def encode(self, request: Request, page_url: str | None = None) -> Message:
         fields: Message = {"url": request.link}
@@ -54,9 +58,11 @@ class RequestCodec:
                 fields[key] = value
         if request.dont_filter:
             fields["dont_filter"] = True
-        meta = request.meta and {key: value for key, value in request.meta.items() if key not in _PROVIDED}
+        meta = request.meta and {key: one for key, one in request.meta.items() if key not in self._provided}
         if meta:
             fields.update(self._options(meta))
+        if statuses := self._listed_statuses(meta) if meta else self._statuses:
+            fields["statuses"] = statuses
         if meta or request.cb_kwargs:
             fields["context"] = self._context.encode([request.cb_kwargs, meta])
         return fields
@@ -76,9 +82,14 @@ class RequestCodec:
         request.meta["depth"] = fields.get("depth", 0)
         if "redirects" in fields:
             request.meta["redirect_urls"] = fields["redirects"]
+        self._provided = _PROVIDED_IN_STREAM if "task_id" in fields else _PROVIDED
         if "task_id" in fields:
             request.meta.update(task_id=fields["task_id"], task_meta=json.loads(fields["task_meta"] or "{}"))
         return request
+
+    def _listed_statuses(self, meta: dict[str, Any]) -> str:
+        """The statuses that the callback takes, among those that mocra would make a dead letter."""
+        return " ".join(str(status) for status in (429, 503) if handles_status(self._spider, meta, status))
 
     def _options(self, meta: dict[str, Any]) -> Message:
         """What the keys of `meta` that Scrapy interprets mean for the fetch."""

@@ -62,20 +62,35 @@ def serve(channel: Channel, hello: Message, factory: Factory) -> None:
         except (Exception, SystemExit) as error:
             return channel.send({"type": "error", "message": explain(error)})
         channel.send(description)
-        Session(channel, spider).run()
+        Session(channel, spider, lambda: factory(hello)[0]).run()
     except Disconnected:
         pass
 
 
 class Session:
-    def __init__(self, channel: Channel, spider: Spider) -> None:
-        self._channel, self._spider = channel, spider
+    def __init__(self, channel: Channel, spider: Spider, create: Callable[[], Spider]) -> None:
+        self._channel, self._create = channel, create
         self._warnings: list[CrawlWarning] = []
-        self._codec = RequestCodec(spider, self._warnings.append)
-        self._watch = StateWatch(spider)
+        self._use(spider)
+        self._stop_reason: str | None = None
         self._seeds: Iterator[Any] | None = None
         self._position = 0
         self._shown: set[tuple[type, str]] = set()
+
+    def _use(self, spider: Spider) -> None:
+        self._spider = spider
+        self._codec = RequestCodec(spider, self._warnings.append)
+        self._watch = StateWatch(spider)
+
+    def _renew(self) -> None:
+        """Replaces the spider, because an earlier `start` may have consumed its generators."""
+        spider = self._create()
+        for name in ("start_urls", "sitemap_urls"):
+            urls = getattr(spider, name, None)
+            if isinstance(urls, Iterator) and urls is getattr(self._spider, name, None):
+                raise SpiderError(f"start must run again, but {name} can be read only once: make it a list")
+        spider.crawler.stats = self._spider.crawler.stats
+        self._use(spider)
 
     def run(self) -> None:
         while (message := self._channel.receive())["type"] != "close":
@@ -88,7 +103,7 @@ class Session:
                 self._channel.send(reply | {"type": "done", "id": message["id"]})
             except (Exception, SystemExit) as error:
                 self._channel.send({"type": "error", "id": message["id"], "message": self._report(error)})
-        self._close(message["reason"])
+        self._close(self._stop_reason or message["reason"])
 
     def _report(self, error: BaseException) -> str:
         """Prints the first error of each kind and place, since its dead letter follows only after a retry."""
@@ -108,6 +123,8 @@ class Session:
             self._spider.logger.info("%s = %s", key, value)
 
     def _start(self, message: Message) -> Message:
+        if message["first"] and self._seeds is not None:
+            self._renew()
         if message["first"] or self._seeds is None:
             self._seeds, self._position = results(self._spider.start()), 0
         deadline, has_more = time.monotonic() + _SEEDS_SECONDS, False
@@ -142,6 +159,7 @@ class Session:
                 elif value is not None:
                     raise not_an_output(value)
         except CloseSpider as stop:
+            self._stop_reason = self._stop_reason or stop.reason
             self._spider.logger.info("stopping the crawl: %s", stop.reason)
             return output.rest() | {"stop": True}
         return output.rest()

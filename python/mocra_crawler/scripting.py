@@ -35,12 +35,15 @@ def crawl(spider: type[Spider], /, *options: str, **arguments: Any) -> Generator
     import subprocess
     import tempfile
 
+    from ._requests import paired
+
     if not (isinstance(spider, type) and issubclass(spider, Spider)):
         raise TypeError(f"crawl takes a subclass of mocra_crawler.Spider, not {spider!r}")
 
     def create(hello: Message) -> tuple[Spider, str, list[str]]:
+        given = dict(paired(hello["arguments"])) | arguments
         # A notebook's code has no file to compare, so a recrawl must read every page again.
-        return spider.from_crawler(Crawler(hello["resumed"]), **arguments), os.urandom(16).hex(), []
+        return spider.from_crawler(Crawler(hello["resumed"]), **given), os.urandom(16).hex(), []
 
     has_state = any(option.partition("=")[0] in ("--state", "--resume") for option in options)
     paths = [os.environ.get("PYTHONPATH"), os.path.dirname(os.path.dirname(__file__))]

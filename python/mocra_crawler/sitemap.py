@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from .errors import CrawlWarning
 from .request import Callback, Request
 from .response import Response
-from .spider import Spider, listed
+from .spider import Spider, listed, seed
 
 Pattern = str | re.Pattern[str]
 Entry = dict[str, Any]
@@ -31,7 +31,7 @@ class SitemapSpider(Spider):
     sitemap_alternate_links: bool = False
 
     def start_requests(self) -> Iterable[Request]:
-        return (Request(url, self.parse_sitemap_file) for url in listed(self.sitemap_urls))
+        return (seed(url, callback=self.parse_sitemap_file) for url in listed(self.sitemap_urls))
 
     def sitemap_filter(self, entries: Iterable[Entry]) -> Iterable[Entry]:
         """Override it to choose among a sitemap's entries, such as {"loc": …, "lastmod": …}."""

@@ -99,14 +99,23 @@ class Spider:
 
     def start_requests(self) -> Iterable[Request]:
         """The older name of `start`."""
-        return (Request(url, dont_filter=True) for url in listed(self.start_urls))
+        return (seed(url, dont_filter=True) for url in listed(self.start_urls))
 
     def parse(self, response: Response, /, *args: Any, **kwargs: Any) -> Any:
         """The callback of the requests that name none."""
         raise NotImplementedError(f"{type(self).__name__} has no parse method")
 
     def closed(self, reason: str) -> Any:
-        """Called in each worker when the crawl ends: "finished", "shutdown" or "cancelled"."""
+        """Called in each worker when the crawl ends: "finished", "shutdown" or "cancelled".
+
+        The worker in which `CloseSpider` was raised gets that exception's reason instead.
+        """
+
+
+def seed(url: object, **options: Any) -> Request:
+    """The request for a listed URL. An invalid one is left for mocra to drop with a warning."""
+    text = str(url)
+    return Request(text, base=None if "://" in text else "", **options)
 
 
 def listed(values: Iterable[str] | None) -> Iterable[str]:

@@ -41,8 +41,13 @@ class Shop(Spider):
 
 @contextlib.contextmanager
 def worker(spider):
+    """Takes an instance, or a class if the worker may need several."""
+
+    def create(_):
+        return spider() if isinstance(spider, type) else spider, "", []
+
     ours, theirs = socket.socketpair()
-    arguments = (Channel(theirs.fileno(), theirs.fileno()), {"version": 1}, lambda _: (spider, "", []))
+    arguments = (Channel(theirs.fileno(), theirs.fileno()), {"version": 1}, create)
     thread = threading.Thread(target=serve, args=arguments)
     thread.start()
     with theirs:
@@ -118,6 +123,62 @@ def test_stopping_and_failures():
         failure = {"kind": "timeout_idle", "message": "", "request": {"url": URL, "errback": "failed"}}
         channel.send({"type": "failure", "id": 2, **failure})
         assert channel.receive()["items"] == ['{"is_timeout":true}']
+
+
+def seeds(channel):
+    channel.send({"type": "start", "id": 1, "first": True})
+    return channel.receive()
+
+
+def test_a_repeated_start_begins_with_the_first_seed():
+    class Lazy(Shop):
+        def __init__(self):
+            self.start_urls = (URL + name for name in "ab")
+
+    with worker(Lazy) as (channel, _):
+        for _ in range(2):
+            assert [request["url"] for request in seeds(channel)["requests"]] == [URL + "a", URL + "b"]
+    with worker(Shop(start_urls=iter([URL]))) as (channel, _):
+        seeds(channel)
+        assert "can be read only once" in seeds(channel)["message"]
+
+
+def test_a_bad_start_url_costs_only_itself():
+    urls = [URL, "", "http://[", URL + "b"]
+    with worker(Shop(start_urls=urls)) as (channel, _):
+        assert [request["url"] for request in seeds(channel)["requests"]] == urls
+
+
+def test_task_id_is_the_spider_s_own_outside_a_stream():
+    with worker(Shop()) as (channel, _):
+        (own,) = ask(channel, callback="stop", context='[{},{"task_id":7}]')[0]["requests"]
+        (streamed,) = ask(channel, callback="stop", task_id="t", task_meta="{}")[0]["requests"]
+        assert '"task_id":7' in own["context"] and "task_" not in streamed["context"]
+
+
+def test_requests_name_the_retried_statuses_that_their_callback_takes():
+    for attributes, expected in [
+        ({}, None),
+        ({"handle_httpstatus_list": [404, 503]}, "503"),
+        ({"custom_settings": {"HTTPERROR_ALLOW_ALL": True}}, "429 503"),
+    ]:
+        with worker(Shop(start_urls=[URL], **attributes)) as (channel, _):
+            assert seeds(channel)["requests"][0].get("statuses") == expected
+            (reply,) = ask(channel, callback="stop", context='[{},{"handle_httpstatus_list":[429]}]')
+            assert reply["requests"][0]["statuses"] == "429"
+
+
+def test_closed_gets_the_reason_of_close_spider():
+    reasons = []
+    with worker(Shop(closed=reasons.append)) as (channel, _):
+        ask(channel, callback="stop")
+        channel.send({"type": "close", "reason": "shutdown"})
+    assert reasons == ["cancelled"]
+
+
+def test_no_size_limit_is_the_largest_one():
+    with worker(Shop(custom_settings={"DOWNLOAD_MAXSIZE": 0})) as (_, description):
+        assert description["settings"] == ["download_config.max_response_size", str(1 << 30)]
 
 
 @pytest.fixture
