@@ -183,6 +183,21 @@ def test_an_outage_removes_no_items_without_a_key(lab: Lab) -> None:
     check_outages(lab, unkeyed_module)
 
 
+def test_an_item_that_moved_behind_a_redirected_seed_stays(lab: Lab) -> None:
+    """The item is unchanged, so its row still names the list that it has left."""
+    shop, respond = Shop(lab, 4), Shop.respond
+    flags = [*module_flags(lab, keyed_module(shop, start=[shop.seed, shop.origin + "/sale"])), *TABLE]
+    shop.files["/sale"] = ("text/html", lambda: b'<h1>Sale</h1><a href="/list/1">All products</a>')
+    crawl(lab, *flags)
+    shop.unlisted.add(3)
+    shop.files["/sale"] = ("text/html", lambda: b'<p class="row"><a href="/p/3">3</a><i>103</i></p>')
+    crawl(lab, *flags)
+    redirect = (302, {"Location": "/list/1"}, b"")
+    shop.respond = lambda path, known: redirect if path == "/sale" else respond(shop, path, known)
+    said = after_a_wipe(lab, *flags)
+    assert current_prices(lab) == shop.products() and "removals_withheld" in said, said
+
+
 def test_a_row_whose_page_cannot_be_requested_stays(lab: Lab) -> None:
     shop = Shop(lab, 9)
     module = keyed_module(shop)
@@ -307,6 +322,7 @@ SLOW = [
     test_rows_without_a_source_and_replaced_rows_stay,
     test_a_login_wall_or_a_broken_seed_removes_nothing,
     test_an_outage_removes_no_items_without_a_key,
+    test_an_item_that_moved_behind_a_redirected_seed_stays,
     test_a_row_whose_page_cannot_be_requested_stays,
     test_items_without_a_key_go_with_their_page,
     test_a_secret_in_a_url_stays_out_of_the_table,

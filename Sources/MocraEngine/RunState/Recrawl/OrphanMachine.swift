@@ -87,10 +87,10 @@ struct OrphanMachine: Sendable {
 
     init(_ pages: RemovalMachine) { self.pages = pages }
 
-    /// A seed that leads nowhere may hide the list to which an item has moved.
+    /// A seed that is gone, redirects or leads nowhere may hide the list to which an item has moved.
     mutating func add(seed: PageRow) {
         guard seed.triedAt >= start else { return }
-        if seed.goneSince > 0 || seed.hasContent && !seed.hasLinks && seed.itemCount == 0 { hasDoubts = true }
+        if !seed.hasContent || !seed.hasLinks && seed.itemCount == 0 { hasDoubts = true }
     }
 
     /// So may another orphan's page that has turned into something else.
@@ -150,8 +150,8 @@ extension CrawlWarning {
         CrawlWarning(
             code: removalsWithheldCode, subject: host, example: example,
             cause:
-                "items that only a lost history knew are missing, but a seed or a page is empty or gone, so"
-                + " the site may be broken; none of them was removed",
+                "items that only a lost history knew are missing, but a seed or a page is empty, gone or"
+                + " redirected, so the site may be broken; none of them was removed",
             remedy: removalsWithheld(1, host: host, example: example).remedy)
     }
 
