@@ -12,7 +12,7 @@ struct TableWriter: Sendable {
     let adoptsRows: Bool
 
     /// Whether a row of this crawl is this directory's to remove. Two copies of one backup have the same
-    /// store, so neither owns what the other has added since.
+    /// store, so each owns the rows that the other added before its own restore, and no later ones.
     func owns(_ source: ItemSource, createdMs: Int64) -> Bool {
         adoptsRows || source.store == store && createdMs < restoredAtMs
     }
