@@ -83,9 +83,10 @@ struct SeedReadingTests {
 
     @Test func `the index knows exactly its hosts, origins and URLs`() throws {
         let others = (0..<2_000).map { "https://h\($0).test/" }
-        let index = try streamed(
+        let seeds = try streamed(
             others + ["http://a.test:81/p#top", "https://a.test/?", "http://[::1]:82/", "http://[::2]/x"]
-        ).index
+        )
+        let index = try #require(seeds.index)
         for (number, url) in others.enumerated() {
             #expect(index.contains(try WebURL(url)) && !index.contains(host: "g\(number).test"))
         }
