@@ -91,7 +91,7 @@ def report(label: str, ratios: list[float], unit: str) -> None:
 def compare_encoders(directory: Path, count: int, rounds: int) -> float:
     """Returns pyarrow's median CPU time."""
     sources = [*ROOT.glob("Sources/CMocraParquet/*.c"), ROOT / "Sources/CMocraJSON/json.c"]
-    sources.append(ROOT / "Tests/Sinks/parquet_convert.c")
+    sources.append(ROOT / "Tests/Process/Sinks/parquet_convert.c")
     includes = [f"-I{ROOT}/Sources/{name}/include" for name in ("CMocraParquet", "CMocraJSON")]
     flags = ["-O2", "-D_GNU_SOURCE", *includes, *map(str, sources), "-lzstd", "-o", "convert"]
     subprocess.run(["clang", *flags], check=True, cwd=directory)

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 ROOT = Path(__file__).resolve().parents[1]
 # The tests' servers. They need the tests' module `origin`, not the one beside this file.
-sys.path[:0] = [str(ROOT / "Tests/Sinks"), str(ROOT / "Tests/Cluster")]
+sys.path[:0] = [str(ROOT / "Tests/Process/Sinks"), str(ROOT / "Tests/Process/Harness")]
 servers = importlib.import_module("servers")
 
 TARGET_RATIO = 0.8

@@ -171,7 +171,7 @@ run_tests() {
 }
 
 # The tests that start processes, on the binary $mocra. scripts/test and the release tests share them.
-process_test() { .build/python/bin/python "Tests/$1" "$mocra" "${@:2}"; }
+process_test() { .build/python/bin/python "Tests/Process/$1" "$mocra" "${@:2}"; }
 cluster_tests() { process_test Cluster/quick.py; }
 queue_tests() { process_test Queues/quick.py; }
 stream_tests() { process_test Queues/streams.py && process_test Queues/shard_streams.py; }
@@ -194,7 +194,7 @@ backup_tests() { process_test Encryption/backups.py; }
 recrawl_tests() { process_test Recrawl/recrawls.py && process_test Recrawl/readings.py; }
 restore_tests() { process_test Restores/restores.py && process_test Restores/tables.py; }
 stored_data() { Tests/Compatibility/stored_data.py check "$mocra"; }
-cluster_data() { process_test Compatibility/cluster_data.py; }
+cluster_data() { .build/python/bin/python Tests/Compatibility/cluster_data.py "$mocra"; }
 sink_tests() {
     process_test Sinks/contract.py && process_test Sinks/routing.py --only '^(?!.*(sharded|kills))'
 }

@@ -1,4 +1,4 @@
-// Uses rendering and a registered downloader through the public API, for Tests/Browser/quick.py.
+// Uses rendering and a registered downloader through the public API, for Tests/Process/Browser/quick.py.
 // Arguments: the site's URL. It writes items.jsonl and its state to the current directory.
 import MocraBrowser
 import MocraEngine

@@ -18,7 +18,7 @@ import tempfile
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent / "Queues"))
+sys.path.append(str(HERE.parent / "Process/Queues"))
 
 from brokers import NATS, items, wait_for_urls  # noqa: E402
 from harness import RAFT_CONFIG, Lab, Node, main, merged, site_module, wait_until  # noqa: E402

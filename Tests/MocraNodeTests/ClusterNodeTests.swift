@@ -1,4 +1,4 @@
-// Cluster members in one process, which lets sanitizers see them. Tests/Cluster injects faults between
+// Cluster members in one process, which lets sanitizers see them. Tests/Process/Cluster injects faults between
 // real processes.
 import Foundation
 import TestSupport

@@ -43,7 +43,7 @@ struct MetricsTests {
             text.split(separator: "\n").filter { $0.hasPrefix("# TYPE ") }.map { $0.split(separator: " ")[2] }
         )
         let guide = try readText(TestData.packageRoot + "/docs/guides/monitoring.md")
-        // ClusterNodeTests and Tests/Queues cover the metrics of clusters and brokers.
+        // ClusterNodeTests and Tests/Process/Queues cover the metrics of clusters and brokers.
         let others = ["raft_", "cluster_", "broker_", "queue_lag", "queue_codec"].map { "mocra_" + $0 }
         let named = guide.matches(of: /`(mocra_[a-z_]+)[\x7B`*]/).map(\.output.1).filter { name in
             !name.hasSuffix("_") && !others.contains(where: name.hasPrefix)

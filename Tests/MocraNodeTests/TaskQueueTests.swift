@@ -5,7 +5,7 @@ import Testing
 
 @testable import MocraBrokers
 
-/// Tests/Queues has the tests that need only the binary.
+/// Tests/Process/Queues has the tests that need only the binary.
 @Suite("Tasks for a Swift module")
 struct TaskQueueTests {
     private struct Page: Node {

@@ -5,7 +5,7 @@ import MocraNode
 import ServiceLifecycle
 import UnixSignals
 
-/// A node with compiled modules, for Tests/Cluster/shard_modules.py.
+/// A node with compiled modules, for Tests/Process/Cluster/shard_modules.py.
 ///
 ///     ModuleNode CONFIGURATION SEED_URL,SEED_URL,…
 @main

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Sitemaps, and redirects of seed URLs and of robots.txt, work across shards.
+
+usage: shard_redirects.py MOCRA
+"""
+
+import http.server
+import itertools
+import json
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
+from harness import Lab, Node, main, site_module
+from sharding import NATS, sharded, wait_balanced
+
+DELAY_MS = 300
+BLOGS = [f"blog{number}.localhost" for number in range(8)]
+
+
+class Sites(http.server.ThreadingHTTPServer):
+    """A brand redirects to its shop, to which the blogs link. Their robots.txt files share another host."""
+
+    def __init__(self, lab: Lab) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.is_shop_visited = threading.Event()
+        self.rules_times: list[float] = []
+        threading.Thread(target=self.serve_forever, args=[0.05]).start()
+        lab.callback(self.server_close)
+        lab.callback(self.shutdown)
+
+    def url(self, host: str, path: str = "/") -> str:
+        return f"http://{host}:{self.server_port}{path}"
+
+    def respond(self, host: str, path: str) -> tuple[int, str]:
+        """Returns a status, and a location or a body."""
+        if host == "rules.localhost":
+            self.rules_times.append(time.monotonic())
+            return 200, "User-agent: *\nDisallow: /private"
+        if path == "/robots.txt":
+            return (301, self.url("rules.localhost", f"/{host}.txt")) if host in BLOGS else (404, "")
+        if path == "/index.xml":
+            entries = (f"<sitemap><loc>{self.url(blog, '/map.xml')}</loc></sitemap>" for blog in BLOGS)
+            return 200, f"<sitemapindex>{''.join(entries)}</sitemapindex>"
+        if path == "/map.xml":
+            entries = (f"<url><loc>{self.url(blog, '/listed/' + host)}</loc></url>" for blog in BLOGS)
+            return 200, f"<urlset>{''.join(entries)}</urlset>"
+        if path.startswith("/listed/"):
+            return 200, "<h1>listed</h1>"
+        if host == "brand.localhost":
+            return 301, self.url("shop.brand.localhost")
+        if host not in BLOGS:
+            self.is_shop_visited.set()
+            return 200, "<h1>shop</h1>"
+        self.is_shop_visited.wait(20)
+        return (
+            200,
+            f'<h1>blog</h1><a href="/private"></a><a href="{self.url("shop.brand.localhost", "/" + host)}">',
+        )
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        status, text = self.server.respond(self.headers["Host"].partition(":")[0], self.path)
+        self.send_response(status)
+        self.send_header(*(("Location", text) if status == 301 else ("Content-Type", "text/html")))
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def item_urls(nodes: list[Node]) -> list[str]:
+    paths = [path for node in nodes for path in node.data.glob("runs/*/items.jsonl")]
+    return sorted(json.loads(line)["url"] for path in paths for line in path.read_text().splitlines())
+
+
+def test_sitemaps_across_shards(lab: Lab) -> None:
+    sites = Sites(lab)
+    start = [{"sitemap": sites.url(BLOGS[0], "/index.xml")}]
+    config = {"modules": [site_module("pages", start=start, options={"hosts": BLOGS})]}
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    for nodes in ([lab.node("alone", config).start()], cluster.nodes):
+        nodes[0].wait_for_run(nodes[0].dispatch("pages"))
+        assert item_urls(nodes) == [sites.url(blog, f"/listed/{other}") for blog in BLOGS for other in BLOGS]
+
+
+def test_redirects_across_shards(lab: Lab) -> None:
+    sites = Sites(lab)
+    config = {
+        "modules": [site_module("pages", *map(sites.url, ["brand.localhost", *BLOGS]))],
+        "politeness": {"robots": "obey", "delay_ms": DELAY_MS},
+    }
+    cluster = lab.cluster(3, sharded(NATS(lab), 6, config))
+    wait_balanced(cluster)
+    run = cluster.nodes[0].wait_for_run(cluster.nodes[0].dispatch("pages"))
+
+    found = item_urls(cluster.nodes)
+    shop = [sites.url("shop.brand.localhost", f"/{path}") for path in ["", *BLOGS]]
+    assert found == sorted([*map(sites.url, BLOGS), *shop]), found
+    assert run["figures"]["skipped"] == {"robots": len(BLOGS)}, run
+    gaps = [later - earlier for earlier, later in itertools.pairwise(sites.rules_times)]
+    assert len(gaps) == len(BLOGS) - 1 and min(gaps) > DELAY_MS / 2000, gaps
+
+
+if __name__ == "__main__":
+    main([test_sitemaps_across_shards, test_redirects_across_shards])

@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""A cluster of the last release is upgraded node by node during a sharded run.
+
+usage: upgrade.py MOCRA --released MOCRA
+"""
+
+import argparse
+import os
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "Harness"))
+from harness import Cluster, Lab, main, wait_until
+from sharding import NATS, STOPPED, check_exact, sharded, wait_balanced
+from web import Web
+
+DELAY_MS = 1000
+
+
+def test_rolling_upgrade(lab: Lab) -> None:
+    web, postgres = Web(lab, hosts=60, pages=63), lab.postgres()
+    config = {"modules": [web.module()], "sinks": [postgres.sink()], "politeness": {"delay_ms": DELAY_MS}}
+    cluster = Cluster(lab, sharded(NATS(lab), 8, config), tls=True)
+    for _ in range(3):
+        cluster.add().binary = os.path.abspath(lab.options.released)
+    wait_balanced(cluster.start())
+    run = cluster.nodes[0].dispatch("pages")
+    for number, node in enumerate(cluster.nodes):
+        before = len(web.log)
+        wait_until("fetches", lambda n=before: len(web.log) > n + 200)
+        assert cluster.nodes[0].status().get("command_version", 1) == 1
+        # One of them is killed, so that a new node also replays the journal of an old one without warning.
+        if number == 1:
+            node.kill()
+        else:
+            assert node.stop() == STOPPED
+        node.binary = lab.binary
+        node.start().cli("cluster", "wait-healthy", "--nodes", 3)
+        wait_balanced(cluster)
+    wait_until("the new command version", lambda: cluster.nodes[0].status()["command_version"] > 1)
+    assert len({hit[1:3] for hit in web.log}) < len(web.urls()), "the crawl ended before the upgrade"
+    finished = cluster.nodes[0].wait_for_run(run, timeout=300)
+    check_exact(finished, web, postgres)
+    assert not finished["figures"].get("warnings") and not web.early_requests(DELAY_MS)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--released", required=True, help="path of the released mocra binary")
+    main([test_rolling_upgrade], parser)

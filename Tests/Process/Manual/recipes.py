@@ -1,0 +1,132 @@
+"""Runs the recipes of docs/guides/recipes.md on loopback: recipes.py PATH_OF_MOCRA [--only REGEX]."""
+
+import csv
+import json
+import os
+import re
+import shlex
+import sys
+from pathlib import Path
+
+import pyarrow.parquet as pq
+
+ROOT = Path(__file__).resolve().parents[3]
+sys.path += [str(ROOT / "Tests/Process/Content"), str(ROOT / "Tests/Process/Browser")]
+
+from scripted import SHELL, browser  # noqa: E402
+from sites import (  # noqa: E402
+    FAST,
+    Lab,
+    Reply,
+    Site,
+    Skip,
+    article,
+    files_in,
+    links,
+    main,
+    read_items,
+    run,
+    start,
+    wait_until,
+)
+
+SECTIONS = re.split(r"^## ", (ROOT / "docs/guides/recipes.md").read_text(), flags=re.MULTILINE)[1:]
+RECIPES = dict(section.split("\n", 1) for section in SECTIONS)
+SHOP = "Scrape a shop to Parquet"
+
+
+def block(title: str, language: str, site: Site) -> str:
+    (text,) = re.findall(rf"^```{language}\n(.*?)^```", RECIPES[title], re.MULTILINE | re.DOTALL)
+    return str(text).replace("https://example.org", site.url)
+
+
+def command(title: str, site: Site) -> list[str]:
+    program, *arguments = shlex.split(block(title, "sh", site))
+    assert program == "mocra"
+    return [*arguments, *FAST]
+
+
+def test_markdown(lab: Lab) -> None:
+    index = article("bees", more="<p>See <a href=wax.html>wax</a> and <a href=/blog>the blog</a>.")
+    site = Site(lab, {"/docs/": index, "/docs/wax.html": article("wax"), "/blog": article("news")})
+    run(lab, *command("Turn a site into Markdown", site))
+    pages = lab.directory / "pages" / site.folder
+    assert files_in(pages) == {"docs/index.md", "docs/wax.md"}
+    text = (pages / "docs/wax.md").read_text()
+    assert text.startswith("---\n") and "# About wax" in text and "Navigation" not in text, text
+
+
+def scrape_shop(lab: Lab, is_scripted: bool, *flags: str) -> None:
+    def listing(name: str, price: str, more: str = "") -> Reply:
+        html = f"<div class=product><h2><a href=/{name}>{name}</a></h2><p class=price>{price}</p></div>{more}"
+        return Reply(f"<body><script>document.body.innerHTML = {html!r}</script>" if is_scripted else html)
+
+    first = listing("kettle", "$1,299.00", "<a class=next href=2>Next</a>")
+    site = Site(lab, {"/shop/": first, "/shop/2": listing("cup", "$4.50")})
+    (lab.directory / "shop.toml").write_text(block(SHOP, "toml", site))
+    run(lab, *command(SHOP, site), *flags)
+    products = pq.read_table(lab.directory / "products.parquet", columns=["name", "price", "url"])
+    assert products.to_pylist() == [
+        {"name": "kettle", "price": 1299.0, "url": site.url + "/kettle"},
+        {"name": "cup", "price": 4.5, "url": site.url + "/cup"},
+    ]
+
+
+def test_shop(lab: Lab) -> None:
+    scrape_shop(lab, False)
+
+
+def test_scripted_shop(lab: Lab) -> None:
+    if not os.path.exists(SHELL):
+        raise Skip("Chromium is not installed: run scripts/bootstrap --test")
+    assert "`--render always`" in RECIPES[SHOP]
+    # The limits leave room for a busy machine.
+    scrape_shop(lab, True, "--render", "always", *browser(wait_ms=90_000, timeout_ms=500_000))
+
+
+def test_list_of_urls(lab: Lab) -> None:
+    site = Site(lab, {"/bees": article("bees"), "/": article("home")})
+    (lab.directory / "urls.txt").write_text(f"{site.url}/bees\n{site.url}/gone\n")
+    run(lab, *command("Extract fields from a list of URLs", site))
+    header, *rows = csv.reader((lab.directory / "headings.csv").read_text().splitlines())
+    assert header == ["input", "status", "error", "heading"]
+    expected = [[site.url + "/bees", "200", "", "About bees"], [site.url + "/gone", "404", "", ""]]
+    assert sorted(rows) == expected, rows
+
+
+def test_broken_links(lab: Lab) -> None:
+    site = Site(lab, {"/": links("/about"), "/about": links("/gone")})
+    report = run(lab, *command("Find broken links", site), code=3).stdout
+    assert f"{site.url}/gone: status 404\n    on {site.url}/about\n" in report, report
+
+
+def test_pdfs(lab: Lab) -> None:
+    files = {"/a/manual.pdf": Reply("%PDF-1.4", "application/pdf"), "/logo.png": Reply("png", "image/png")}
+    site = Site(lab, {"/": links(*files)} | files)
+    run(lab, *command("Download a site's PDFs", site))
+    (item,) = [item for item in read_items(lab.directory / "files.jsonl") if item.get("sha256")]
+    assert files_in(lab.directory / "files") == {item["path"]} == {site.folder + "/a/manual.pdf"}
+    assert (lab.directory / "files" / item["path"]).read_text() == "%PDF-1.4"
+
+
+def test_nightly_snapshot(lab: Lab) -> None:
+    site = Site(lab, {"/": article("bees", more="<a href=/news>News</a>"), "/news": article("wax")})
+    arguments = command("Take a snapshot every night", site)
+    arguments[arguments.index("0 3 * * *")] = "@every 1s"
+    start(lab, *arguments, "--quiet")
+
+    def snapshots() -> list[dict[str, str]]:
+        """The hashes in each file that has both pages."""
+        files = (path.read_bytes().split(b"\n")[:-1] for path in sorted(lab.directory.glob("site-*.jsonl")))
+        complete = [list(map(json.loads, lines)) for lines in files if len(lines) == 2]
+        return [{item["url"]: item["content_hash"] for item in items} for items in complete]
+
+    first = wait_until("the first snapshot", snapshots)[0]
+    site.pages["/news"] = article("honey")
+    later = wait_until("a changed snapshot", lambda: [each for each in snapshots() if each != first])[0]
+    assert [url for url in first if first[url] != later[url]] == [site.url + "/news"]
+
+
+if __name__ == "__main__":
+    assert len(RECIPES) == 6, "each recipe needs a test"
+    main([test for name, test in globals().items() if name.startswith("test_")])
