@@ -210,7 +210,10 @@ scrape_api_tests() { process_test ScrapeAPI/quick.py && process_test ScrapeAPI/r
 account_tests() { process_test Accounts/quick.py && process_test Accounts/isolation.py; }
 region_tests() { process_test Accounts/regions.py && process_test Cluster/history.py; }
 outage_tests() { process_test Reachability/outages.py; }
-list_tests() { process_test Reachability/lists.py && process_test Reachability/certificates.py; }
+list_tests() {
+    process_test Reachability/lists.py && process_test Reachability/certificates.py \
+        && process_test Reachability/shared_connections.py
+}
 integration_tests() { MOCRA_BINARY=$mocra run_tests integration IntegrationTests; }
 process_test_steps() {
     step "integration tests" integration_tests

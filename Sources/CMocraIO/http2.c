@@ -337,12 +337,15 @@ static void fail_or_retry(http2_session *session, fetch *owner, int error) {
     bool is_broken =
         owner->stream_error == MOCRA_OK && (error == MOCRA_ERR_HTTP2_PROTOCOL || session->is_rejected);
     if (is_broken) http2_fallback_note(loop, owner);
+    // Some servers reset the stream or the connection instead of responding with 421.
+    if (owner->shares) http2_fallback_unshare(loop, owner);
     if (may_try_again(session, owner, error)) {
         http2_fallback_apply(loop, owner);
         if (owner->refused || owner->response.requested_ns == 0)
             owner->refusals++;
         else
             owner->retried = true;
+        owner->response.reason[0] = '\0';
         fetch_reset_response(loop, owner);
         fetch_try_again(loop, owner);
         return;
@@ -369,7 +372,7 @@ void http2_reset(http2_session *session, fetch *owner, uint32_t code, int error)
     http2_expect_late(session);
     mark_dirty(session->loop, session->item);
     http2_leave(session, owner);
-    if (error == MOCRA_ERR_HTTP2_PROTOCOL)
+    if (error == MOCRA_ERR_HTTP2_PROTOCOL || owner->refused)
         fail_or_retry(session, owner, error);
     else
         fetch_finish(session->loop, owner, error);

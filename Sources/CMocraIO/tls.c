@@ -17,6 +17,7 @@
 #define SILENT_BYTES_MAX (256u << 10)
 // Connections of a context that keep OpenSSL's record buffers, 35 KiB each, between two uses.
 #define WARM_MAX 128u
+#define HOST_FLAGS (X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT)
 
 static int bio_read(BIO *bio, char *out, size_t capacity, size_t *length) {
     mocra_tls *tls = BIO_get_data(bio);
@@ -79,7 +80,7 @@ static bool expect_host(mocra_tls_context *context, SSL *openssl, const uint8_t 
     }
     if (SSL_set_tlsext_host_name(openssl, name) != 1) return false;
     if (!context->verify) return true;
-    SSL_set_hostflags(openssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    SSL_set_hostflags(openssl, HOST_FLAGS);
     return SSL_set1_host(openssl, name) == 1;
 }
 
@@ -377,6 +378,15 @@ bool mocra_tls_is_http2(const mocra_tls *tls) {
     unsigned length = 0;
     SSL_get0_alpn_selected(tls->openssl, &protocol, &length);
     return length == 2 && memcmp(protocol, "h2", 2) == 0;
+}
+
+bool mocra_tls_covers(const mocra_tls *tls, const char *host, size_t length) {
+    X509 *certificate = SSL_get0_peer_certificate(tls->openssl);
+    // To OpenSSL, a leading dot means any subdomain.
+    if (!tls->context->verify || tls->certificate_wanted || certificate == NULL || host[0] == '.')
+        return false;
+    return X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0 &&
+           X509_check_host(certificate, host, length, HOST_FLAGS, NULL) == 1;
 }
 
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {

@@ -11,50 +11,14 @@ import tempfile
 import threading
 import time
 import unittest
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import cache
-from ipaddress import ip_address, ip_network
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from authority import Certificate
+from cryptography.hazmat.primitives.asymmetric import ed25519, rsa
 
 MOCRA = os.path.abspath(sys.argv.pop(1))
-DAY = timedelta(days=1)
-
-
-class Certificate:
-    """A CA, or with `address` a server's certificate."""
-
-    def __init__(self, name, issuer=None, address=None, key=None, life=DAY, permits=None):
-        self.key = key or ec.generate_private_key(ec.SECP256R1())
-        self.name = x509.Name.from_rfc4514_string(f"CN={name}")
-        self.end = datetime.now(UTC) + life
-        signer = issuer or self
-        self.serial = x509.random_serial_number()
-        builder = x509.CertificateBuilder(
-            signer.name, self.name, self.key.public_key(), self.serial, self.end - 3 * DAY, self.end
-        ).add_extension(x509.BasicConstraints(address is None, None), True)
-        if address:
-            names = x509.SubjectAlternativeName([x509.IPAddress(ip_address(address))])
-            builder = builder.add_extension(names, False)
-        if permits:
-            subtrees = [x509.IPAddress(ip_network(permits))]
-            builder = builder.add_extension(x509.NameConstraints(subtrees, None), True)
-        self.pem = builder.sign(signer.key, hashes.SHA256()).public_bytes(Encoding.PEM)
-        self.chain = self.pem + issuer.chain if issuer else b""
-
-    def leaf(self, address="127.0.0.1", **options):
-        return Certificate("leaf", self, address, **options)
-
-    def revoke(self, other):
-        now = datetime.now(UTC)
-        builder = x509.CertificateRevocationListBuilder(self.name, now - DAY, now + DAY)
-        entry = x509.RevokedCertificateBuilder(other.serial, now - DAY).build()
-        revoked = builder.add_revoked_certificate(entry).sign(self.key, hashes.SHA256())
-        return revoked.public_bytes(Encoding.PEM)
 
 
 class WarmCache(unittest.TestCase):
@@ -73,8 +37,7 @@ class WarmCache(unittest.TestCase):
             try:
                 with listener.accept()[0] as connection:
                     own = leaf() if callable(leaf) else leaf
-                    key = own.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-                    path.write_bytes(key + own.chain)
+                    path.write_bytes(own.with_key())
                     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
                     context.load_cert_chain(path)
                     with context.wrap_socket(connection, server_side=True) as secure:

@@ -15,7 +15,10 @@ import sites  # noqa: E402
 from harness import Lab, Skip, free_port, main, wait_until  # noqa: E402
 from sites import FAST, Reply, Site, read_items, redirect, run  # noqa: E402
 
-__all__ = ["FAST", "Lab", "Reply", "Site", "Skip", "main", "read_items", "redirect", "run", "wait_until"]
+__all__ = [
+    "FAST", "Lab", "Reply", "Site", "Skip", "free_port", "main", "read_items", "redirect", "run",
+    "wait_until",
+]  # fmt: skip
 
 
 class Resolver:
