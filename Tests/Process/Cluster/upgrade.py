@@ -25,10 +25,12 @@ def test_rolling_upgrade(lab: Lab) -> None:
         cluster.add().binary = os.path.abspath(lab.options.released)
     wait_balanced(cluster.start())
     run = cluster.nodes[0].dispatch("pages")
+    # The leader raises a new cluster's version to the highest that all its nodes understand.
+    old = max(member.get("command_version", 1) for member in cluster.leader().status()["nodes"])
     for number, node in enumerate(cluster.nodes):
         before = len(web.log)
         wait_until("fetches", lambda n=before: len(web.log) > n + 200)
-        assert cluster.nodes[0].status().get("command_version", 1) == 1
+        assert cluster.nodes[0].status().get("command_version", 1) == old
         # One of them is killed, so that a new node also replays the journal of an old one without warning.
         if number == 1:
             node.kill()
@@ -37,7 +39,7 @@ def test_rolling_upgrade(lab: Lab) -> None:
         node.binary = lab.binary
         node.start().cli("cluster", "wait-healthy", "--nodes", 3)
         wait_balanced(cluster)
-    wait_until("the new command version", lambda: cluster.nodes[0].status()["command_version"] > 1)
+    wait_until("the new command version", lambda: cluster.nodes[0].status()["command_version"] > old)
     assert len({hit[1:3] for hit in web.log}) < len(web.urls()), "the crawl ended before the upgrade"
     finished = cluster.nodes[0].wait_for_run(run, timeout=300)
     check_exact(finished, web, postgres)
