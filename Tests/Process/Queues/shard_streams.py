@@ -4,19 +4,26 @@ Run it with a Python that has msgpack.
 """
 
 import argparse
+import contextlib
 import http.server
 import itertools
 import json
 import threading
-import time
 from collections import Counter
 
 from brokers import NATS, Kafka
-from harness import main, wait_until
-from sharding import sharded, wait_balanced
+from harness import Cluster, main, wait_until
+from sharding import STOPPED, sharded, wait_balanced
 from streams import published, reload, result, send, stream_module, verdicts
 
 SHARDS = 6
+
+
+def add_node(cluster):
+    """Each node fetches from an address of its own, so that a server can tell them apart."""
+    node = cluster.add()
+    node.configure({"download_config": {"bind_address": f"127.0.3.{len(cluster.nodes)}"}})
+    return node
 
 
 def start_cluster(lab, broker, config=None, **stream):
@@ -24,20 +31,33 @@ def start_cluster(lab, broker, config=None, **stream):
         {"type": broker.kind, "name": name, "topic": f"{broker.name}.{name}"} for name in ("items", "results")
     ]
     own = {"modules": [stream_module(**stream)], "sinks": sinks}
-    cluster = lab.cluster(3, sharded(broker, SHARDS, own, config or {}))
-    wait_balanced(cluster)
+    cluster = Cluster(lab, sharded(broker, SHARDS, own, config or {}))
+    for _ in range(3):
+        add_node(cluster)
+    wait_balanced(cluster.start())
     return cluster
 
 
-def redirector(lab):
-    """Returns the URL that redirects to the one that is appended to it."""
+def redirector(lab, clients=None):
+    """Returns the URL that redirects to the one that is appended to it.
+
+    `clients` gets the source address of the last request for each target.
+    """
 
     class Handler(http.server.BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
 
+        def handle(self):
+            # Tests kill nodes that have open connections.
+            with contextlib.suppress(OSError):
+                super().handle()
+
         def do_GET(self):
+            target = self.path.partition("?")[2]
+            if clients is not None:
+                clients[target] = self.client_address[0]
             self.send_response(302)
-            self.send_header("Location", self.path.partition("?")[2])
+            self.send_header("Location", target)
             self.send_header("Content-Length", "0")
             self.end_headers()
 
@@ -146,38 +166,66 @@ def test_an_idle_run_completes_and_keeps_its_ids(lab):
     assert len(wait_for_results(broker, 12)) == 12 and len(first.runs()) == 1
 
 
+def offer(cluster, broker, tasks):
+    """Sends half of the tasks through the broker, and half over HTTP to the running nodes in turn."""
+    broker.publish([json.dumps(task | {"module": "pages"}).encode() for task in tasks[::2]], "stream")
+    nodes = itertools.cycle([node for node in cluster.nodes if node.is_running])
+    for start in range(1, len(tasks), 400):
+        batch = tasks[start : start + 400 : 2]
+        found = wait_until("a batch", lambda batch=batch: verdicts(next(nodes), batch), timeout=120)
+        assert "refused" not in found, found
+
+
 def check_faults(lab, broker):
-    """A lost disk, a new node and a planned stop, while tasks arrive over HTTP and through the broker."""
-    origin, detour, count = lab.origin(), redirector(lab), lab.options.tasks
-    cluster = start_cluster(lab, broker)
-    tasks = [
-        {"id": str(n), "url": (detour if n % 4 == 0 else "") + origin.url(1 + n % 50, "site", 1, n)}
-        for n in range(count)
-    ]
-    parts = iter([tasks[start::4] for start in range(4)])
+    """A lost disk, a new node and a planned stop, each while every node has unfinished tasks."""
+    origin, redirected_by, count = lab.origin(), {}, lab.options.tasks
+    detour, cluster = redirector(lab, redirected_by), start_cluster(lab, broker)
+    # Half of the hosts withhold their pages until a fault is over. Every third task is redirected.
+    urls = [origin.url(1 + n % 50, "held" if n % 50 < 25 else "site", 1, n + 1) for n in range(count)]
+    tasks = [{"id": str(n), "url": (detour if n % 3 == 0 else "") + url} for n, url in enumerate(urls)]
+    parts = [slice(count * part // 5, count * (part + 1) // 5) for part in range(5)]
 
-    def offer():
-        part = next(parts)
-        broker.publish([json.dumps(task | {"module": "pages"}).encode() for task in part[::2]], "stream")
-        nodes = itertools.cycle([node for node in cluster.nodes if node.is_running])
-        for start in range(1, len(part), 400):
-            batch = part[start : start + 400 : 2]
-            wait_until("a batch", lambda batch=batch: verdicts(next(nodes), batch), timeout=120)
+    @contextlib.contextmanager
+    def backlog(part):
+        origin.hold("held")
+        offer(cluster, broker, tasks[part])
+        wait_until("backlogs", lambda: all(node.metric("mocra_stream_backlog") for node in cluster.nodes))
+        yield
+        origin.release("held")
 
-    offer()
-    lost = cluster.nodes[1]
-    lost.wipe()
-    offer()
+    stopped, lost, _ = cluster.nodes
+    with backlog(parts[0]):
+        lost.wipe()
+        offer(cluster, broker, tasks[parts[1]])
+        wait_balanced(cluster, cluster.others(lost))
     lost.start()
     cluster.wait_healthy()
-    cluster.add().start()
-    offer()
-    time.sleep(1)
-    cluster.nodes[0].stop()
-    offer()
+    wait_balanced(cluster)
+    with backlog(parts[2]):
+        add_node(cluster).start()
+        wait_balanced(cluster)
+    with backlog(parts[3]):
+        assert stopped.stop() == STOPPED
+    offer(cluster, broker, tasks[parts[4]])
+
+    wanted = {(str(n), url) for n, url in enumerate(urls)}
     results = wait_for_results(broker, count, timeout=600)
-    assert {each["state"] for each in results} == {"completed"}, Counter(each["state"] for each in results)
-    wait_until("the items", lambda: len({each["task_id"] for each in published(broker, "items")}) == count)
+    outcomes = Counter((each["state"], each["pages"], each["items"]) for each in results)
+    assert set(outcomes) == {("completed", 1, 1)}, outcomes
+    assert {(each["task_id"], each["url"]) for each in results} == wanted
+
+    def items():
+        found = published(broker, "items")
+        assert {(each["task_id"], each["url"]) for each in found} == wanted, len(found)
+        return found
+
+    # A repeated result or item keeps its id.
+    for records in (results, wait_until("the items", items, interval=1)):
+        assert len({each["_mocra_id"] for each in records}) == count
+    fetched_by = {request.url: request.client for request in origin.log}
+    for part in parts:
+        crossed = [url for url in urls[part] if redirected_by.get(url, fetched_by[url]) != fetched_by[url]]
+        assert crossed, f"no redirect among the tasks of {part} went to another node"
 
 
 def test_faults_on_nats(lab):
