@@ -83,6 +83,8 @@ async def look(page: Page) -> None:
 
     # A link to the page works after a reload, which forgets the key.
     await page.ask("Page.navigate", url=f"{BASE}/#runs/{RUN}")
+    # A reload before the navigation has committed would open the previous address.
+    await expect(page, "run-facts", RUN)
     await page.ask("Page.reload")
     await expect(page, "run-message", "Enter an API key")
     await enter_key(page, KEY)
