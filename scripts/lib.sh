@@ -119,7 +119,8 @@ build_optimized_except() {
 }
 
 # Code that runs once at start-up or never, or whose generic code is compiled by the module that uses it.
-cold_modules=mocra,ArgumentParser,ArgumentParserToolInfo,Yams
+# ArgumentParser is not listed: unoptimized, it adds a sixth to the CPU time of a short command.
+cold_modules=mocra,ArgumentParserToolInfo,Yams
 cold_modules+=,AsyncAlgorithms,OrderedCollections,NIOExtras,NIOEmbedded
 
 # build_release PRODUCT…: builds into $release.
