@@ -1,5 +1,5 @@
-// Cluster members in one process, which lets sanitizers see them. Tests/Process/Cluster injects faults between
-// real processes.
+// Cluster members in one process, which lets sanitizers see them. Tests/Process/Cluster injects faults
+// between real processes.
 import Foundation
 import TestSupport
 import Testing
