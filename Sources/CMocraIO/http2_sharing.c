@@ -33,8 +33,8 @@ static bool can_carry(const connection *carrier, const fetch *item) {
 }
 
 size_t http2_sharing_key(mocra_loop *loop, const fetch *item, uint8_t key[POOL_KEY_BYTES_MAX]) {
-    // Behind a proxy the address is unknown, and streamed content cannot be sent again after a 421.
-    if (!item->http2 || item->proxy != NULL || item->streams_content) return 0;
+    // Behind a proxy the address is unknown. A request must be safe to send again if the server resets it.
+    if (!item->http2 || item->proxy != NULL || !item->idempotent || item->streams_content) return 0;
     if (mocra_pool_first_open(loop->pool, key, proxy_pool_key(item, key)) != MOCRA_NONE) return 0;
     char twin[PREFIX_BYTES + HOST_BYTES_MAX];
     size_t twin_length = twin_host(item, twin);

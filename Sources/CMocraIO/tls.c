@@ -180,6 +180,7 @@ void mocra_tls_destroy(mocra_tls *tls) {
     if (tls->openssl != NULL && !tls->broken) SSL_set_shutdown(tls->openssl, SSL_SENT_SHUTDOWN);
     SSL_free(tls->openssl);
     mocra_bytes_free(&tls->output);
+    free(tls->other_host);
     free(tls);
 }
 
@@ -380,13 +381,44 @@ bool mocra_tls_is_http2(const mocra_tls *tls) {
     return length == 2 && memcmp(protocol, "h2", 2) == 0;
 }
 
-bool mocra_tls_covers(const mocra_tls *tls, const char *host, size_t length) {
-    X509 *certificate = SSL_get0_peer_certificate(tls->openssl);
+// Verifies the server's chain as a new handshake for `host` would.
+static bool verify_for(const mocra_tls *tls, const char *host) {
+    SSL *openssl = tls->openssl;
+    X509_STORE_CTX *store = X509_STORE_CTX_new();
+    bool is_valid =
+        store != NULL &&
+        X509_STORE_CTX_init(store, SSL_CTX_get_cert_store(tls->context->openssl),
+                            SSL_get0_peer_certificate(openssl), SSL_get_peer_cert_chain(openssl)) == 1 &&
+        X509_STORE_CTX_set_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx(), openssl) == 1 &&
+        X509_STORE_CTX_set_default(store, "ssl_server") == 1;
+    if (is_valid) {
+        X509_VERIFY_PARAM *rules = X509_STORE_CTX_get0_param(store);
+        SSL_verify_cb callback = SSL_get_verify_callback(openssl);
+        if (callback != NULL) X509_STORE_CTX_set_verify_cb(store, callback);
+        X509_VERIFY_PARAM_set_auth_level(rules, SSL_get_security_level(openssl));
+        X509_VERIFY_PARAM_set_hostflags(rules, HOST_FLAGS);
+        is_valid = X509_VERIFY_PARAM_set1(rules, SSL_get0_param(openssl)) == 1 &&
+                   X509_VERIFY_PARAM_set1_host(rules, host, 0) == 1 &&
+                   tls_chains_verify(store, tls->context->chains) == 1;
+    }
+    X509_STORE_CTX_free(store);
+    ERR_clear_error();
+    return is_valid;
+}
+
+bool mocra_tls_covers(mocra_tls *tls, const char *host, size_t length) {
+    const char *known = tls->other_host;
+    if (known != NULL && strlen(known) == length && memcmp(known, host, length) == 0) return true;
+    // A resumed handshake does not show whether the session has a client certificate.
+    if (!tls->context->verify || tls->certificate_wanted || SSL_session_reused(tls->openssl)) return false;
     // To OpenSSL, a leading dot means any subdomain.
-    if (!tls->context->verify || tls->certificate_wanted || certificate == NULL || host[0] == '.')
-        return false;
-    return X509_cmp_current_time(X509_get0_notAfter(certificate)) > 0 &&
-           X509_check_host(certificate, host, length, HOST_FLAGS, NULL) == 1;
+    if (host[0] == '.') return false;
+    free(tls->other_host);
+    tls->other_host = strndup(host, length);
+    if (tls->other_host != NULL && verify_for(tls, tls->other_host)) return true;
+    free(tls->other_host);
+    tls->other_host = NULL;
+    return false;
 }
 
 mocra_tls_facts mocra_tls_describe(const mocra_tls *tls) {

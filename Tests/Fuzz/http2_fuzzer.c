@@ -67,7 +67,7 @@ bool mocra_tls_is_http2(const mocra_tls *tls) {
     (void)tls;
     return true;
 }
-bool mocra_tls_covers(const mocra_tls *tls, const char *host, size_t length) {
+bool mocra_tls_covers(mocra_tls *tls, const char *host, size_t length) {
     (void)tls;
     (void)host;
     (void)length;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""When `site.test` and `www.site.test` share an HTTP/2 connection to nginx.
+"""When `site.test` and `www.site.test` share an HTTP/2 connection.
 
 usage: shared_connections.py MOCRA
 """
@@ -10,8 +10,11 @@ import socket
 import socketserver
 import subprocess
 import threading
+import time
+from datetime import timedelta
 
 from authority import Certificate
+from http2_server import CANCEL, PROTOCOL_ERROR, ScriptedServer
 from network import Crawl, Resolver, free_port, main, rows, wait_until, write_list
 
 BARE, WWW = "site.test", "www.site.test"
@@ -148,6 +151,74 @@ def test_a_reset(lab):
 def test_a_421_is_not_a_missing_robots_txt(lab):
     row, requests = crawl(lab, rules=REFUSAL % 421, path="/private", code=1)
     assert row["error"] == "robots" and requests[-1] == (WWW, "/robots.txt", 200), (row, requests)
+
+
+def scripted(lab, script, *flags, leaf=Certificate.leaf, code=0, asks_for_certificate=False):
+    """Fetches the bare host from a server that follows `script`. Returns the row and the server's log."""
+    root = Certificate("root")
+    (lab.directory / "root.pem").write_bytes(root.pem)
+    server = ScriptedServer(lab, lambda: leaf(root, [BARE, WWW]), script, asks_for_certificate)
+    resolver = Resolver(lab, {BARE: "127.0.0.1", WWW: "127.0.0.1"})
+    seeds = write_list(lab, [f"https://{BARE}:{server.port}/"])
+    options = "--list -o rows.jsonl --loops 1 --allow-private --ca-file root.pem --delay 0 --robots ignore"
+    options += " --set download_config.connect_timeout_ms=20000"
+    Crawl(lab, "--from", seeds, *options.split(), *resolver.flags, *flags).finish(code)
+    [row] = rows(lab)
+    return row, server.requests
+
+
+def to_www(request):
+    request.redirect(WWW)
+
+
+def ok(request):
+    request.respond(200)
+
+
+def check_reset(lab, error):
+    script = [to_www, lambda request: request.reset(error), ok]
+    row, requests = scripted(lab, script, "--set", "crawler.request_max_retries=0")
+    assert row["status"] == 200 and requests == [BARE, BARE, WWW], (row, requests)
+
+
+def test_a_reset_costs_no_attempt(lab):
+    check_reset(lab, CANCEL)
+
+
+def test_a_protocol_error_leaves_the_host_on_http2(lab):
+    check_reset(lab, PROTOCOL_ERROR)
+
+
+def test_an_ignored_request(lab):
+    script = [to_www, lambda _: None, ok]
+    row, requests = scripted(lab, script, "--set", "download_config.first_byte_timeout_ms=5000")
+    assert row["status"] == 200 and requests == [BARE, BARE, WWW], (row, requests)
+
+
+def test_a_resumed_session_may_have_a_client_certificate(lab):
+    def reconnect(request):
+        request.go_away()
+        request.redirect(BARE, "/again")
+
+    def after_resumption(request):
+        (to_www if request.connection.session_reused else ok)(request)
+
+    row, requests = scripted(lab, [reconnect, after_resumption, ok], asks_for_certificate=True)
+    assert row["status"] == 200 and requests == [BARE, BARE, WWW], (row, requests)
+
+
+def test_an_intermediate_that_expires_while_connected(lab):
+    life = timedelta(seconds=5)
+
+    def leaf(root, names):
+        return Certificate("brief", root, life=life).leaf(names)
+
+    def late(request):
+        time.sleep(life.seconds + 0.1)
+        to_www(request)
+
+    row, requests = scripted(lab, [late, ok], leaf=leaf, code=1)
+    assert "expired" in row["message"] and WWW in row["url"] and requests == [BARE], (row, requests)
 
 
 if __name__ == "__main__":
