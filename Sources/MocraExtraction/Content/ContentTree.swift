@@ -2,6 +2,7 @@ internal import CMocraContent
 internal import CMocraHTML
 internal import Glibc
 import MocraFastPath
+internal import Synchronization
 
 extension HTMLDocument {
     /// Complexity: linear in the page.
@@ -9,12 +10,19 @@ extension HTMLDocument {
         -> PageContent
     {
         withExtendedLifetime(self) {
-            ContentTree(self).content(as: format, wholePage: wholePage) { tags.apply(to: &$0, in: self) }
+            ContentTree(self).content(as: format, keep: mainContentMask(), wholePage: wholePage) {
+                tags.apply(to: &$0, in: self)
+            }
         }
     }
 
     /// One byte for each node, which is 0 unless the node is main content or an ancestor of it.
-    func mainContentMask() -> [UInt8] { withExtendedLifetime(self) { ContentTree(self).selection() } }
+    func mainContentMask() -> [UInt8] {
+        if let known = mainContent.withLock({ $0 }) { return known }
+        let mask = withExtendedLifetime(self) { ContentTree(self).selection() }
+        mainContent.withLock { $0 = mask }
+        return mask
+    }
 }
 
 extension HTMLNode {
@@ -47,8 +55,9 @@ extension ExtractionFaults {
         return keep
     }
 
-    func content(as format: ContentFormat, wholePage: Bool, filter: (inout [UInt8]) -> Void) -> PageContent {
-        let keep = selection()
+    func content(
+        as format: ContentFormat, keep: [UInt8], wholePage: Bool, filter: (inout [UInt8]) -> Void
+    ) -> PageContent {
         // The whole page includes the hidden parts that the selection keeps.
         var written = wholePage ? keep.map { max($0, 1) } : keep
         filter(&written)

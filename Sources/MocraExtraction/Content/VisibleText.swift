@@ -38,12 +38,19 @@ private struct RegionReader {
     private static let main = HTMLSelector(literal: "main, [role=main]")
     private static let hidden = HTMLSelector(
         literal: "[hidden], dialog:not([open]), [style*='display:none'], [style*='display: none']")
-    private static let surroundings = HTMLSelector(
-        literal: (["nav", "aside", "header", "footer"]
-            + ["navigation", "banner", "contentinfo", "complementary", "search"].map { "[role=\($0)]" }
-            + ["header", "site-header", "footer", "site-footer", "sidebar", "navbar", "ad", "ads"].map {
-                ".\($0), #\($0)"
-            }).joined(separator: ", "))
+    /// Grouped by attribute, so that an element without it is tested once instead of for every name.
+    private static let surroundings: HTMLSelector = {
+        let roles = ["navigation", "banner", "contentinfo", "complementary", "search"]
+        let names = ["header", "site-header", "footer", "site-footer", "sidebar", "navbar", "ad", "ads"]
+        func group(_ attribute: String, _ values: [String], _ selector: (String) -> String) -> String {
+            "[\(attribute)]:is(\(values.map(selector).joined(separator: ", ")))"
+        }
+        let groups = [
+            "nav, aside, header, footer", group("role", roles) { "[role=\($0)]" },
+            group("class", names) { ".\($0)" }, group("id", names) { "#\($0)" },
+        ]
+        return HTMLSelector(literal: groups.joined(separator: ", "))
+    }()
     private static let ownParts = HTMLSelector(
         literal: ":is(article, section) :is(header, footer, .header), div header:has(h1):not(:has(nav))")
     /// The rest of an image's query is a version, a size or a signature.
