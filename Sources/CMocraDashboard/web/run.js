@@ -99,7 +99,9 @@ function valueCell(value = '') {
 /** @type {(lines: string[], run: Run) => void} */
 function renderItems(lines, run) {
   const items = lines.map(fieldsOf).reverse();
-  const names = [...new Set(items.flatMap(item => [...item.keys()]))];
+  // mocra's own ids are long hashes, which would crowd out the item's data.
+  const names = [...new Set(items.flatMap(item => [...item.keys()]))]
+    .filter(name => !name.startsWith('_mocra_'));
   const columns = names.slice(0, COLUMNS_MAX);
   setColumns('run-items', columns.length ? columns : ['']);
   renderTable('run-items', items.map((item, index) =>

@@ -66,6 +66,7 @@ async def look(page: Page) -> None:
     await expect(page, "run-figures", "Pages 6", "Items 6", "Dead letters 1")
     await expect(page, "run-changes", "New 6 Changed 0")
     await expect(page, "run-items", "shop 5", MARKUP, "<b>bold</b>")
+    assert "_mocra_" not in await page.value(text_of("run-items")), "ids crowd out the item's fields"
     await expect(page, "run-warnings", "selector_unmatched", "try it with mocra shell")
     await look_up(page, URL + "/unknown")
     await expect(page, "why-result", "no run has found")
