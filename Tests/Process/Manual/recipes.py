@@ -84,6 +84,23 @@ def test_scripted_shop(lab: Lab) -> None:
     scrape_shop(lab, True, "--render", "always", *browser(wait_ms=90_000, timeout_ms=500_000))
 
 
+def test_price_watch(lab: Lab) -> None:
+    title, site = "Watch prices", Site(lab, {})
+    (lab.directory / "prices.toml").write_text(block(title, "toml", site))
+
+    def changes(**prices: str) -> list[dict[str, object]]:
+        row = "<div class=product><p class=sku>{}<p class=price>${}</div>"
+        site.pages["/shop/"] = Reply("".join(row.format(*product) for product in prices.items()))
+        run(lab, *command(title, site))
+        items = read_items(max(lab.directory.glob("prices-*.jsonl")))
+        return [{name: value for name, value in item.items() if name[0] != "_"} for item in items]
+
+    assert [item["change"] for item in changes(T1="4.50", T2="6.20")] == ["new", "new"]
+    assert changes(T1="3.90", T2="6.20") == [json.loads(block(title, "json", site))]
+    assert changes(T1="3.90") == []
+    assert changes(T1="3.90") == [{"sku": "T2", "price": 6.2, "change": "removed"}]
+
+
 def test_list_of_urls(lab: Lab) -> None:
     site = Site(lab, {"/bees": article("bees"), "/": article("home")})
     (lab.directory / "urls.txt").write_text(f"{site.url}/bees\n{site.url}/gone\n")
@@ -128,5 +145,5 @@ def test_nightly_snapshot(lab: Lab) -> None:
 
 
 if __name__ == "__main__":
-    assert len(RECIPES) == 6, "each recipe needs a test"
+    assert len(RECIPES) == 7, "each recipe needs a test"
     main([test for name, test in globals().items() if name.startswith("test_")])
